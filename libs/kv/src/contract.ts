@@ -188,16 +188,29 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect(error).toMatchObject({ code: 'kv/invalid-key', message: expect.stringContaining(`${at}/file`) })
       })
 
-      it.runIf(supports.directories)('refuses a value in place of a directory', async () => {
-        const { kv, at } = start()
-        await put(kv, `${at}/dir/a`, 'x')
-        expect(await codeOf(kv.put(`${at}/dir`, 'y'))).toBe('kv/invalid-key')
-        expect(await codeOf(kv.put(`${at}/dir`, '', { onlyIf: { kind: 'present' } }))).toBe('kv/invalid-key')
-        expect(await codeOf(kv.put(`${at}/dir`, 'y', { onlyIf: { kind: 'value', value: '' } }))).toBe('kv/invalid-key')
-        expect((await kv.put(`${at}/dir`, 'y', { onlyIf: { kind: 'absent' } })).ok).toBe(false)
-        expect(await kv.delete(`${at}/dir`)).toEqual(conflictAt(`${at}/dir`, undefined))
-        expect((await kv.get(`${at}/dir/a`))?.value).toBe('x')
-      })
+      if (supports.directories) {
+        it('refuses a value in place of a directory', async () => {
+          const { kv, at } = start()
+          await put(kv, `${at}/dir/a`, 'x')
+          expect(await codeOf(kv.put(`${at}/dir`, 'y'))).toBe('kv/invalid-key')
+          expect(await codeOf(kv.put(`${at}/dir`, '', { onlyIf: { kind: 'present' } }))).toBe('kv/invalid-key')
+          expect(await codeOf(kv.put(`${at}/dir`, 'y', { onlyIf: { kind: 'value', value: '' } }))).toBe(
+            'kv/invalid-key',
+          )
+          expect((await kv.put(`${at}/dir`, 'y', { onlyIf: { kind: 'absent' } })).ok).toBe(false)
+          expect(await kv.delete(`${at}/dir`)).toEqual(conflictAt(`${at}/dir`, undefined))
+          expect((await kv.get(`${at}/dir/a`))?.value).toBe('x')
+        })
+      } else {
+        it('takes a value where others are below, and keeps them', async () => {
+          const { kv, at } = start()
+          await put(kv, `${at}/dir/a`, 'x')
+          await put(kv, `${at}/dir`, 'y')
+          expect((await kv.range(at)).entries.map(({ value }) => value)).toEqual(['y', 'x'])
+          expect((await kv.delete(`${at}/dir`)).ok).toBe(true)
+          expect((await kv.get(`${at}/dir/a`))?.value).toBe('x')
+        })
+      }
     })
 
     describe('conditions', () => {
@@ -562,38 +575,45 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
       expect(await kv.get(`${at}/a`)).toBeUndefined()
     })
 
-    it.runIf(supports.directories).each([1, 2, 3, 4])(
-      'answers random commands as the model does, seed %d',
-      async (seed) => {
-        const { kv, at } = start()
-        const model = createModelKv({ clock: createManualClock() })
-        const stores = [kv, model]
-        const starts = await Promise.all(stores.map(async (each) => (await each.range(at)).revision))
-        const watches = stores.map((each, which) => watch(each, at, starts[which] ?? toRevision(0)))
-        const random = seededRandom(seed)
-        let events = 0
-        for (let step = 0; step < 60; step++) {
-          const command = randomCommand(random.next, at)
-          const [real, expected] = [await command.run(kv), await command.run(model)]
-          expect(real, `step ${step}: ${command.name}`).toBe(expected)
-          if (expected === 'written') events += 1
-        }
-        const contents = await Promise.all(stores.map(async (each) => withoutRevisions((await each.range(at)).entries)))
-        expect(contents[0]).toEqual(contents[1])
-        const told = await Promise.all(watches.map(async (each) => withoutRevisions(await each.take(events))))
-        expect(told[0]).toEqual(told[1])
-        await Promise.all(watches.map((each) => each.stop()))
-      },
-    )
+    /** Without revisions. Of a key that was changed on a condition, only that it is older than its value. */
+    const compared = (items: readonly (KvEntry | KvEvent)[]): readonly unknown[] =>
+      items.map(({ revision: _, ...rest }) => ({ ...rest, createdRevision: remakes && 'createdRevision' in rest }))
+
+    it.each([1, 2, 3, 4])('answers random commands as the model does, seed %d', async (seed) => {
+      const { kv, at } = start()
+      const model = createModelKv({ clock: createManualClock() })
+      const stores = [kv, model]
+      const starts = await Promise.all(stores.map(async (each) => (await each.range(at)).revision))
+      const watches = stores.map((each, which) => watch(each, at, starts[which] ?? toRevision(0)))
+      const random = seededRandom(seed)
+      const keys = supports.directories ? nestedKeys : flatKeys
+      let events = 0
+      for (let step = 0; step < 60; step++) {
+        const command = randomCommand(random.next, at, keys)
+        const [real, expected] = [await command.run(kv), await command.run(model)]
+        expect(real, `step ${step}: ${command.name}`).toBe(expected)
+        if (expected === 'written') events += 1
+      }
+      const contents = await Promise.all(stores.map(async (each) => compared((await each.range(at)).entries)))
+      expect(contents[0]).toEqual(contents[1])
+      const told = await Promise.all(watches.map(async (each) => compared(await each.take(events))))
+      expect(told[0]).toEqual(told[1])
+      await Promise.all(watches.map((each) => each.stop()))
+    })
   })
 }
 
 type Command = { readonly name: string; readonly run: (kv: Kv) => Promise<string> }
 
-/** One of the port's writes on one of a few keys that stand in each other's way. */
-function randomCommand(next: () => number, at: Key): Command {
+/** They stand in each other's way, as the model's directories do. */
+const nestedKeys = ['/a', '/a/b', '/a/b/c', '/d', '/d/e', '/f'] as const
+/** They only begin alike. */
+const flatKeys = ['/a', '/a.b', '/a0', '/d/e', '/d/ee', '/f'] as const
+
+/** One of the port's writes on one of the keys. */
+function randomCommand(next: () => number, at: Key, keys: readonly [string, ...string[]]): Command {
   const pick = <T>(...choices: readonly [T, ...T[]]): T => choices[Math.floor(next() * choices.length)] ?? choices[0]
-  const key = at + pick('/a', '/a/b', '/a/b/c', '/d', '/d/e', '/f')
+  const key = at + pick(...keys)
   const value = pick('', 'x', 'y')
   const onlyIf = pick<PutOptions['onlyIf']>(
     undefined,
@@ -623,10 +643,6 @@ const outcomeOf = (promise: Promise<Result<Revision, Conflict>>): Promise<string
     (result) => (result.ok ? 'written' : 'conflict'),
     (error) => (isClusterError(error) ? error.code : String(error)),
   )
-
-/** Of a key that was changed on a condition, only that it is older than its value. */
-const withoutRevisions = (items: readonly (KvEntry | KvEvent)[]): readonly unknown[] =>
-  items.map(({ revision: _, ...rest }) => ('createdRevision' in rest ? { ...rest, createdRevision: 'older' } : rest))
 
 const withoutAge = (result: Result<Revision, Conflict>): unknown => {
   if (result.ok || result.error.found === undefined) return result
