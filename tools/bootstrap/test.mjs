@@ -156,9 +156,7 @@ async function runScenarios(store = process.env.CLUSTER_LAB_STORE || 'kvd', isWh
   }
   await Promise.all([
     on(store, 'end-to-end scenarios on real systemd machines', ['--exclude=**/control-plane*']),
-    ...(store === 'machines'
-      ? []
-      : [on(store, 'end-to-end scenarios of a store in trouble', ['control-plane'], 'cp')]),
+    ...(store === 'machines' ? [] : [on(store, 'end-to-end scenarios of a store in trouble', ['control-plane'], 'cp')]),
     ...(isWhole
       ? [
           runInstalled(['one-machine']),

@@ -53,7 +53,7 @@ export { followTlsFiles, readTlsFiles, type TlsFiles, type TlsOptions, tlsWarnin
 
 // For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.
 
-export { hostOf } from './address.ts'
+export { hostOf, isIpAddress } from './address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
 export { openConnectionTls } from './connection-tls.ts'
 export { errnoOf, toHttpError } from './errors.ts'

@@ -1,9 +1,9 @@
 /** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time. Ours. */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { isIP } from 'node:net'
 import { join as joinPath } from 'node:path'
 import { exitCodes, type Invocation } from '@cluster/cli'
+import { isIpAddress } from '@cluster/http'
 import { createClusterAuthority, openClusterAuthority, readJoinToken } from '@cluster/pki'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
@@ -75,7 +75,7 @@ const minuteMs = 60_000
 const monthMs = 30 * 24 * 60 * minuteMs
 
 async function join(context: Context, { flags }: Invocation, address?: string): Promise<number> {
-  if (address !== undefined && isIP(address) === 0)
+  if (address !== undefined && !isIpAddress(address))
     throw new SettingsError('fleetctl/invalid-settings', `"${address}" is not an IP address`, {
       hint: 'leave it out, or name the address of this machine that the others use; the token is asked for',
     })
