@@ -128,7 +128,10 @@ export const cactl: CommandLine<Context> = {
           { line: 'cactl sign --csr web.csr web', about: 'a request that OpenSSL made' },
         ],
         flags: {
-          profile: text('PROFILE', 'peer, server, client, agent or operator; with --config one of its profiles'),
+          profile: text(
+            'PROFILE',
+            'peer, server, client, member, agent or operator; with --config one of its profiles',
+          ),
           csr: text('FILE', 'Sign this request'),
           config: text('FILE', 'Take the profile from a configuration of cfssl'),
           ...lifeFlags,

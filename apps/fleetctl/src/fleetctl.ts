@@ -746,7 +746,7 @@ const commands: readonly Command<Context>[] = [
     usage: 'token create [--store] [--minutes N]',
     description:
       'Paste the line on the other machine, as root. It is good for several machines, until its time is over.\n' +
-      'Whoever has it can run anything on every machine of the cluster.',
+      'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
     examples: [example('token create', 'On the first machine')],
     flags: {
       ...clusterFiles,

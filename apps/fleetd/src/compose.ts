@@ -121,8 +121,8 @@ function parseListener(
 async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const chosen = choosePeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
-  // Whoever gets in has the whole cluster: people, who may only look at it, have certificates of the same authority.
-  const tls = isSecure === true ? { ...(await listenerTls(config)), onlyMachines: true } : undefined
+  // Whoever gets in has the whole cluster: agents and people have certificates of the same authority.
+  const tls = isSecure === true ? { ...(await listenerTls(config)), onlyPeers: true } : undefined
   return { ...chosen, listen, tls }
 }
 

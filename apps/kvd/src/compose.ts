@@ -95,7 +95,7 @@ const readPeerTls = async (files: KvdConfig['tls']) => ({
   ...(await readTls({ ...files, isClientCertRequired: true })),
   admitsEverybody: !files.isClientCertRequired,
   trustsEverybody: files.isAuto,
-  onlyMachines: true,
+  onlyPeers: true,
 })
 
 /** By what clients ask over https: what the member list names, and where it listens but for "everywhere". */

@@ -25,8 +25,10 @@ export type PeerCertificate = {
   /** Empty if there is none, or more than one. */
   readonly commonName: string
   readonly fingerprint256: string
-  /** Given by the profiles `agent` and `operator` of `@cluster/pki`; a request for a certificate cannot ask for it. */
-  readonly role?: { readonly role: 'agent' | 'operator'; readonly holder: string } | undefined
+  /** Given by the profiles with these names in `@cluster/pki`; a request for a certificate cannot ask for it. */
+  readonly role?: { readonly role: 'member' | 'agent' | 'operator'; readonly holder: string } | undefined
+  /** The IP addresses that it was issued for. */
+  readonly addresses?: readonly string[] | undefined
 }
 
 export type HttpRequest = {

@@ -44,8 +44,14 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
     const verdict = tls.judge(chain, { purpose: 'client' })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
+    const isAgent = roleOf(certificate)?.role === 'agent'
     // One that is trusted by itself need not say what it is for.
-    if (given.onlyMachines === true && certificate.extensions.purposes?.includes('server') === false) {
+    const isPeer = !isAgent && certificate.extensions.purposes?.includes('server') !== false
+    if (given.onlyPeers === true && !isPeer) {
+      const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
+      return refused('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
+    }
+    if (given.onlyMachines === true && !isPeer && !isAgent) {
       const hint = 'show a certificate that was issued with the profile agent or peer'
       return refused('wrong-purpose', 'it is not one of a machine', hint, certificate)
     }
@@ -70,7 +76,8 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
     const { certificate } = verdict
     const { fingerprint, subject } = certificate
     const commonName = commonNameOf(subject) ?? ''
-    rememberPeer(socket, { commonName, fingerprint256: fingerprint, role: roleOf(certificate) })
+    const addresses = certificate.extensions.names.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
+    rememberPeer(socket, { commonName, fingerprint256: fingerprint, role: roleOf(certificate), addresses })
     const holder = holders.get(fingerprint) ?? { chain, sockets: new Set() }
     holders.set(fingerprint, holder)
     holder.sockets.add(socket)

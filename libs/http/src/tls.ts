@@ -16,10 +16,9 @@ export type TlsOptions = {
   readonly admitsEverybody?: boolean
   /** For clients: the connection is encrypted, but whoever answers is believed. */
   readonly trustsEverybody?: boolean
-  /**
-   * For a listener: take only certificates that are for servers as well, as those of machines are (profiles `agent` and `peer`),
-   * and those of people are not.
-   */
+  /** For a listener: take only certificates that are for servers as well (profiles `peer` and `member`). */
+  readonly onlyPeers?: boolean | undefined
+  /** For a listener: take only those, and certificates with the profile `agent`. People stay out. */
   readonly onlyMachines?: boolean | undefined
   /** Where the texts came from. If given, changes of these files are followed. */
   readonly files?: TlsFiles

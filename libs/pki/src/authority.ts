@@ -183,7 +183,7 @@ export const renderChain = (certificate: Certificate, authority: Authority): str
 function confirmedRole({ profile, subject }: CertificateOptions): readonly AlternativeName[] {
   if (typeof profile !== 'string' || !isRole(profile)) return []
   const holder = typeof subject === 'string' ? subject : commonNameOf(subject)
-  if (!holder) throw new PkiError('pki/invalid-name', `a certificate for an ${profile} needs one common name`)
+  if (!holder) throw new PkiError('pki/invalid-name', `a certificate with the profile ${profile} needs one common name`)
   return [roleName(profile, holder)]
 }
 

@@ -15,7 +15,7 @@ import { PkiError } from './errors.ts'
 import { keyIdOf, readKey, renderKey } from './key.ts'
 import { readRequest, signRequest } from './request.ts'
 import { createRevocationList, type RevocationList } from './revocation.ts'
-import { roleOf } from './role.ts'
+import { isMachineRole, type MachineRole, roleOf } from './role.ts'
 
 /** The latest certificate of a machine that was not shut out. */
 export type MachineCertificate = {
@@ -39,10 +39,10 @@ export type Admission = {
 
 export type ClusterAuthority = {
   readonly certificate: Certificate
-  /** One line that lets machines join at `url` for a while. Nothing is kept of it. */
-  readonly createToken: (url: string, lifetimeMs: number, now?: Date) => string
+  /** One line that lets machines join at `url` for a while, by default as agents. Nothing is kept of it. */
+  readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole) => string
   /**
-   * The certificate for a machine that joins, with the profile `agent`. The same key may ask again.
+   * The certificate for a machine that joins, with the role of its token. The same key may ask again.
    *
    * @throws `pki/not-allowed`, also when another key has a valid certificate for this machine; `pki/malformed`
    */
@@ -63,15 +63,24 @@ export type ClusterAuthority = {
 }
 
 /** What a token says. `secret` is for the authority at `url`, after that has shown the certificate with this fingerprint. */
-export type JoinToken = { readonly url: string; readonly fingerprint: string; readonly secret: string }
+export type JoinToken = {
+  readonly url: string
+  readonly fingerprint: string
+  readonly secret: string
+  readonly role: MachineRole
+}
+
+/** Stands in front of the end of a token, where the proof covers it. */
+const memberMark = 'store-'
+const roleIn = (secret: string): MachineRole => (secret.startsWith(memberMark) ? 'member' : 'agent')
 
 /** @throws `pki/malformed` */
 export function readJoinToken(text: string): JoinToken {
   const [, url, fingerprint, secret] =
-    /^(https:\/\/[^\s#]+)#([0-9a-f]{64})\.(\d{1,12}\.[\w-]{43})$/.exec(text.trim()) ?? []
+    /^(https:\/\/[^\s#]+)#([0-9a-f]{64})\.((?:store-)?\d{1,12}\.[\w-]{43})$/.exec(text.trim()) ?? []
   if (url === undefined || fingerprint === undefined || secret === undefined)
     throw new PkiError('pki/malformed', 'this is no token', { hint: 'copy the whole line, from https:// to its end' })
-  return { url, fingerprint, secret }
+  return { url, fingerprint, secret, role: roleIn(secret) }
 }
 
 /** Makes the authority; the folder above must be there. @throws `pki/exists`, `pki/not-found` */
@@ -122,17 +131,18 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
 
   return {
     certificate,
-    createToken: (url, lifetimeMs, now = new Date()) => {
-      const expires = String(Math.floor((now.getTime() + lifetimeMs) / 1000))
-      return `${url}#${certificate.fingerprint}.${expires}.${proofOf(expires).toString('base64url')}`
+    createToken: (url, lifetimeMs, now = new Date(), role = 'agent') => {
+      const terms = `${role === 'member' ? memberMark : ''}${Math.floor((now.getTime() + lifetimeMs) / 1000)}`
+      return `${url}#${certificate.fingerprint}.${terms}.${proofOf(terms).toString('base64url')}`
     },
     async admit({ secret, request, machine, names, lifetimeMs, now = new Date() }) {
-      const [expires = '', proof = ''] = secret.split('.')
+      const [terms = '', proof = ''] = secret.split('.')
       const shown = Buffer.from(proof, 'base64url')
-      const expected = proofOf(expires)
+      const expected = proofOf(terms)
       if (shown.length !== expected.length || !timingSafeEqual(shown, expected))
         throw refusal('the token is not of this cluster', 'make a new one')
-      if (Number(expires) * 1000 < now.getTime()) throw refusal('the token has expired', 'make a new one')
+      if (Number(terms.replace(memberMark, '')) * 1000 < now.getTime())
+        throw refusal('the token has expired', 'make a new one')
       const asked = readRequest(request)
       const key = keyIdOf(asked.publicKey)
       if ((await readRevokedKeys()).has(key))
@@ -140,7 +150,9 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
       const before = (await machines()).find((one) => one.machine === machine)?.certificate
       if (before !== undefined && before.notAfter > now && keyIdOf(before.publicKey) !== key)
         throw refusal(`there is a machine ${machine} with another key`, 'if it was installed anew, revoke it first')
-      return await keep(signRequest(authority, asked, { profile: 'agent', subject: machine, names, lifetimeMs, now }))
+      return await keep(
+        signRequest(authority, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
+      )
     },
     machines,
     async renew(old, lifetimeMs, now = new Date()) {
@@ -176,7 +188,7 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
     },
     async learn(one) {
       const isKnown = known.has(`${one.serial}.crt`) || (await issued.list()).includes(`${one.serial}.crt`)
-      if (!isKnown && roleOf(one)?.role === 'agent' && isIssuedBy(one, certificate)) await keep(one)
+      if (!isKnown && isMachineRole(roleOf(one)?.role) && isIssuedBy(one, certificate)) await keep(one)
     },
   }
 }
@@ -186,7 +198,7 @@ const isCertificateFile = (name: string): boolean => /^[0-9a-f]+\.crt$/.test(nam
 const machineOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
 
 /** Whoever has the authority's key can check a token, and nobody else can make one: the store has nothing to steal. */
-function createProof(key: KeyObject): (expires: string) => Buffer {
+function createProof(key: KeyObject): (terms: string) => Buffer {
   const secret = Buffer.from(hkdfSync('sha256', key.export({ type: 'pkcs8', format: 'der' }), '', 'join token', 32))
-  return (expires) => createHmac('sha256', secret).update(expires).digest()
+  return (terms) => createHmac('sha256', secret).update(terms).digest()
 }

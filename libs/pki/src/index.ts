@@ -51,7 +51,7 @@ export {
   type RevocationReason,
   readRevocationLists,
 } from './revocation.ts'
-export { type Role, roleOf } from './role.ts'
+export { type MachineRole, type Role, roleOf } from './role.ts'
 
 // For programs of ours that show certificates to people, or log who came.
 

@@ -5,9 +5,14 @@
 import type { AlternativeName } from './alternative-names.ts'
 import type { Certificate } from './certificate.ts'
 
-const roles = ['agent', 'operator'] as const
+const roles = ['member', 'agent', 'operator'] as const
 
 export type Role = (typeof roles)[number]
+
+/** A `member` may keep the store. An `agent` only runs units. */
+export type MachineRole = Exclude<Role, 'operator'>
+
+export const isMachineRole = (role: Role | undefined): role is MachineRole => role === 'member' || role === 'agent'
 
 export const isRole = (name: string): name is Role => roles.some((role) => role === name)
 

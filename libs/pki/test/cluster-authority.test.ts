@@ -49,12 +49,20 @@ describe('a cluster authority', () => {
       revocationLists: [await authority.revocationList(undefined, now)],
     }
     expect(check(made, { ...options, purpose: 'client' })).toEqual([])
-    expect(check(made, { ...options, purpose: 'server', name: '10.0.0.12' })).toEqual([])
+    expect(check(made, { ...options, purpose: 'server', name: '10.0.0.12' })).toMatchObject([{ kind: 'wrong-purpose' }])
+  })
+
+  it('gives the certificate of a member for a token that was made for one', async () => {
+    const { secret, role } = readJoinToken(authority.createToken(url, dayMs, now, 'member'))
+    const made = await join1(await requestOf('keeper'), secret)
+    expect([role, roleOf(made)]).toEqual(['member', { role: 'member', holder: 'keeper' }])
+    expect(check(made, { authorities: [authority.certificate], now, purpose: 'server', name: '10.0.0.12' })).toEqual([])
+    await expect(join1(await requestOf('late'), secret, after(2))).rejects.toThrow('the token has expired')
   })
 
   it('its token names the place and the fingerprint, and another process with the folder knows it', async () => {
     const { secret, ...rest } = readJoinToken(` ${tokenAt()}\n`)
-    expect(rest).toEqual({ url, fingerprint: authority.certificate.fingerprint })
+    expect(rest).toEqual({ url, fingerprint: authority.certificate.fingerprint, role: 'agent' })
     const again = await openClusterAuthority(folder)
     const asked = await requestOf('m2')
     await expect(again.admit({ ...asked, secret, names: [], lifetimeMs: dayMs, now })).resolves.toHaveProperty(
@@ -65,6 +73,7 @@ describe('a cluster authority', () => {
 
   it.each([
     ['of another time', (secret: string) => secret.replace(/^\d/, '9'), 'the token is not of this cluster'],
+    ['changed into one for a member', (secret: string) => `store-${secret}`, 'the token is not of this cluster'],
     ['cut off', (secret: string) => secret.slice(0, -4), 'the token is not of this cluster'],
     ['without a proof', (secret: string) => secret.replace(/\..*/, ''), 'the token is not of this cluster'],
     ['empty', () => '', 'the token is not of this cluster'],

@@ -297,7 +297,7 @@ function trustCommands({ fleetctl }: LocalPrograms, signal: AbortSignal) {
       await type(machine, ['cluster', 'init', machine.address, '--port', port, ...giveId(machine)])
     },
     async createToken(machine: LocalMachine): Promise<string> {
-      return (await type(machine, ['token', 'create'])).split("'")[1] ?? ''
+      return (await type(machine, ['token', 'create', '--store'])).split("'")[1] ?? ''
     },
     async join(machine: LocalMachine, token: string): Promise<void> {
       await type(machine, ['cluster', 'join', machine.address, ...giveId(machine)], token)

@@ -103,7 +103,10 @@ it('machines join by a token, get new certificates while they run, and are shut 
   expect(await second.fleetctl(['cluster', 'join', ...second.machineId], token)).toMatchObject({ exit: 0 })
   const ports = await threeFreePorts()
   const keepsStore = ['--store', '--port', String(ports), ...third.machineId]
-  expect(await third.fleetctl(['cluster', 'join', ...keepsStore], token)).toMatchObject({ exit: 0 })
+  const forAgents = await third.fleetctl(['cluster', 'join', ...keepsStore], token)
+  expect([forAgents.exit, forAgents.stderr]).toEqual([1, expect.stringContaining('token create --store')])
+  const [, storeToken] = (await first.fleetctl(['token', 'create', '--store'])).stdout.split("'")
+  expect(await third.fleetctl(['cluster', 'join', ...keepsStore], storeToken)).toMatchObject({ exit: 0 })
   second.start()
   const stopThird = third.start()
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))

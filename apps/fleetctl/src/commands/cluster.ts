@@ -52,11 +52,11 @@ async function init(context: Context, { flags }: Invocation, address: string): P
   const authority = existsSync(joinPath(folders.authority, 'ca.crt'))
     ? await openClusterAuthority(folders.authority)
     : await createClusterAuthority(folders.authority, `cluster ${randomBytes(4).toString('hex')}`)
-  const { secret } = readJoinToken(authority.createToken(joins, minuteMs))
+  const { secret } = readJoinToken(authority.createToken(joins, minuteMs, new Date(), 'member'))
   const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: monthMs })
   const { pem: revoked } = await authority.revocationList()
   await writeCertificates(folders, { certificate: certificate.pem, authority: authority.certificate.pem, revoked })
-  await conf.add({
+  await conf.set({
     trust_dir: folders.trust,
     store_dir: folders.store,
     store_listen: client,
@@ -84,27 +84,38 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     await machineIdOf(context, flags),
     await openFleetConf(flags.text('config')),
   ]
-  const isMember = conf.get('trust_dir') !== undefined
-  if (!isMember) conf.refuse(writtenKeys)
+  const [hasJoined, keptStore] = [conf.get('trust_dir') !== undefined, conf.get('store_dir') !== undefined]
+  const keepsStore = keptStore || flags.boolean('store')
+  if (!hasJoined) conf.refuse(writtenKeys)
   // Not in argv, where every user of the machine could read it.
   const token = readJoinToken(await context.ask('Paste the token:\n'))
+  if (keepsStore && token.role !== 'member')
+    throw new SettingsError('fleetctl/invalid-settings', 'this token is not for machines that keep the store', {
+      hint: 'nothing was changed; make one with "fleetctl token create --store"',
+    })
   const { keyText, request } = await requestFor(machine, folders)
   const joined = await askToJoin(token, { machine, request }, address)
   await writeCertificates(folders, joined)
-  if (isMember) {
+  if (hasJoined && keepsStore === keptStore) {
     context.io.stdout.write('This machine has a new certificate. Its configuration stays as it is.\n')
     return exitCodes.done
   }
   const tls = { ca: joined.authority, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.number('port'))
-  const keepsStore = flags.boolean('store')
   const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
-  await conf.add({
+  await conf.set({
     trust_dir: folders.trust,
     ...(keepsStore
-      ? { store_dir: folders.store, store_listen: client, peers: peerUrls.join(), peer_address: peer }
+      ? {
+          store_dir: folders.store,
+          store_listen: client,
+          peers: peerUrls.join(),
+          peer_address: peer,
+          etcd_servers: undefined,
+        }
       : { etcd_servers: clientUrls.join() || joined.store }),
   })
   context.io.stdout.write(`This machine is in the cluster of ${token.url}.\n`)
+  if (hasJoined) context.io.stdout.write('It keeps the store after: systemctl restart fleetd\n')
   return exitCodes.done
 }

@@ -18,8 +18,9 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
       throw new SettingsError('fleetctl/invalid-settings', `${flags.text('config')} does not set join_listen`, {
         hint: 'set it to https://ADDRESS:PORT of this machine, and restart fleetd',
       })
-    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()))
-    const store = flags.boolean('store') ? ' --store' : ''
+    const role = flags.boolean('store') ? 'member' : 'agent'
+    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()), role)
+    const store = role === 'member' ? ' --store' : ''
     io.stdout.write(`echo '${token}' | fleetctl cluster join${store} && systemctl enable --now fleetd\n`)
     return exitCodes.done
   } catch (error) {

@@ -8,8 +8,8 @@ export type FleetConf = {
   readonly get: (key: string) => string | undefined
   /** @throws SettingsError naming the first of these keys that is set */
   readonly refuse: (keys: readonly string[]) => void
-  /** Writes keys that are not set yet. */
-  readonly add: (settings: Readonly<Record<string, string>>) => Promise<void>
+  /** Writes keys in the place of their old lines; `undefined` only removes those. */
+  readonly set: (settings: Readonly<Record<string, string | undefined>>) => Promise<void>
 }
 
 /** What a text sets, by key: as for fleetd, the last line of a key counts. */
@@ -34,11 +34,17 @@ export async function openFleetConf(path: string): Promise<FleetConf> {
           hint: 'remove that line, and try again; nothing was changed',
         })
     },
-    async add(settings) {
-      const lines = Object.entries(settings).map(([key, value]) => `${key} = "${value}"\n`)
+    async set(settings) {
+      const lines = Object.entries(settings).map(([key, value]) => (value === undefined ? '' : `${key} = "${value}"\n`))
+      const old = parseConfigFile(text).entries.filter(({ key }) => Object.hasOwn(settings, key))
+      const before = text.split('\n')
+      // A line that ends with a backslash goes on in the next.
+      const isOld = (at: number): boolean =>
+        old.some(({ line }) => line === at + 1) || (/\\\s*$/.test(before[at - 1] ?? '') && isOld(at - 1))
+      const kept = before.filter((_, at) => !isOld(at))
       const mode = text === '' ? 0o640 : (await stat(path)).mode & 0o777
       // At the top: behind a section, nothing is read.
-      await replaceFile(path, `${lines.join('')}${text === '' ? '' : `\n${text}`}`, mode)
+      await replaceFile(path, `${lines.join('')}${text === '' ? '' : `\n${kept.join('\n')}`}`, mode)
     },
   }
 }

@@ -36,7 +36,8 @@ export async function callerOf({ registry }: ApiContext, request: HttpRequest): 
   if (peer.kind === 'unix') return admin('local')
   const { certificate, isSecure = false } = peer
   const { role, commonName = '' } = certificate ?? {}
-  if (role?.role === 'agent') return { kind: 'user', name: `fleetd on ${role.holder}`, roles: [`agent:${role.holder}`] }
+  if (role !== undefined && role.role !== 'operator')
+    return { kind: 'user', name: `fleetd on ${role.holder}`, roles: [`agent:${role.holder}`] }
   const name = role?.holder ?? commonName
   const rules = await registry.readAccess(signal)
   if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
