@@ -6,7 +6,7 @@ import type { Logger } from '@cluster/prelude'
 import type { ListenAddress } from './address.ts'
 import type { BrowserAccess } from './browser-guard.ts'
 import type { Capacity } from './capacity.ts'
-import type { HttpPeer } from './handler.ts'
+import type { HttpHeaders, HttpPeer } from './handler.ts'
 import { exchangeLimits } from './limits.ts'
 import type { TlsOptions } from './tls.ts'
 
@@ -21,6 +21,8 @@ export interface Exchange {
   readonly target: string
   /** The first value of a header, by its lower-case name. One character a byte. */
   header(name: string): string | undefined
+  /** All of them, as sent. */
+  headers(): HttpHeaders
   /** The whole body, empty for none. Valid until the answer has begun. */
   readonly body: Uint8Array
   /** The body was longer than the listener's limit: `body` is its beginning, and the connection closes after the answer. */

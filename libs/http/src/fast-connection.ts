@@ -9,7 +9,7 @@ import type { BrowserGuard } from './browser-guard.ts'
 import type { Capacity, Guest } from './capacity.ts'
 import type { Deadlines } from './deadlines.ts'
 import type { AnswerStream, Exchange, ExchangeHandler, ExchangeLimits } from './exchange.ts'
-import type { HttpPeer } from './handler.ts'
+import type { HttpHeaders, HttpPeer } from './handler.ts'
 import type { MemoryHolder } from './memory-budget.ts'
 import {
   badRequest,
@@ -638,6 +638,12 @@ class FastExchange implements Exchange, AnswerStream {
 
   header(name: string): string | undefined {
     return fieldOf(this.#block, name)
+  }
+
+  headers(): HttpHeaders {
+    const { text, positions } = this.#block
+    const part = (at: number): string => text.slice(positions[at], positions[at + 1])
+    return Array.from({ length: positions.length / 4 }, (_, field) => [part(4 * field), part(4 * field + 2)] as const)
   }
 
   respond(status: number, head: string, body: string | Uint8Array): void {

@@ -20,6 +20,10 @@ import type { TlsOptions } from './tls.ts'
 export type FetchRequest = {
   /** `http://…` or `https://…`; with `socketPath` the host is only a header. */
   readonly url: string
+  /** Sent as it is, in place of the path and query of `url`. */
+  readonly target?: string | undefined
+  /** For https: a connection that leads to the server. */
+  readonly tunnel?: Socket | undefined
   /** Default `GET`. */
   readonly method?: string | undefined
   readonly headers?: HttpHeaders | undefined
@@ -28,8 +32,12 @@ export type FetchRequest = {
   readonly socketPath?: string | undefined
   /** Ask from this address of the machine, if it has several. */
   readonly localAddress?: string | undefined
-  /** From the call to the head of the answer, connecting included. Default 10 s. */
+  /** From the call to the head of the answer, connecting included. Default 10 s; may be `Infinity`. */
   readonly timeToHeadersMs?: number | undefined
+  /** From the call until there is a connection. Default: no limit of its own. */
+  readonly timeToConnectMs?: number | undefined
+  /** From the call until the whole request is sent. Default: no limit of its own. */
+  readonly timeToSendMs?: number | undefined
   /** Longest silence inside the body of the answer. Default 10 s; `Infinity` for a long poll. */
   readonly idleTimeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
@@ -148,6 +156,8 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
       headers: flatten(headers, body, url),
       ...(socketPath === undefined ? {} : { socketPath }),
       ...(localAddress === undefined ? {} : { localAddress }),
+      ...(request.target === undefined ? {} : { path: request.target }),
+      ...(request.tunnel === undefined ? {} : { socket: request.tunnel }),
     }
     const target = socketPath === undefined ? url : new URL(`http://localhost${url.pathname}${url.search}`)
     const outgoing: NodeRequest = way.request(target, { ...options, agent: way.agent })
@@ -164,18 +174,25 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
       }
     })
 
-    const timer = setTimeout(() => {
+    const giveUp = (afterMs: number): void => {
       const code = isConnected ? 'http/timeout' : 'http/connect-timeout'
       const what = isConnected ? 'did not answer' : 'could not be connected to'
       const hint = 'check that the server is not overloaded or stopped, and the network between'
-      outgoing.destroy(new HttpError(code, `${place} ${what} within ${timeToHeadersMs} ms`, { hint }))
-    }, timeToHeadersMs)
+      outgoing.destroy(new HttpError(code, `${place} ${what} within ${afterMs} ms`, { hint }))
+    }
+    const limit = (ms: number | undefined, isDone: () => boolean) =>
+      ms === undefined || ms === Number.POSITIVE_INFINITY ? undefined : setTimeout(() => isDone() || giveUp(ms), ms)
+    const timers = [
+      limit(request.timeToConnectMs, () => isConnected),
+      limit(request.timeToSendMs, () => outgoing.writableFinished),
+      limit(timeToHeadersMs, () => false),
+    ]
     const onAbort = (): void => {
       outgoing.destroy(abortedError(place))
     }
     signal?.addEventListener('abort', onAbort, { once: true })
     const settleHead = (): void => {
-      clearTimeout(timer)
+      for (const timer of timers) clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
     }
 

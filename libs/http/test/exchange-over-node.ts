@@ -230,6 +230,10 @@ class NodeExchange implements Exchange, AnswerStream {
     return fieldIn(this.#context.incoming, name)
   }
 
+  headers() {
+    return Object.entries(this.#context.incoming.headers).map(([name, value]) => [name, String(value)] as const)
+  }
+
   respond(status: number, head: string, body: string | Uint8Array): void {
     if (this.#state === 'gone') return
     assert(this.#state === 'open', 'an exchange is answered once')

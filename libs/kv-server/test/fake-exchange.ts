@@ -51,6 +51,10 @@ export class FakeExchange implements Exchange {
     return this.#headers[name]
   }
 
+  headers() {
+    return Object.entries(this.#headers)
+  }
+
   respond(status: number, head: string, body: string | Uint8Array): void {
     this.#begin(status, head)
     this.chunks.push(textOfChunk(body))

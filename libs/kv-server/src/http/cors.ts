@@ -2,7 +2,7 @@
  * Cross-origin headers for browsers (`--cors`): added to every answer if the origin is listed, or `*` is
  * (docs/rules/etcd-v2.md §3).
  */
-import type { AnswerStream, Exchange, HttpPeer } from '@cluster/http'
+import type { AnswerStream, Exchange, HttpHeaders, HttpPeer } from '@cluster/http'
 
 /** What puts the headers on the answers of an exchange whose origin may ask. With no origins it changes nothing. */
 export function createCors(origins: readonly string[]): (exchange: Exchange) => Exchange {
@@ -49,6 +49,10 @@ class CorsExchange implements Exchange {
 
   header(name: string): string | undefined {
     return this.#exchange.header(name)
+  }
+
+  headers(): HttpHeaders {
+    return this.#exchange.headers()
   }
 
   respond(status: number, head: string, body: string | Uint8Array): void {
