@@ -1,9 +1,6 @@
 /** From a configuration to a running server: adapters, listeners, figures. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { Metrics } from '@cluster/daemon'
 import {
-  createHttpClient,
   followTlsFiles,
   hostOf,
   type ListenAddress,
@@ -11,7 +8,7 @@ import {
   type TlsOptions,
   tlsWarnings,
 } from '@cluster/http'
-import { findCluster, type JoinedCluster, openServer, type Server, type ServerOptions } from '@cluster/kv-server'
+import { findRole, openProxy, openServer, type Server, type ServerOptions, type StoreProxy } from '@cluster/kv-server'
 import type { Clock, Logger } from '@cluster/prelude'
 import { ownCertificate } from './auto-tls.ts'
 import type { KvdConfig } from './config.ts'
@@ -30,8 +27,8 @@ export type Surroundings = {
   readonly onFatal: (error: Error) => void
 }
 
-/** Opens the store and its listeners. Errors as `openServer`, and `http/tls-file`. */
-export async function composeKvd(config: KvdConfig, surroundings: Surroundings): Promise<Server> {
+/** Opens the store or a proxy, and its listeners. Errors as `findRole` and `openServer`, and `http/tls-file`. */
+export async function composeKvd(config: KvdConfig, surroundings: Surroundings): Promise<Server | StoreProxy> {
   const { log, metrics, clock, workerFile, processFacts, setDebug, signal, onFatal } = surroundings
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
@@ -40,16 +37,29 @@ export async function composeKvd(config: KvdConfig, surroundings: Surroundings):
   if (config.listenClientUrls.some((url) => url.startsWith('https:'))) {
     for (const warning of await tlsWarnings(clientFiles, httpsNames(config), clock.nowMs())) log.warn(warning)
   }
-  return openServer({
-    directory: config.dataDirectory,
+  const { dataDirectory: directory, name, peerUrls, source, intent } = config
+  const role = await findRole({ directory, name, peerUrls, source, intent, peerTls, log, signal })
+  const common = {
+    directory,
     listen: listenOn(config.listenClientUrls, tls),
+    corsOrigins: config.corsOrigins,
+    access: {
+      hosts: config.hostWhitelist,
+      hostsEverywhere: config.hostWhitelist.length > 0,
+      settings: { hosts: '--host-whitelist', origins: '--cors' },
+    },
+    log,
+    meter: metrics.meter,
+    renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
+  }
+  if (role.kind === 'proxy') return openProxy({ ...common, ...config.proxy, peerUrls: role.peerUrls, peerTls })
+  return openServer({
+    ...common,
     member: {
-      name: config.name,
-      peerUrls: config.peerUrls,
+      name,
       clientUrls: config.advertiseClientUrls,
       clusterToken: config.clusterToken,
-      founders: config.founders,
-      joins: await clusterToJoin(config, peerTls),
+      ...role.member,
       isForcedNewCluster: config.isForcedNewCluster,
     },
     peerPort: config.listenPeerUrls.length === 0 ? undefined : { listen: listenOn(config.listenPeerUrls, peerTls) },
@@ -62,16 +72,7 @@ export async function composeKvd(config: KvdConfig, surroundings: Surroundings):
     },
     timing: { heartbeatMs: config.heartbeatMs, electionMs: config.electionTimeoutMs },
     proposalTimeoutMs: 5000 + 2 * config.electionTimeoutMs,
-    corsOrigins: config.corsOrigins,
-    access: {
-      hosts: config.hostWhitelist,
-      hostsEverywhere: config.hostWhitelist.length > 0,
-      settings: { hosts: '--host-whitelist', origins: '--cors' },
-    },
-    log,
-    meter: metrics.meter,
     clock,
-    renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
     setLogLevel: (level) => setDebug(level === 'debug' || level === 'trace'),
     processFacts,
     serverVersion: etcdVersion,
@@ -102,17 +103,6 @@ const readPeerTls = async (files: KvdConfig['tls']) => ({
 const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): readonly string[] => {
   const urls = [...advertiseClientUrls, ...listenClientUrls].filter((url) => url.startsWith('https:'))
   return [...new Set(urls.map(hostOf))].filter((name) => name !== '0.0.0.0' && name !== '::')
-}
-
-/** What a member must know that has no log yet; later it knows more than its flags. */
-async function clusterToJoin(
-  { dataDirectory, isJoining, founders, peerUrls }: KvdConfig,
-  tls: TlsOptions | undefined,
-): Promise<JoinedCluster | undefined> {
-  if (!isJoining || existsSync(join(dataDirectory, 'log'))) return undefined
-  await using client = createHttpClient({ tls })
-  const others = founders.flat().filter((url) => !peerUrls.includes(url))
-  return findCluster({ peerUrls, others, client })
 }
 
 const listenOn = (urls: readonly string[], tls: TlsOptions | undefined) =>

@@ -5,7 +5,7 @@ import { readFlags } from './flags.ts'
 function config(...argv: readonly string[]) {
   const outcome = readFlags(argv, {}, '')
   if (outcome.kind !== 'run') throw new Error(`${argv.join(' ')}: ${outcome.kind}`)
-  return configOf(outcome.settings)
+  return configOf(outcome.settings, (directory) => directory === 'used')
 }
 
 const urls = ['--listen-client-urls', 'https://127.0.0.1:1', '--advertise-client-urls', 'https://127.0.0.1:1']
@@ -25,8 +25,16 @@ describe('a configuration', () => {
         advertiseClientUrls: ['http://localhost:2379', 'http://localhost:4001'],
         peerUrls: ['http://localhost:2380', 'http://localhost:7001'],
         clusterToken: 'etcd-cluster',
-        founders: [['http://localhost:2380', 'http://localhost:7001']],
-        isJoining: false,
+        source: { kind: 'list', members: [['http://localhost:2380', 'http://localhost:7001']] },
+        intent: 'found',
+        proxy: {
+          isReadOnly: false,
+          failureWaitMs: 5000,
+          refreshMs: 30_000,
+          dialTimeoutMs: 1000,
+          writeTimeoutMs: 5000,
+          readTimeoutMs: 0,
+        },
         listenPeerUrls: [],
         peerTls: {
           certFile: undefined,
@@ -69,7 +77,7 @@ describe('a configuration', () => {
     expect(config('--initial-cluster', all, ...own)).toMatchObject({
       value: {
         peerUrls: ['http://h:1'],
-        founders: [['http://h:1'], ['http://h:2', 'http://h:4'], ['http://h:3']],
+        source: { members: [['http://h:1'], ['http://h:2', 'http://h:4'], ['http://h:3']] },
         listenPeerUrls: ['http://0.0.0.0:1'],
         warnings: [
           expect.stringContaining('data-dir'),
@@ -78,6 +86,23 @@ describe('a configuration', () => {
       },
     })
   })
+
+  it('of a proxy needs no place in the list, advertises nothing, and opens no peer port', () =>
+    expect(
+      config(
+        '--proxy',
+        'readonly',
+        '--initial-cluster',
+        'a=http://h:1,b=http://h:2',
+        '--listen-client-urls',
+        'http://h:3',
+      ),
+    ).toMatchObject({
+      value: { intent: 'proxy', proxy: { isReadOnly: true }, listenPeerUrls: [] },
+    }))
+
+  it('of a member that has a log may have a list that is out of date', () =>
+    expect(config('--data-dir', 'used', '--initial-cluster', 'a=http://h:1,b=http://h:2').ok).toBe(true))
 
   it.each([
     [
@@ -108,12 +133,14 @@ describe('a configuration', () => {
       '-initial-cluster-state existing needs the other members in -initial-cluster',
     ],
     [['--initial-cluster-state', 'old'], '-initial-cluster-state old must be new or existing'],
-    [['--proxy', 'on'], '-proxy on asks for a proxy, which kvd cannot do yet: point clients at the members'],
+    [['--proxy', 'on', '--initial-cluster', 'a=h:1'], '-initial-cluster: parse "h:1": missing protocol scheme'],
     [['--proxy', 'maybe'], '-proxy maybe must be off, on or readonly'],
     [
-      ['--discovery', 'http://h/x'],
-      '-discovery asks for discovery, which kvd cannot do yet: name all members in -initial-cluster',
+      ['--discovery', 'http://h/new?size=3'],
+      '-discovery must be http://HOST/PATH or https://HOST/PATH, without a password or a query',
     ],
+    [['--discovery-proxy', 'socks5://h:1'], '-discovery-proxy must be http://HOST:PORT, without a password'],
+    [['--discovery-fallback', 'wait'], '-discovery-fallback wait must be proxy or exit'],
     [
       ['--discovery', 'http://h/x', '--discovery-srv', 'd'],
       'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery" or "discovery-srv"',

@@ -3,7 +3,9 @@
  * Pure.
  */
 import { flagName } from '@cluster/daemon'
+import type { ClusterSource, ProxySettings, RoleOptions } from '@cluster/kv-server'
 import { err, ok, type Result } from '@cluster/prelude'
+import { urlsProblem } from './flag-kinds.ts'
 import type { Settings } from './flags.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
@@ -20,10 +22,10 @@ export type KvdConfig = {
   readonly advertiseClientUrls: readonly string[]
   readonly peerUrls: readonly string[]
   readonly clusterToken: string
-  /** The peer URLs of each founding member. */
-  readonly founders: readonly (readonly string[])[]
-  /** Joins a running cluster instead of founding one. */
-  readonly isJoining: boolean
+  readonly source: ClusterSource
+  readonly intent: RoleOptions['intent']
+  /** Also for one that was to be a member, and has found the cluster full. */
+  readonly proxy: ProxySettings
   /** Where to listen for other members; empty for a member that is alone. */
   readonly listenPeerUrls: readonly string[]
   readonly peerTls: TlsFiles
@@ -49,13 +51,23 @@ type TlsFiles = {
   readonly isAuto: boolean
 }
 
-/** The reason is for `error verifying flags, REASON. See 'kvd --help'.` */
-export function configOf({ values, sources }: Settings): Result<KvdConfig, string> {
+/**
+ * The reason is for `error verifying flags, REASON. See 'kvd --help'.`
+ *
+ * @param hasLog whether a member has run on a data directory; its log knows the cluster better than the flags do
+ */
+export function configOf(
+  { values, sources }: Settings,
+  hasLog: (directory: string) => boolean,
+): Result<KvdConfig, string> {
   const isGiven = (name: keyof Settings['sources']): boolean => sources[name].kind !== 'default'
   const { name, heartbeatInterval, electionTimeout, listenClientUrls } = values
 
-  const unsupported = unsupportedFlag(values, isGiven)
-  if (unsupported !== undefined) return err(unsupported)
+  const dataDirectory = unlessEmpty(values.dataDir) ?? `${name}.etcd`
+  const badChoice = choiceProblem(values, isGiven)
+  if (badChoice !== undefined) return err(badChoice)
+  const intent = values.proxy !== 'off' ? 'proxy' : values.initialClusterState === 'existing' ? 'join' : 'found'
+  const mayBeProxy = intent === 'proxy' || (values.discovery !== '' && values.discoveryFallback === 'proxy')
   if (5 * heartbeatInterval > electionTimeout) {
     return err(
       `-election-timeout[${electionTimeout}ms] should be at least as 5 times as -heartbeat-interval[${heartbeatInterval}ms]`,
@@ -64,7 +76,7 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
   if (electionTimeout > 50_000) {
     return err(`-election-timeout[${electionTimeout}ms] is too long, and should be set less than 50000ms`)
   }
-  if (isGiven('listenClientUrls') && !isGiven('advertiseClientUrls')) {
+  if (isGiven('listenClientUrls') && !isGiven('advertiseClientUrls') && !mayBeProxy) {
     return err('-advertise-client-urls is required when -listen-client-urls is set explicitly')
   }
   if (listenClientUrls.length === 0) return err('-listen-client-urls names no URL')
@@ -73,8 +85,12 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
     return err('-wal-dir cannot be used: the log is part of the data directory; leave the flag out, or move -data-dir')
   }
   const initial = initialCluster(values.initialCluster, isGiven('initialCluster') ? undefined : name, peerUrls)
-  const disagreement = clusterProblem(initial, name, peerUrls)
+  const source = sourceOf(values, initial)
+  const mustBeListed = source.kind === 'list' && intent !== 'proxy' && !hasLog(dataDirectory)
+  const disagreement = mustBeListed ? clusterProblem(initial, name, peerUrls) : undefined
   if (disagreement !== undefined) return err(disagreement)
+  const badUrl = urlsProblem(initial.map(([, url]) => url))
+  if (badUrl !== undefined) return err(`-initial-cluster: ${badUrl}`)
 
   const [certFile, keyFile, caFile] = [values.certFile, values.keyFile, values.caFile].map(unlessEmpty)
   const hasHttps = listenClientUrls.some((url) => url.startsWith('https:'))
@@ -87,15 +103,12 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
   if (isClientCertRequired && trustedCaFile === undefined) return err('-client-cert-auth needs -trusted-ca-file')
   const crlFile = unlessEmpty(values.clientCrlFile)
   if (crlFile !== undefined && !isClientCertRequired) return err('-client-crl-file needs -client-cert-auth')
-  const founders = [...new Set(initial.map(([member]) => member))].map((member) =>
-    initial.filter(([one]) => one === member).map(([, url]) => url),
-  )
-  const isJoining = values.initialClusterState === 'existing'
-  if (isJoining && founders.length === 1) {
+  const isAlone = source.kind === 'list' && source.members.length < 2
+  if (intent === 'join' && isAlone) {
     return err('-initial-cluster-state existing needs the other members in -initial-cluster')
   }
   // A member that is told where to listen for others may get some later.
-  const listenPeerUrls = founders.length > 1 || isGiven('listenPeerUrls') ? values.listenPeerUrls : []
+  const listenPeerUrls = intent !== 'proxy' && (!isAlone || isGiven('listenPeerUrls')) ? values.listenPeerUrls : []
   const peerTls = {
     certFile: unlessEmpty(values.peerCertFile),
     keyFile: unlessEmpty(values.peerKeyFile),
@@ -129,8 +142,8 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
       ),
     ...Object.entries(sources)
       .flatMap(([one, { kind }]) => (kind === 'default' ? [] : [flagName(one)]))
-      .filter((one) => withoutEffect.test(one) || (listenPeerUrls.length === 0 && onlyWithOthers.test(one)))
-      .map((one) => `-${one} has no effect${listenPeerUrls.length === 0 ? ' on a single member' : ''}`),
+      .filter((one) => intent !== 'proxy' && listenPeerUrls.length === 0 && onlyWithOthers.test(one))
+      .map((one) => `-${one} has no effect on a single member`),
     ...(isOpenToAll(listenClientUrls, isClientCertRequired)
       ? [
           'other machines can reach the client URLs without a certificate: unless there are users and rights, whoever does can change everything',
@@ -145,7 +158,7 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
   ]
   return ok({
     name,
-    dataDirectory: unlessEmpty(values.dataDir) ?? `${name}.etcd`,
+    dataDirectory,
     snapshotCount: values.snapshotCount || 10_000,
     snapshotsMax: values.maxSnapshots,
     heartbeatMs: heartbeatInterval || 100,
@@ -154,8 +167,16 @@ export function configOf({ values, sources }: Settings): Result<KvdConfig, strin
     advertiseClientUrls: values.advertiseClientUrls,
     peerUrls,
     clusterToken: values.initialClusterToken,
-    founders,
-    isJoining,
+    source,
+    intent,
+    proxy: {
+      isReadOnly: values.proxy === 'readonly',
+      failureWaitMs: values.proxyFailureWait,
+      refreshMs: values.proxyRefreshInterval,
+      dialTimeoutMs: values.proxyDialTimeout,
+      writeTimeoutMs: values.proxyWriteTimeout,
+      readTimeoutMs: values.proxyReadTimeout,
+    },
     listenPeerUrls,
     peerTls,
     isStrictReconfiguration: values.strictReconfigCheck,
@@ -176,26 +197,55 @@ const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): bo
       !(url.startsWith('https:') && isClientCertRequired) && !/^(unix:|\w+:\/\/(localhost|127\.|\[::1\]))/.test(url),
   )
 
-const withoutEffect = /^(proxy-.*|discovery-(fallback|proxy))$/
 const onlyWithOthers = /^peer-(cert-file|key-file|client-cert-auth|trusted-ca-file|ca-file|crl-file|auto-tls)$/
 
-/** What is asked for but cannot be done. */
-function unsupportedFlag(
-  { initialCluster, discovery, discoverySrv, proxy, initialClusterState }: Settings['values'],
+/** What is wrong with the flags that say how the cluster is found. */
+function choiceProblem(
+  {
+    initialCluster,
+    discovery,
+    discoverySrv,
+    discoveryFallback,
+    discoveryProxy,
+    proxy,
+    initialClusterState,
+  }: Settings['values'],
   isGiven: (name: keyof Settings['sources']) => boolean,
 ): string | undefined {
-  const notYet = 'which kvd cannot do yet'
   const ways = [initialCluster !== '' && isGiven('initialCluster'), discovery !== '', discoverySrv !== '']
   if (ways.filter(Boolean).length > 1) {
     return 'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery" or "discovery-srv"'
   }
-  if (discovery !== '') return `-discovery asks for discovery, ${notYet}: name all members in -initial-cluster`
-  if (discoverySrv !== '') return `-discovery-srv asks for discovery, ${notYet}: name all members in -initial-cluster`
+  if (discovery !== '' && !(URL.canParse(discovery) && /^https?:\/\/[^@?#]+$/.test(discovery))) {
+    return '-discovery must be http://HOST/PATH or https://HOST/PATH, without a password or a query'
+  }
+  if (
+    discoveryProxy !== '' &&
+    !(URL.canParse(withScheme(discoveryProxy)) && /^(http:\/\/)?[^@/]+\/?$/.test(discoveryProxy))
+  ) {
+    return '-discovery-proxy must be http://HOST:PORT, without a password'
+  }
+  if (!['proxy', 'exit'].includes(discoveryFallback))
+    return `-discovery-fallback ${discoveryFallback} must be proxy or exit`
   if (!['off', 'on', 'readonly'].includes(proxy)) return `-proxy ${proxy} must be off, on or readonly`
-  if (proxy !== 'off') return `-proxy ${proxy} asks for a proxy, ${notYet}: point clients at the members`
   if (initialClusterState !== 'new' && initialClusterState !== 'existing')
     return `-initial-cluster-state ${initialClusterState} must be new or existing`
   return undefined
+}
+
+const withScheme = (url: string): string => (url.includes('://') ? url : `http://${url}`)
+
+function sourceOf(
+  { discovery, discoverySrv, discoveryFallback, discoveryProxy }: Settings['values'],
+  initial: readonly (readonly [name: string, url: string])[],
+): ClusterSource {
+  if (discoverySrv !== '') return { kind: 'srv', domain: discoverySrv }
+  if (discovery !== '') {
+    const webProxyUrl = discoveryProxy === '' ? undefined : withScheme(discoveryProxy)
+    return { kind: 'token', url: discovery, webProxyUrl, whenFull: discoveryFallback === 'exit' ? 'exit' : 'proxy' }
+  }
+  const names = [...new Set(initial.map(([name]) => name))]
+  return { kind: 'list', members: names.map((name) => initial.filter(([one]) => one === name).map(([, url]) => url)) }
 }
 
 /** Members and their URLs. A name given without `-initial-cluster` stands in the default list. */

@@ -71,7 +71,7 @@ function socketsProblem(sockets: readonly string[]): string | undefined {
 }
 
 /** What is wrong with a list of URLs: each needs scheme http or https, host and port, and no path. */
-function urlsProblem(all: readonly string[]): string | undefined {
+export function urlsProblem(all: readonly string[]): string | undefined {
   for (const url of all) {
     const [, scheme, rest] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? []
     if (scheme === undefined || rest === undefined) return `parse "${url}": missing protocol scheme`

@@ -49,19 +49,19 @@ const clustering = {
   strictReconfigCheck: toggle(
     'refuse a membership change if the members that have started would be no majority after it',
   ),
-  discovery: text('', 'refused: name all members in initial-cluster'),
-  discoveryFallback: text('proxy', 'no effect without discovery'),
-  discoveryProxy: text('', 'no effect without discovery'),
-  discoverySrv: text('', 'refused: name all members in initial-cluster'),
+  discovery: text('', 'URL at which the members of a new cluster meet; any running kvd makes one at /new?size=N'),
+  discoveryFallback: text('proxy', 'what to do if the cluster at the discovery URL is full: proxy or exit'),
+  discoveryProxy: text('', 'web proxy on the way to the discovery URL: http://HOST:PORT'),
+  discoverySrv: text('', 'domain whose SRV records _etcd-server._tcp or _etcd-server-ssl._tcp name the members'),
 }
 
 const proxy = {
-  proxy: text('off', 'off; on and readonly are refused: point clients at the members'),
-  proxyFailureWait: count(5000, 'no effect without a proxy'),
-  proxyRefreshInterval: count(30_000, 'no effect without a proxy'),
-  proxyDialTimeout: count(1000, 'no effect without a proxy'),
-  proxyWriteTimeout: count(5000, 'no effect without a proxy'),
-  proxyReadTimeout: count(0, 'no effect without a proxy'),
+  proxy: text('off', 'on: keep no data and pass requests on to the members; readonly: only GET requests'),
+  proxyFailureWait: count(5000, 'milliseconds for which a member that takes no connection is left out'),
+  proxyRefreshInterval: count(30_000, 'milliseconds between two looks at the list of members'),
+  proxyDialTimeout: count(1000, 'milliseconds to connect to a member; 0: no limit'),
+  proxyWriteTimeout: count(5000, 'milliseconds to send a request to a member; 0: no limit'),
+  proxyReadTimeout: count(0, 'milliseconds for which a member may be silent, also in a watch; 0: no limit'),
 }
 
 const security = {

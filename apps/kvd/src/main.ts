@@ -12,7 +12,7 @@ import {
   systemClock,
 } from '@cluster/daemon'
 import { fileDescriptorsMax } from '@cluster/http'
-import type { Server } from '@cluster/kv-server'
+import { hasLog, type Server } from '@cluster/kv-server'
 import { ClusterError, describeError, isClusterError, type Logger } from '@cluster/prelude'
 import { composeKvd } from './compose.ts'
 import { configOf, type KvdConfig } from './config.ts'
@@ -85,7 +85,7 @@ async function main(): Promise<void> {
     default:
       outcome satisfies never
   }
-  const read = configOf(outcome.settings)
+  const read = configOf(outcome.settings, hasLog)
   if (!read.ok) {
     startLog.say('E', `etcdmain: error verifying flags, ${read.error}. See 'kvd --help'.`)
     process.exitCode = 1
@@ -144,7 +144,9 @@ async function serve(
   })
   // Open requests are cut soon, as etcd does: clients ask another member, or again.
   onClose('the store', () => server.close(200))
-  announce(config, server.replica.status, server.replica.appliedTerm, log)
+  if ('replica' in server) announce(config, server.replica.status, server.replica.appliedTerm, log)
+  const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
+  for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
   await notifier.ready()
   await Promise.race([stopped, failed])
   log.say('N', `osutil: received ${signalTexts[host.askedBy() ?? ''] ?? 'terminated'} signal, shutting down...`)
@@ -191,7 +193,6 @@ function announce(
   if (term === 2 && isLeader) log.say('N', 'etcdserver: set the initial cluster version to 2.3')
   const urls = config.advertiseClientUrls.join(' ')
   log.say('I', `etcdserver: published {Name:${config.name} ClientURLs:[${urls}]} to cluster ${clusterId}`)
-  for (const url of config.listenClientUrls) log.say('I', `etcdmain: listening for client requests on ${url}`)
 }
 
 main().catch((error: unknown) => {

@@ -18,6 +18,10 @@ export type KvServerErrorCode =
   | 'kv-server/not-joined'
   /** Nobody in the cluster that a member is to join answers. */
   | 'kv-server/no-answer'
+  /** A discovery URL or SRV records do not lead to a cluster with this member. */
+  | 'kv-server/discovery-failed'
+  /** The data directory cannot be used for discovery, or by a proxy. */
+  | 'kv-server/data-directory'
   /** This member was removed from its cluster. */
   | 'kv-server/removed'
   /** The store did not come up: its first entries were not committed. */

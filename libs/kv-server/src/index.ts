@@ -5,6 +5,7 @@
  */
 
 export { identityOf, type MemberSettings } from './bootstrap.ts'
+export { type ClusterSource, type FoundRole, findRole, hasLog, type RoleOptions } from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
 export type { ProcessFacts } from './http/debug-vars.ts'
 export type { LogLevel } from './http/local-log.ts'
@@ -12,6 +13,7 @@ export type { MetricsText } from './http/metrics.ts'
 export { findCluster, type JoinedCluster, type JoinOptions } from './join-cluster.ts'
 export { type ListedMember, type MemberState, readMemberStates } from './member-states.ts'
 export { type EmbeddedMembers, type EmbeddedStore, type OpenStoreOptions, openStore } from './open-store.ts'
+export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } from './proxy/open-proxy.ts'
 export type { Replica, ReplicaStatus } from './replica/replica.ts'
 export type { SnapshotLimits } from './replica/snapshotter.ts'
 export { openServer, type Server, type ServerOptions } from './server.ts'

@@ -23,19 +23,19 @@ const answerMs = 5000
 /** @throws KvServerError `kv-server/not-joined`: this member was not added; `kv-server/no-answer`: nobody says so */
 export async function findCluster({ peerUrls, others, client }: JoinOptions): Promise<JoinedCluster> {
   const failures: string[] = []
+  let hasAnswer = false
   for (const url of others) {
     try {
-      const response = await client.fetch({ url: `${url}/members`, timeToHeadersMs: answerMs })
-      const text = await readText(response.body)
-      const clusterId = headerOf(response.headers, 'x-etcd-cluster-id')
-      if (response.status !== 200 || clusterId === undefined) throw new Error(`status ${response.status}`)
-      const members = decodeMembers(text)
+      const { clusterId, members } = await askForMembers(url, client)
       const self = members.find((member) => isSame(member.peerUrls, peerUrls))
       if (self !== undefined) return { memberId: self.id, clusterId, members }
+      // It may be behind: the next one may know better.
+      hasAnswer = true
     } catch (error) {
       failures.push(`${url}: ${describeError(error).join('; ')}`)
-      continue
     }
+  }
+  if (hasAnswer) {
     throw new KvServerError('kv-server/not-joined', `the cluster has no member with the peer URL ${peerUrls.join()}`, {
       hint: `add it first: kvctl member add NAME ${peerUrls[0]}`,
     })
@@ -45,14 +45,28 @@ export async function findCluster({ peerUrls, others, client }: JoinOptions): Pr
   })
 }
 
-/** Ids are numbers there, beyond what a number holds. */
-const decodeMembers = (text: string): JoinedCluster['members'] =>
-  JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"')).map(
-    ({ id, peerURLs }: { readonly id: string; readonly peerURLs: readonly string[] }) => ({
-      id: BigInt(id).toString(16),
-      peerUrls: peerURLs,
-    }),
-  )
+type PeersMember = {
+  readonly id: string
+  readonly peerURLs: readonly string[]
+  readonly clientURLs?: readonly string[]
+}
+
+/** The members as the one at this peer URL knows them. Rejects if it does not say. */
+export async function askForMembers(url: string, client: JoinOptions['client'], signal?: AbortSignal) {
+  const response = await client.fetch({ url: `${url}/members`, timeToHeadersMs: answerMs, signal })
+  const text = await readText(response.body)
+  const clusterId = headerOf(response.headers, 'x-etcd-cluster-id')
+  if (response.status !== 200 || clusterId === undefined)
+    throw new Error(`status ${response.status} for ${url}/members`)
+  // Ids are numbers there, beyond what a number holds.
+  const listed: readonly PeersMember[] = JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"'))
+  const members = listed.map(({ id, peerURLs, clientURLs }) => ({
+    id: BigInt(id).toString(16),
+    peerUrls: peerURLs,
+    clientUrls: clientURLs ?? [],
+  }))
+  return { clusterId, members }
+}
 
 const isSame = (left: readonly string[], right: readonly string[]): boolean =>
   [...left].sort().join() === [...right].sort().join()

@@ -191,9 +191,6 @@ describe('flags of kvd', () => {
   const [program = '', script = ''] = kvdCommand(root)
   it.each([
     [['--initial-cluster-state', 'existing'], 1, 'needs the other members'],
-    [['--discovery', 'http://h:1/x'], 1, 'kvd cannot do yet'],
-    [['--discovery-srv', 'example.org'], 1, 'kvd cannot do yet'],
-    [['--proxy', 'on'], 1, 'kvd cannot do yet'],
     [['--wal-dir', '/w'], 1, '-wal-dir cannot be used'],
     [['--addr', 'h:1'], 2, 'use --listen-client-urls and advertise-client-urls'],
     [['--peer-addr', 'h:1'], 2, 'use --listen-peer-urls and initial-advertise-peer-urls'],

@@ -5,6 +5,7 @@
 import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
+import { createNewToken, newTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { processTimers, type Timers } from '../timers.ts'
 import { createKeys } from '../v2/keys.ts'
@@ -69,6 +70,7 @@ export function createHandler({
   const routes: ReadonlyMap<ByteString, ApiPart> = new Map<ByteString, ApiPart>([
     ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
     ['/health', health],
+    [newTokenPath, createNewToken(replica, authorizer)],
     ['/v2/machines', (exchange) => respondMachines(exchange, replica.store)],
     ['/v2/stats/self', stats.self],
     ['/v2/stats/leader', stats.leader],
@@ -126,7 +128,7 @@ export function createHandler({
 }
 
 /** The decoded path; undefined: it is none. */
-function decodePath(sent: ByteString): ByteString | undefined {
+export function decodePath(sent: ByteString): ByteString | undefined {
   if (sent === '*') return sent
   if (!sent.startsWith('/') || hasControlCharacter(sent)) return undefined
   const path = decodeEscapes(sent, false)

@@ -1,0 +1,180 @@
+/**
+ * Members that do not know each other meet in a directory of another store, the registry. The first ones that register
+ * there found the cluster. Rules: docs/rules/etcd-v2.md §5.4.
+ */
+import { type HttpClient, headerOf, readText } from '@cluster/http'
+import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
+import { KvServerError } from '../errors.ts'
+import { memberIdOf } from '../membership.ts'
+
+export type TokenOptions = {
+  /** Of the directory. */
+  readonly url: string
+  /** The member that wants a place. Absent: only asks who the members are. */
+  readonly candidate?: Candidate | undefined
+  readonly client: Pick<HttpClient, 'fetch'>
+  readonly clock: Pick<Clock, 'sleep'>
+  readonly log: Logger
+  readonly signal: AbortSignal
+}
+
+type Candidate = {
+  readonly name: string
+  readonly peerUrls: readonly string[]
+  /** Under which ID an earlier start has registered, if that start has never had a log. */
+  readonly registeredAs: string | undefined
+  /** Called before the registry hears of the member. */
+  readonly onRegister: (id: string) => void
+}
+
+export type Discovered = {
+  /** The peer URLs of each founder, in the same order for all who ask. */
+  readonly founders: readonly (readonly string[])[]
+  readonly isFounder: boolean
+}
+
+/** `value` is `NAME=URL[,NAME=URL]`. */
+type Registration = { readonly id: string; readonly value: string }
+type Answer = { readonly status: number; readonly index: number; readonly text: string }
+type KeyNode = {
+  readonly key: unknown
+  readonly value: unknown
+  readonly createdIndex: number
+  readonly nodes: unknown
+}
+
+const pauseMsMax = 16_000
+/** A watch whose connection has died in silence is replaced after so long. */
+const watchMs = 30_000
+const plainRead = '?quorum=false&recursive=false&sorted=false'
+
+/**
+ * Waits until the cluster has all its founders. A registry that does not answer is asked again for ever.
+ *
+ * @throws KvServerError `kv-server/discovery-failed`; the reason of the signal
+ */
+export async function discoverByToken(options: TokenOptions): Promise<Discovered> {
+  const { url, candidate, log } = options
+  const own = candidate && registrationOf(candidate, url)
+  let hasRegistered = candidate?.registeredAs === own?.id
+  let toldCount = -1
+  for (;;) {
+    const { size, places, index } = await readPlaces(options)
+    const place = places.find(({ id }) => id === own?.id)
+    if (place !== undefined && (!hasRegistered || place.value !== own?.value)) throw registeredBefore(options)
+    if (places.length === size) return { founders: foundersOf(places), isFounder: place !== undefined }
+    if (own !== undefined && place === undefined) {
+      // A second registration of a name would spoil the directory for everybody.
+      foundersOf([...places, own])
+      candidate?.onRegister(own.id)
+      hasRegistered = true
+      const answer = await insist(options, `/${own.id}?prevExist=false`, own.value)
+      // 412: the key is there. The next look says whose it is.
+      if (answer.status !== 412) nodeOf(answer)
+    } else if (toldCount !== places.length) {
+      toldCount = places.length
+      log.info(`discovery: found ${places.length} peer(s), waiting for ${size - places.length} more`)
+    }
+    await changeAfter(options, index)
+  }
+}
+
+const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Registration => ({
+  id: memberIdOf(peerUrls.map(byteStringOf), { clusterToken }),
+  value: peerUrls.map((url) => `${name}=${url}`).join(),
+})
+
+/** The registrations that count. A registry that is behind shows fewer of them, but never others. */
+async function readPlaces(options: TokenOptions) {
+  const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
+  if (!/^[1-9]\d*$/.test(size))
+    throw discoveryFailed('discovery: size key is bad', 'set _config/size to the number of members')
+  const answer = await insist(options, plainRead)
+  const { nodes } = nodeOf(answer)
+  const children: KeyNode[] = Array.isArray(nodes) ? nodes : []
+  const places = children
+    .sort((left, right) => left.createdIndex - right.createdIndex)
+    .map(({ key, value }) => ({ id: String(key).replace(/.*\//, ''), value: String(value ?? '') }))
+    .filter(({ id }) => id !== '_config')
+    .slice(0, Number(size))
+  return { size: Number(size), places, index: answer.index }
+}
+
+function foundersOf(places: readonly Registration[]): Discovered['founders'] {
+  const names = new Set<string>()
+  return places.map(({ id, value }) => {
+    const name = value.replace(/=.*/, '')
+    const urls = value.split(',').map((pair) => pair.slice(name.length + 1))
+    if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
+      throw discoveryFailed(`the key ${excerpt(id)} is not NAME=URL`, 'delete that key, or use a new discovery URL')
+    }
+    if (names.has(name)) {
+      throw discoveryFailed(
+        'discovery: found duplicate name',
+        `two members are called ${excerpt(name)}: give each its own --name`,
+      )
+    }
+    names.add(name)
+    return urls
+  })
+}
+
+/** Returns when it is worth looking again. If the registry is gone, that look says so. */
+async function changeAfter(options: TokenOptions, index: number): Promise<void> {
+  const answer = await ask(options, `?recursive=true&wait=true&waitIndex=${index + 1}`).catch(() => undefined)
+  const hasEvent = answer !== undefined && answer.status === 200 && answer.text !== '' && index > 0
+  if (!hasEvent) await options.clock.sleep(1000, options.signal)
+}
+
+async function insist(options: TokenOptions, rest: string, value?: string): Promise<Answer> {
+  const { clock, log, signal } = options
+  for (let pauseMs = 2000; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+    const answer = await ask(options, rest, value).catch((error: unknown) => describeError(error).join('; '))
+    signal.throwIfAborted()
+    if (typeof answer !== 'string' && answer.status < 500) return answer
+    const reason = typeof answer === 'string' ? answer : `status ${answer.status}`
+    log.warn(`discovery: the registry does not answer, retrying in ${pauseMs / 1000}s`, { reason })
+    await clock.sleep(pauseMs, signal)
+  }
+}
+
+/** Reads; with a value, writes. */
+async function ask({ url, client, signal }: TokenOptions, rest: string, value?: string): Promise<Answer> {
+  const write = value !== undefined && {
+    method: 'PUT',
+    headers: [['Content-Type', 'application/x-www-form-urlencoded'] as const],
+    body: String(new URLSearchParams({ value })),
+  }
+  const asked = { url: url.replace(/\/+$/, '') + rest, idleTimeoutMs: watchMs, signal, ...write }
+  const { status, headers, body } = await client.fetch(asked)
+  return { status, index: Number(headerOf(headers, 'x-etcd-index') ?? 0), text: await readText(body) }
+}
+
+function nodeOf({ status, text }: Answer): KeyNode {
+  const hint = 'check --discovery; a running kvd makes a new URL: curl "http://HOST:2379/new?size=3"'
+  const { node, errorCode, message, cause, index } = parseOrEmpty(text)
+  if (errorCode !== undefined) throw discoveryFailed(`${errorCode}: ${message} (${cause}) [${index}]`, hint)
+  if (node instanceof Object) return node
+  throw discoveryFailed(
+    'discovery: bad discovery endpoint',
+    `the answer (status ${status}) is not one of a store: ${hint}`,
+  )
+}
+
+function parseOrEmpty(text: string) {
+  try {
+    return JSON.parse(text) ?? {}
+  } catch {
+    return {}
+  }
+}
+
+const registeredBefore = ({ url, candidate }: TokenOptions): KvServerError =>
+  discoveryFailed(
+    `member "${candidate?.name}" has previously registered with discovery service token (${url}).`,
+    'check --data-dir, and that no other member has the same --initial-advertise-peer-urls. If its data is lost, replace it (kvctl member remove, kvctl member add). A new cluster needs a new discovery URL',
+  )
+
+/** In the words of etcd. */
+export const discoveryFailed = (reason: string, hint: string): KvServerError =>
+  new KvServerError('kv-server/discovery-failed', `failed to join discovery cluster (${reason})`, { hint })

@@ -1,0 +1,125 @@
+/**
+ * What a process becomes at its start: a member or a proxy, and of which cluster. What its data directory says wins over
+ * its settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
+ */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { createHttpClient, type TlsOptions, throughWebProxy } from '@cluster/http'
+import { type Logger, silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import type { MemberSettings } from '../bootstrap.ts'
+import { KvServerError } from '../errors.ts'
+import { findCluster } from '../join-cluster.ts'
+import { discoverBySrv, ownSrvUrl, systemDns } from './by-srv.ts'
+import { type Discovered, discoverByToken, discoveryFailed } from './by-token.ts'
+import { readNote, writeNote } from './notes.ts'
+
+/** Who knows the members. */
+export type ClusterSource =
+  /** The peer URLs of each member. */
+  | { readonly kind: 'list'; readonly members: readonly (readonly string[])[] }
+  | { readonly kind: 'srv'; readonly domain: string }
+  | {
+      readonly kind: 'token'
+      readonly url: string
+      /** The way to the registry: `http://HOST:PORT`. */
+      readonly webProxyUrl?: string | undefined
+      readonly whenFull: 'proxy' | 'exit'
+    }
+
+export type RoleOptions = {
+  /** The data directory. Its parent must exist. */
+  readonly directory: string
+  readonly name: string
+  readonly peerUrls: readonly string[]
+  readonly source: ClusterSource
+  /** `join`: the cluster runs, and this member was added to it. */
+  readonly intent: 'found' | 'join' | 'proxy'
+  readonly peerTls?: TlsOptions | undefined
+  readonly log?: Logger | undefined
+  /** Gives up waiting for the other members. */
+  readonly signal: AbortSignal
+}
+
+export type FoundRole =
+  /** For `openServer`. */
+  | { readonly kind: 'member'; readonly member: Partial<MemberSettings> }
+  /** For `openProxy`. */
+  | { readonly kind: 'proxy'; readonly peerUrls: readonly string[] }
+
+/** Whether a member has run on this data directory. */
+export const hasLog = (directory: string): boolean => existsSync(join(directory, 'log'))
+
+/** @throws KvServerError `kv-server/data-directory`, `kv-server/discovery-failed`, and as `findCluster` */
+export async function findRole(options: RoleOptions): Promise<FoundRole> {
+  const { directory, source, intent, log = silentLogger } = options
+  if (hasLog(directory)) return memberAgain(options)
+  const remembered = readNote(directory, 'proxy/cluster')?.PeerURLs
+  if (Array.isArray(remembered) && remembered.length > 0) {
+    log.info(`proxy: using peer urls from cluster file ${join(directory, 'proxy/cluster')}`)
+    if (intent !== 'proxy') log.warn('this data directory belongs to a proxy; to start a member, empty it')
+    return { kind: 'proxy', peerUrls: remembered }
+  }
+  const { founders, isFounder } = await discover(options)
+  if (intent === 'proxy') return { kind: 'proxy', peerUrls: founders.flat() }
+  if (intent === 'found' && !isFounder && source.kind === 'token') {
+    if (source.whenFull === 'exit') {
+      throw discoveryFailed('discovery: cluster is full', 'use kvctl member add, or --discovery-fallback proxy')
+    }
+    log.info('discovery cluster full, falling back to proxy')
+    return { kind: 'proxy', peerUrls: founders.flat() }
+  }
+  // IDs are made of URLs, so each founder must call itself what the others call it.
+  const isRenamed = source.kind === 'srv' && intent === 'found'
+  const peerUrls = isRenamed ? [await ownSrvUrl(founders.flat(), options, systemDns)] : options.peerUrls
+  if (source.kind !== 'list') {
+    const all = intent === 'join' ? [...founders, peerUrls] : founders
+    writeNote(directory, '.discovery', { ...readNote(directory, '.discovery'), founders: all })
+  }
+  if (intent === 'found') return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
+  await using client = createHttpClient({ tls: options.peerTls })
+  const others = founders.flat().filter((url) => !peerUrls.includes(url))
+  return { kind: 'member', member: { peerUrls, joins: await findCluster({ peerUrls, others, client }) } }
+}
+
+const tokenOf = (source: ClusterSource) => (source.kind === 'token' ? { clusterToken: source.url } : {})
+
+function memberAgain({ directory, peerUrls, source, intent, log = silentLogger }: RoleOptions): FoundRole {
+  if (existsSync(join(directory, 'proxy'))) {
+    throw new KvServerError('kv-server/data-directory', 'invalid datadir. Both member and proxy directories exist.', {
+      hint: `to start the member, delete ${join(directory, 'proxy')}`,
+    })
+  }
+  if (intent === 'proxy') {
+    throw new KvServerError('kv-server/data-directory', `${directory} holds the data of a member`, {
+      hint: 'give the proxy a data directory of its own, or leave --proxy out',
+    })
+  }
+  if (source.kind === 'token') log.warn('discovery token ignored since a cluster has already been initialized')
+  // After a crash the log may still be empty. Without the others' names, this member would found a cluster of its own.
+  const founders = source.kind === 'list' ? source.members : readNote(directory, '.discovery')?.founders
+  return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
+}
+
+async function discover(options: RoleOptions): Promise<Discovered> {
+  const { directory, name, peerUrls, source, intent, log = silentLogger, signal } = options
+  if (source.kind === 'list') return { founders: source.members, isFounder: true }
+  if (source.kind === 'srv') {
+    return { founders: (await discoverBySrv(source.domain, systemDns)).map((url) => [url]), isFounder: true }
+  }
+  const candidate = {
+    name,
+    peerUrls,
+    registeredAs: readNote(directory, '.discovery')?.registeredAs,
+    onRegister: (registeredAs: string) => writeNote(directory, '.discovery', { registeredAs }),
+  }
+  await using client = createHttpClient()
+  return await discoverByToken({
+    url: source.url,
+    candidate: intent === 'found' ? candidate : undefined,
+    client: source.webProxyUrl === undefined ? client : throughWebProxy(client, source.webProxyUrl),
+    clock: systemClock,
+    log,
+    signal,
+  })
+}

@@ -1,0 +1,38 @@
+/** `/new?size=N`, as on discovery.etcd.io: makes a directory in which N members can meet, and answers with its URL. */
+import { randomBytes } from 'node:crypto'
+import type { ApiPart, Authorizer } from '../http/api-ports.ts'
+import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
+import type { Replica } from '../replica/replica.ts'
+import { causeOfFailure } from '../v2/errors.ts'
+
+export const newTokenPath = '/new'
+
+const methods = ['GET', 'PUT', 'POST']
+const registryKey = '/_etcd/registry'
+
+/** Whoever asks needs the right to write the key. */
+export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): ApiPart {
+  return (exchange, _path, query) => {
+    if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
+    const form = Buffer.from(exchange.body.subarray(0, 1024)).toString()
+    const size = new URLSearchParams(`${form}&${query}`).get('size') ?? '3'
+    if (!/^[1-9]\d?$/.test(size)) return respondPlainError(exchange, 400, 'size must be a number from 1 to 99\n')
+    const { peer } = exchange
+    const host = exchange.header('host')
+    if (peer.kind !== 'tcp' || host === undefined) {
+      return respondPlainError(exchange, 400, 'ask at the address that the new members will use\n')
+    }
+    const directory = `${registryKey}/${randomBytes(16).toString('hex')}`
+    const url = `${peer.isSecure === true ? 'https' : 'http'}://${host}/v2/keys${directory}`
+    const key = `${directory}/_config/size`
+    authorizer.check(exchange, { kind: 'key', key, isWrite: true, isRecursive: false }, (permission) => {
+      if (permission !== 'allowed') return respondNoPermission(exchange, permission)
+      const path = `/1${key}`
+      replica.propose({ kind: 'create', path, value: size, isDirectory: false, deadlineMs: undefined }, (settled) => {
+        if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return respondText(exchange, 200, url)
+        const why = settled.kind === 'failed' ? causeOfFailure(settled.failure) : `${registryKey} is no directory`
+        respondPlainError(exchange, 500, `Unable to generate token: ${why}\n`)
+      })
+    })
+  }
+}

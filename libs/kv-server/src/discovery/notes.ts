@@ -1,0 +1,38 @@
+/** What a proxy, or a member before its log, remembers of its cluster: small JSON files in the data directory. */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { KvServerError } from '../errors.ts'
+
+type Notes = {
+  /** Name and form are etcd's. */
+  readonly 'proxy/cluster': { readonly PeerURLs?: readonly string[] }
+  /** With a dot, because a log is made only in a directory that looks empty. */
+  readonly '.discovery': {
+    readonly registeredAs?: string | undefined
+    readonly founders?: readonly (readonly string[])[]
+  }
+}
+
+/** Undefined: there is none. @throws KvServerError `kv-server/data-directory` */
+export function readNote<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
+  const path = join(directory, name)
+  try {
+    return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+  } catch (cause) {
+    const hint = 'check its permissions; if it is damaged, delete it'
+    throw new KvServerError('kv-server/data-directory', `cannot read ${path}`, { hint, cause })
+  }
+}
+
+/** After a power cut the file is the old one or the new one. @throws KvServerError `kv-server/data-directory` */
+export function writeNote<Name extends keyof Notes>(directory: string, name: Name, note: Notes[Name]): void {
+  const path = join(directory, name)
+  try {
+    for (const folder of [directory, dirname(path)]) if (!existsSync(folder)) mkdirSync(folder, 0o700)
+    writeFileSync(`${path}.new`, JSON.stringify(note), { mode: 0o600, flush: true })
+    renameSync(`${path}.new`, path)
+  } catch (cause) {
+    const hint = 'check the permissions of the data directory, and whether its disk is full'
+    throw new KvServerError('kv-server/data-directory', `cannot write ${path}`, { hint, cause })
+  }
+}

@@ -1,0 +1,32 @@
+/** The client URLs of the members, in the order in which a proxy tries them. Rules: docs/rules/etcd-v2.md §5.3. */
+import type { Clock, Random } from '@cluster/prelude'
+
+export type Endpoints = {
+  /** Those that have not failed lately. */
+  readonly available: () => readonly string[]
+  /** A new list is shuffled, so that proxies spread over the members. Returns whether it is new. */
+  readonly replace: (urls: readonly string[]) => boolean
+  /** It was slow, or dropped a request: the others come first. */
+  readonly postpone: (url: string) => void
+  /** It takes no connections: it is left out for a while, and the others come first after that. */
+  readonly suspend: (url: string) => void
+}
+
+export function createEndpoints(failureWaitMs: number, clock: Pick<Clock, 'monotonicMs'>, random: Random): Endpoints {
+  /** From when each one may be asked. The order of the map is the order of asking. */
+  let fromMs = new Map<string, number>()
+  const moveBack = (url: string, timeMs: number): void => {
+    if (fromMs.delete(url)) fromMs.set(url, timeMs)
+  }
+  return {
+    available: () => [...fromMs].filter(([, timeMs]) => timeMs <= clock.monotonicMs()).map(([url]) => url),
+    replace: (urls) => {
+      if (new Set(urls).size === fromMs.size && urls.every((url) => fromMs.has(url))) return false
+      const drawn = urls.map((url) => ({ url, lot: random.next() })).sort((left, right) => left.lot - right.lot)
+      fromMs = new Map(drawn.map(({ url }) => [url, fromMs.get(url) ?? 0]))
+      return true
+    },
+    postpone: (url) => moveBack(url, fromMs.get(url) ?? 0),
+    suspend: (url) => moveBack(url, clock.monotonicMs() + failureWaitMs),
+  }
+}

@@ -1,0 +1,148 @@
+/** Passes one request on to a member, and its answer back. Rules: docs/rules/etcd-v2.md §5.3. */
+import { randomUUID } from 'node:crypto'
+import {
+  type Exchange,
+  type ExchangeHandler,
+  type FetchRequest,
+  type FetchResponse,
+  type HttpClient,
+  type HttpHeaders,
+  headerOf,
+  readBytes,
+  wasNotSent,
+} from '@cluster/http'
+import { describeError, type Logger, type Meter } from '@cluster/prelude'
+import { respondMessage } from '../http/plain-answers.ts'
+import type { Endpoints } from './endpoints.ts'
+
+export type ForwardOptions = {
+  readonly endpoints: Endpoints
+  readonly client: Pick<HttpClient, 'fetch'>
+  readonly timeouts: Pick<FetchRequest, 'timeToConnectMs' | 'timeToSendMs' | 'timeToHeadersMs' | 'idleTimeoutMs'>
+  readonly log: Logger
+  readonly meter: Meter
+}
+
+/** Of all requests that wait for a member. */
+const waitingBytesMax = 64 * 1024 * 1024
+/** Requests up to this size always find room, and answers up to this size are passed on in one piece. */
+const smallBytes = 16 * 1024
+
+/** What belongs to one connection, and what this proxy decides itself: which web pages may ask. */
+const notPassedOn =
+  /^(connection|keep-alive|proxy-.*|te|trailers?|transfer-encoding|upgrade|content-length|date|expect|host|x-forwarded-for|via|origin|sec-fetch-site|access-control-.*)$/i
+
+export function createForwarder({ endpoints, client, timeouts, log, meter }: ForwardOptions): ExchangeHandler {
+  const handled = meter.counter('etcd_proxy_handled_total', 'Requests that a member has answered', ['code'])
+  const dropped = meter.counter('etcd_proxy_dropped_total', 'Requests that no member has answered', ['proxying_error'])
+  const self = `1.1 ${randomUUID()}`
+  let waitingBytes = 0
+
+  const drop = (exchange: Exchange, status: number, reason: string, message: string): undefined => {
+    dropped.add({ proxying_error: reason })
+    respondMessage(exchange, status, `proxy: ${message}`)
+  }
+
+  /** Undefined: there is no answer, and the client knows. */
+  const askInTurn = async (exchange: Exchange, signal: AbortSignal): Promise<FetchResponse | undefined> => {
+    const { method, target } = exchange
+    const isRead = method === 'GET' || method === 'HEAD'
+    const body = isRead ? undefined : Buffer.from(exchange.body)
+    const request = { ...timeouts, method, target, headers: requestHeaders(exchange, self), body, signal }
+    let tries = 0
+    for (const url of endpoints.available()) {
+      tries += 1
+      try {
+        const response = await client.fetch({ ...request, url })
+        // A member that is cut off from the others still answers, but only with errors.
+        if (response.status >= 500) endpoints.postpone(url)
+        handled.add({ code: String(response.status) })
+        return response
+      } catch (error) {
+        noteFailure(url, error)
+        if (signal.aborted) return undefined
+        // A write that may have arrived would be made twice.
+        if (!isRead && !wasNotSent(error)) break
+      }
+    }
+    if (tries === 0) return drop(exchange, 503, 'zero_endpoints', 'zero endpoints currently available')
+    return drop(exchange, 502, 'failed_getting_response', `unable to get response from ${tries} endpoint(s)`)
+  }
+
+  /** A client can cause all failures but that of a connection; so only that one takes a member away from the others. */
+  const noteFailure = (url: string, error: unknown): void => {
+    if (!wasNotSent(error)) endpoints.postpone(url)
+    else if (endpoints.available().includes(url)) {
+      endpoints.suspend(url)
+      log.warn(`proxy: marked endpoint ${url} unavailable`, { reason: describeError(error).join('; ') })
+    }
+  }
+
+  return (exchange) => {
+    const headBytes = exchange.headers().reduce((sum, [name, value]) => sum + name.length + value.length, 0)
+    const sizeBytes = exchange.target.length + headBytes + exchange.body.length
+    if (exchange.isBodyCut) return drop(exchange, 413, 'too_large', 'the request is too large')
+    if (sizeBytes > smallBytes && waitingBytes + sizeBytes > waitingBytesMax) {
+      return drop(exchange, 503, 'too_many', 'too many large requests at once')
+    }
+    if (exchange.header('via')?.includes(self) === true) {
+      return drop(exchange, 508, 'loop', 'a member has the address of this proxy in its --advertise-client-urls')
+    }
+    const gone = new AbortController()
+    exchange.onGone(() => gone.abort())
+    waitingBytes += sizeBytes
+    askInTurn(exchange, gone.signal)
+      .finally(() => {
+        waitingBytes -= sizeBytes
+      })
+      .then((response) => response && passBack(response, exchange, gone.signal))
+      .catch(() => drop(exchange, 502, 'failed_getting_response', 'the answer of the member broke off'))
+  }
+}
+
+function passedOn(headers: HttpHeaders): HttpHeaders {
+  const named = (headerOf(headers, 'connection') ?? '').toLowerCase().split(/[\s,]+/)
+  return headers.filter(([name]) => !notPassedOn.test(name) && !named.includes(name.toLowerCase()))
+}
+
+function requestHeaders(exchange: Exchange, self: string): HttpHeaders {
+  const { peer } = exchange
+  const appended = (name: string, value: string) => {
+    const before = exchange.header(name.toLowerCase())
+    return [name, before === undefined ? value : `${before}, ${value}`] as const
+  }
+  const from = peer.kind === 'tcp' ? [appended('X-Forwarded-For', peer.address)] : []
+  return [...passedOn(exchange.headers()), ...from, appended('Via', self)]
+}
+
+/** Rejects only while the client has got nothing. */
+async function passBack(
+  { status, headers, body }: FetchResponse,
+  exchange: Exchange,
+  gone: AbortSignal,
+): Promise<void> {
+  const head = passedOn(headers)
+    .map(([name, value]) => `${name}: ${value}\r\n`)
+    .join('')
+  const sizeBytes = status === 204 ? 0 : Number(headerOf(headers, 'content-length'))
+  if (sizeBytes <= smallBytes) {
+    const whole = await readBytes(body)
+    // For HEAD, the listener sends only the length of what it is given.
+    return exchange.respond(status, head, exchange.method === 'HEAD' ? new Uint8Array(sizeBytes) : whole)
+  }
+  const stream = exchange.stream(status, head)
+  let resume = (): void => undefined
+  gone.addEventListener('abort', () => resume())
+  try {
+    for await (const chunk of body) {
+      if (stream.write(chunk) || gone.aborted) continue
+      await new Promise<void>((resolve) => {
+        resume = resolve
+        stream.onDrain(resolve)
+      })
+    }
+    stream.end()
+  } catch {
+    stream.abort()
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * A proxy keeps no keys and has no vote. It gives the programs of its machine one address for the store, and follows the
+ * members as they come and go. Rules: docs/rules/etcd-v2.md §5.3.
+ */
+import { setMaxListeners } from 'node:events'
+import { cleanGoPath } from '@cluster/go-text'
+import {
+  createHttpClient,
+  type ExchangeHandler,
+  type HttpClient,
+  type HttpListener,
+  serveExchanges,
+  type TlsOptions,
+} from '@cluster/http'
+import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
+import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
+import { newTokenPath } from '../discovery/new-token.ts'
+import { writeNote } from '../discovery/notes.ts'
+import { createCors } from '../http/cors.ts'
+import { decodePath } from '../http/handler.ts'
+import { respondMetrics } from '../http/metrics.ts'
+import { respondBadRequest, respondMethodNotAllowed, respondText } from '../http/plain-answers.ts'
+import { askForMembers } from '../join-cluster.ts'
+import type { ServerOptions } from '../server.ts'
+import { hasControlCharacter, respondMoved } from '../v2/paths.ts'
+import { createEndpoints, type Endpoints } from './endpoints.ts'
+import { createForwarder } from './forward.ts'
+
+/** A timeout of 0 is none. */
+export type ProxySettings = {
+  /** Passes on only GET. */
+  readonly isReadOnly?: boolean
+  /** How long a member is left out that takes no connection. Default 5 s. */
+  readonly failureWaitMs?: number
+  /** How often it asks who the members are. Default 30 s. */
+  readonly refreshMs?: number
+  /** Default 1 s. */
+  readonly dialTimeoutMs?: number
+  /** For sending a request to a member. Default 5 s. */
+  readonly writeTimeoutMs?: number
+  /** For the silence of a member; it also ends watches. Default 0. */
+  readonly readTimeoutMs?: number
+}
+
+export type ProxyOptions = ProxySettings &
+  Pick<ServerOptions, 'directory' | 'listen' | 'corsOrigins' | 'access' | 'log' | 'meter' | 'renderMetrics'> & {
+    /** Of members; one that answers is enough. */
+    readonly peerUrls: readonly string[]
+    /** For connections to members, at their peer URLs and their client URLs. */
+    readonly peerTls?: TlsOptions | undefined
+  }
+
+/** A proxy at work. Disposing of it is `close` without grace. */
+export interface StoreProxy extends AsyncDisposable {
+  /** In the order of `listen`. */
+  readonly listeners: readonly HttpListener[]
+  readonly close: (graceMs: number) => Promise<void>
+}
+
+/** How often it asks who the members are while it can use none of them. */
+const searchEveryMs = 1000
+
+/**
+ * Asks once who the members are, then listens, whether it has found them or not.
+ *
+ * @throws HttpError when an address cannot be listened on
+ */
+export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
+  const { log = silentLogger, meter = silentMeter, corsOrigins = [], failureWaitMs = 5000 } = options
+  const { refreshMs = 30_000, dialTimeoutMs = 1000, writeTimeoutMs = 5000, readTimeoutMs = 0 } = options
+  const client = createHttpClient({ tls: options.peerTls, log })
+  const endpoints = createEndpoints(failureWaitMs, systemClock, systemRandom)
+  const closed = new AbortController()
+  // Each peer URL that is asked listens to it; from eleven on Node would suspect a leak.
+  setMaxListeners(0, closed.signal)
+  const refresh = createRefresh(options, endpoints, client, closed.signal)
+  const follow = async (): Promise<void> => {
+    for (let lastMs = systemClock.monotonicMs(); ; ) {
+      await systemClock.sleep(Math.min(refreshMs || searchEveryMs, searchEveryMs), closed.signal)
+      if (closed.signal.aborted) return
+      if (endpoints.available().length > 0 && systemClock.monotonicMs() - lastMs < refreshMs) continue
+      lastMs = systemClock.monotonicMs()
+      await refresh()
+    }
+  }
+  await refresh()
+  const following = follow()
+
+  const timeouts = {
+    timeToConnectMs: orNever(dialTimeoutMs),
+    timeToSendMs: orNever(writeTimeoutMs),
+    timeToHeadersMs: orNever(readTimeoutMs),
+    idleTimeoutMs: orNever(readTimeoutMs),
+  }
+  const handler = createProxyHandler(options, endpoints, createForwarder({ endpoints, client, timeouts, log, meter }))
+  const listeners: HttpListener[] = []
+  const close = async (graceMs: number): Promise<void> => {
+    closed.abort()
+    await Promise.all(listeners.map((listener) => listener.close(graceMs)))
+    await client[Symbol.asyncDispose]()
+    await following
+  }
+  try {
+    const access = { ...options.access, origins: corsOrigins }
+    for (const { address, tls } of options.listen) {
+      listeners.push(await serveExchanges(handler, { listen: address, tls, access, log }))
+    }
+  } catch (error) {
+    await close(0)
+    throw error
+  }
+  return { listeners, close, [Symbol.asyncDispose]: () => close(0) }
+}
+
+const orNever = (ms: number): number => (ms === 0 || ms > timerMsMax ? Number.POSITIVE_INFINITY : ms)
+
+/** What asks who the members are. It never rejects: without an answer, the last one stands. */
+function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: HttpClient, closed: AbortSignal) {
+  const { directory, log = silentLogger } = options
+  let { peerUrls } = options
+  let [saved, toldFailure] = ['', '']
+  const ask = async (url: string) => {
+    const { members } = await askForMembers(url, client, closed)
+    const clientUrls = members.flatMap((member) => member.clientUrls)
+    if (clientUrls.length === 0) throw new Error(`${url} knows no member that has started`)
+    // One that catches up may list only members that are gone. So it stays on the list itself.
+    return { clientUrls, peerUrls: [...new Set([url, ...members.flatMap((member) => member.peerUrls)])].sort() }
+  }
+  return async (): Promise<void> => {
+    try {
+      const found = await Promise.any(peerUrls.map(ask))
+      peerUrls = found.peerUrls
+      if (endpoints.replace(found.clientUrls)) log.info(`proxy: endpoints found ${found.clientUrls.join()}`)
+      // Only URLs that have worked are kept: a typing error in the settings must not outlive its repair.
+      if (saved !== peerUrls.join()) writeNote(directory, 'proxy/cluster', { PeerURLs: peerUrls })
+      saved = peerUrls.join()
+      toldFailure = ''
+    } catch (error) {
+      const reason = (error instanceof AggregateError ? error.errors : [error])
+        .flatMap((one) => describeError(one))
+        .join('; ')
+      if (reason !== toldFailure && !closed.aborted) log.warn('proxy: cannot refresh the list of members', { reason })
+      toldFailure = reason
+    }
+  }
+}
+
+function createProxyHandler(options: ProxyOptions, endpoints: Endpoints, forward: ExchangeHandler): ExchangeHandler {
+  const { isReadOnly = false, corsOrigins = [], renderMetrics } = options
+  const withOrigin = createCors(corsOrigins)
+  return (asked) => {
+    const { method, target } = asked
+    const [sent = ''] = target.split('?', 1)
+    const path = decodePath(sent)
+    if (path === undefined || hasControlCharacter(target)) return respondBadRequest(asked)
+    const exchange = withOrigin(asked)
+    if (cleanGoPath(path) !== path) return respondMoved(exchange, cleanGoPath(path), target.slice(sent.length + 1))
+    if (path === '/metrics' && renderMetrics !== undefined) return respondMetrics(exchange, renderMetrics)
+    // Node would send `delete` as DELETE, and take CONNECT for a tunnel.
+    const isAllowed = isReadOnly ? method === 'GET' && path !== newTokenPath : /^(?!CONNECT$)[A-Z]+$/.test(method)
+    if (!isAllowed) return exchange.respond(501, '', '')
+    if (path !== '/v2/config/local/proxy') return forward(exchange)
+    if (method !== 'GET') return respondMethodNotAllowed(exchange, 'GET')
+    respondText(exchange, 200, `${JSON.stringify({ endpoints: endpoints.available() })}\n`)
+  }
+}
