@@ -5,7 +5,7 @@
 import { createServer, request as httpRequest, type IncomingMessage } from 'node:http'
 import { createServer as createTlsServer, request as httpsRequest } from 'node:https'
 import type { Duplex } from 'node:stream'
-import { type ConnectionOptions, TLSSocket } from 'node:tls'
+import { type ConnectionOptions, type PeerCertificate, TLSSocket } from 'node:tls'
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { hostOf, type ListenAddress, renderListenAddress } from './address.ts'
 import { processCapacity } from './capacity.ts'
@@ -45,6 +45,7 @@ export type FrameServerOptions = {
 }
 
 const keepAliveMs = 10_000
+const handshakeTimeoutMs = 10_000
 
 /** @throws HttpError when the address cannot be listened on */
 export async function serveFrames(options: FrameServerOptions): Promise<HttpListener> {
@@ -54,7 +55,9 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
   // Otherwise a stream from a machine that lost its power would stay open for ever.
   const alive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
   const server =
-    clients === undefined ? createServer(alive) : clients.guard(createTlsServer({ ...clients.options, ...alive }))
+    clients === undefined
+      ? createServer(alive)
+      : clients.guard(createTlsServer({ ...clients.options, ...alive, handshakeTimeout: handshakeTimeoutMs }))
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, processCapacity(), refusals)
   const sockets = new Set<Duplex>()
   server.on('request', ({ method, url = '/' }, response) => {
@@ -123,8 +126,9 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown): void => reject(toHttpError(cause, url))
     const ask = isTls ? httpsRequest : httpRequest
+    const first = secure?.()
     const request = ask(url, {
-      ...secure?.(),
+      ...first,
       // A session that is taken up again is not checked again.
       agent: false,
       headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol },
@@ -145,7 +149,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
       clearTimeout(timer)
       socket.on('error', () => socket.destroy())
       socket.on('close', onClose)
-      if (secure !== undefined && socket instanceof TLSSocket) judgeAgain(socket, hostOf(url), secure)
+      if (secure !== undefined && socket instanceof TLSSocket) followCertificates(socket, url, secure, first?.cert)
       // Nothing comes this way; but reading is how the end is noticed.
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
@@ -154,14 +158,42 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
   })
 }
 
-/** What was revoked has to be gone within five seconds. */
-const judgeEveryMs = 3000
+/** What was revoked has to be gone within five seconds: one look, and one greeting that gets no answer. */
+const judgeEveryMs = 1000
+const greetTimeoutMs = 2000
 
-/** A stream stays open for months. It ends when the certificate of the server is revoked or has expired. */
-function judgeAgain(socket: TLSSocket, name: string, current: () => ConnectionOptions): void {
-  const timer = setInterval(() => {
-    const refusal = current().checkServerIdentity?.(name, socket.getPeerCertificate(true))
-    if (refusal !== undefined) socket.destroy()
-  }, judgeEveryMs).unref()
-  socket.once('close', () => clearInterval(timer))
+/**
+ * A stream stays open for months, longer than the certificates with which it was made. So both sides show each other their
+ * renewed ones, on a connection beside it. It ends when the server has no good certificate for the same key.
+ */
+function followCertificates(
+  socket: TLSSocket,
+  url: string,
+  current: () => ConnectionOptions,
+  shownFirst: ConnectionOptions['cert'],
+): void {
+  let theirs: PeerCertificate = socket.getPeerCertificate(true)
+  let ours = shownFirst
+  const look = async (): Promise<void> => {
+    const options = current()
+    const isRefused = options.checkServerIdentity?.(hostOf(url), theirs) !== undefined
+    const next = isRefused || options.cert !== ours ? await greet(url, options) : undefined
+    if (next !== undefined) ours = options.cert
+    if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
+    else if (isRefused) socket.destroy()
+    if (!socket.destroyed) timer.refresh()
+  }
+  const timer = setTimeout(() => void look(), judgeEveryMs).unref()
+  socket.once('close', () => clearTimeout(timer))
 }
+
+/** The certificate of the server, if both sides accept each other now. */
+const greet = (url: string, options: ConnectionOptions): Promise<PeerCertificate | undefined> =>
+  new Promise((resolve) => {
+    const signal = AbortSignal.timeout(greetTimeoutMs)
+    const request = httpsRequest(url, { ...options, method: 'HEAD', agent: false, signal }, ({ socket }) => {
+      resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
+      socket.destroy()
+    })
+    request.on('error', () => resolve(undefined)).end()
+  })

@@ -1,10 +1,10 @@
 /**
  * The clients of a TLS server: those who must show a certificate are let in only with one that we accept, and only for as
- * long as it is good.
+ * long as it is good. A client that shows a renewed certificate on any connection keeps all that it has.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { Server, TlsOptions as ServerOptions, TLSSocket } from 'node:tls'
-import { commonNameOf, roleOf } from '@cluster/pki'
+import { type Certificate, commonNameOf, roleOf } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { rememberPeer } from './peer.ts'
 import type { RefusalLog } from './refusal-log.ts'
@@ -21,15 +21,22 @@ export type TlsClients = {
 
 /** How often clients that stay are looked at again: what was revoked has to be gone within five seconds. */
 const lookEveryMs = 1000
-/** How often they are judged again although no file has changed: certificates and lists expire by themselves. */
+/** How often they are judged again although no file has changed: authorities and lists expire by themselves. */
 const judgeEveryMs = 60_000
 /** A thousand machines take half a second: others have their turn in between. */
 const sliceMs = 5
 /** Longer chains are refused anyway. */
 const chainLengthMax = 16
 
-/** One certificate and the connections that were made with it. */
-type Holder = { readonly chain: readonly Uint8Array[]; readonly sockets: Set<TLSSocket> }
+/** One key with one name: the certificates that were shown for it, by fingerprint, and the connections that were made with them. */
+type Holder = {
+  readonly shown: Map<string, { readonly chain: readonly Uint8Array[]; readonly endsMs: number }>
+  readonly sockets: Set<TLSSocket>
+}
+
+/** What stays the same when a certificate is renewed. */
+const holderOf = ({ subject, extensions, publicKey }: Certificate): string =>
+  JSON.stringify([subject, extensions.names, publicKey.export({ type: 'spki', format: 'pem' })])
 
 /** @throws HttpError `http/tls-file` when something in the options cannot be used */
 export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: Logger): TlsClients {
@@ -37,7 +44,6 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
   const mustShow = tls.hasAuthorities && given.admitsEverybody !== true
   let used = tls.context()
   let judgedMs = performance.now()
-  /** By fingerprint. */
   const holders = new Map<string, Holder>()
 
   const judge = (socket: TLSSocket, chain: readonly Uint8Array[]): PeerVerdict => {
@@ -78,19 +84,27 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
     const commonName = commonNameOf(subject) ?? ''
     const addresses = certificate.extensions.names.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
     rememberPeer(socket, { commonName, fingerprint256: fingerprint, role: roleOf(certificate), addresses })
-    const holder = holders.get(fingerprint) ?? { chain, sockets: new Set() }
-    holders.set(fingerprint, holder)
+    const name = holderOf(certificate)
+    const holder: Holder = holders.get(name) ?? { shown: new Map(), sockets: new Set() }
+    holders.set(name, holder)
+    holder.shown.set(fingerprint, { chain, endsMs: certificate.notAfter.getTime() })
     holder.sockets.add(socket)
     socket.once('close', () => {
       holder.sockets.delete(socket)
-      if (holder.sockets.size === 0) holders.delete(fingerprint)
+      if (holder.sockets.size === 0) holders.delete(name)
     })
   }
-  const judgeAgain = async (): Promise<void> => {
+  const hasExpired = ({ shown }: Holder): boolean => [...shown.values()].some(({ endsMs }) => endsMs < Date.now())
+  const judgeAgain = async (some: readonly Holder[]): Promise<void> => {
     let sliceEndsMs = performance.now() + sliceMs
-    for (const { chain, sockets } of [...holders.values()]) {
-      const verdict = tls.judge(chain, { purpose: 'client' })
-      if (verdict.kind === 'refused') for (const socket of sockets) refuse(socket, verdict.refusal)
+    for (const { shown, sockets } of some) {
+      for (const [fingerprint, { chain }] of shown) {
+        const verdict = tls.judge(chain, { purpose: 'client' })
+        if (verdict.kind === 'accepted') continue
+        shown.delete(fingerprint)
+        if (shown.size > 0 && verdict.refusal.kind !== 'revoked') continue
+        for (const socket of sockets) refuse(socket, verdict.refusal)
+      }
       if (performance.now() < sliceEndsMs) continue
       await setImmediate()
       sliceEndsMs = performance.now() + sliceMs
@@ -105,11 +119,11 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
       if (mustShow) server.prependListener('secureConnection', admit)
       const lookAgain = (): void => {
         const now = tls.context()
-        if (now === used && performance.now() - judgedMs < judgeEveryMs) return
+        const isAll = now !== used || performance.now() - judgedMs >= judgeEveryMs
         if (now !== used) server.setSecureContext(now)
         used = now
-        judgedMs = performance.now()
-        void judgeAgain()
+        if (isAll) judgedMs = performance.now()
+        void judgeAgain([...holders.values()].filter((holder) => isAll || hasExpired(holder)))
       }
       server.on('listening', () => {
         const timer = setInterval(lookAgain, lookEveryMs).unref()

@@ -43,8 +43,8 @@ export type PeerQuestion = {
   readonly name?: string | undefined
 }
 
-/** How often files are looked at. */
-const lookEveryMs = 1000
+/** How often files are looked at. Less than a second, so that whoever asks each second never gets the old answer. */
+const lookEveryMs = 900
 
 export class TlsInUse {
   readonly #log: Logger

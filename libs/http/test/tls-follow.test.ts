@@ -1,6 +1,7 @@
 /** Keys, certificates and revocation lists that change while they are in use. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
@@ -11,7 +12,9 @@ import {
   createRevocationList,
   issueCertificate,
   type ProfileName,
+  readCertificate,
   renderKey,
+  renewCertificate,
 } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -177,4 +180,43 @@ it('a stream to a server that is revoked ends', async () => {
     }, reject)
   })
   await closed
+})
+
+it('a stream outlives the certificates and the authority with which it was made', async () => {
+  const [old, next] = [authority, await createAuthority({ subject: 'next root' })]
+  write('ca.crt', old.certificate.pem + next.certificate.pem)
+  let frames = 0
+  const server = await serveFrames({
+    listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
+    tls: await followTlsFiles(await place('peer', 'server')),
+    protocol: 'test',
+    frameBytesMax: 1024,
+    receive: () => ({ kind: 'accept', onFrame: () => frames++, onClose: () => undefined }),
+    answer: () => undefined,
+  })
+  toStop.push(() => server.close(0))
+  let greetings = 0
+  const count = (): number => greetings++
+  subscribe('http.client.response.finish', count)
+  toStop.push(() => unsubscribe('http.client.response.finish', count))
+  const closed: string[] = []
+  const open = async (name: string) => {
+    const tls = await followTlsFiles(await place('peer', name))
+    const onClose = () => closed.push(name)
+    return openFrames({ url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose })
+  }
+  const renew = (name: string): void => {
+    const before = readCertificate(readFileSync(join(folder, `${name}.crt`)))
+    write(`${name}.crt`, renewCertificate(next, before, { issuer: old.certificate }).pem)
+  }
+  const [stream] = [await open('renewed'), await open('forgotten')]
+  renew('renewed')
+  await expect.poll(() => greetings, patient).toBe(1)
+  renew('server')
+  const issuer = async () => readCertificate((await fetchServerCertificates(server.url))[0] ?? '').issuer
+  await expect.poll(issuer, patient).toEqual(next.certificate.subject)
+  write('ca.crt', next.certificate.pem)
+  await expect.poll(() => greetings > 1 && closed, patient).toEqual(['forgotten'])
+  expect(stream.kind === 'open' && stream.sender.send([Uint8Array.of(1)])).toBe(true)
+  await expect.poll(() => frames, patient).toBe(1)
 })
