@@ -246,8 +246,11 @@ async function openJoinPort(
   const store = chooseStoreListener(config)
   const urls = (await publishedUrls(store, config)) ?? [config.storeListen]
   const { authority, files } = trust
-  const readRevoked = () => readFile(files.crlFile, 'utf8')
-  const handler = createJoinPort({ authority, readRevoked, store: urls, lifetimeMs: config.certificateLife, audit })
+  const readTrusted = async () => ({
+    authorities: await readFile(files.caFile, 'utf8'),
+    revoked: await readFile(files.crlFile, 'utf8'),
+  })
+  const handler = createJoinPort({ authority, readTrusted, store: urls, lifetimeMs: config.certificateLife, audit })
   const tls = { ...(await listenerTls(config)), admitsEverybody: true }
   const listener = await serve(handler, { listen, tls, access: accessOf(config), log })
   onClose('join port', () => listener.close(1000))
@@ -344,6 +347,9 @@ async function openKv(
     keyFile: unlessEmpty(config.etcdKeyfile),
     certFile: unlessEmpty(config.etcdCertfile),
     caFile: unlessEmpty(config.etcdCafile),
+    // A member of the store that was shut out must not go on to tell this machine what to run.
+    crlFile:
+      config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined,
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   const kv = connectEtcd({

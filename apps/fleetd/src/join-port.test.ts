@@ -17,13 +17,13 @@ let request = ''
 const audited: AuditEntry[] = []
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'join-port-'))
-  const authority = await createClusterAuthority(join(folder, 'authority'), 'cluster')
+  const authority = await createClusterAuthority(join(folder, 'authority'))
   secret = readJoinToken(authority.createToken('https://10.0.0.11:2381', 60_000)).secret
   request = createRequest({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] }).pem
-  const readRevoked = async () => 'the list'
+  const readTrusted = async () => ({ authorities: 'the authority', revoked: 'the list' })
   const answer = createJoinPort({
     authority,
-    readRevoked,
+    readTrusted,
     store,
     lifetimeMs: 60_000,
     audit: (entry) => void audited.push(entry),

@@ -6,8 +6,8 @@ import { describeError, isClusterError } from '@cluster/prelude'
 
 export type JoinPortOptions = {
   readonly authority: ClusterAuthority
-  /** The list that holds now. */
-  readonly readRevoked: () => Promise<string>
+  /** The authorities and the revocation lists that hold now. */
+  readonly readTrusted: () => Promise<{ readonly authorities: string; readonly revoked: string }>
   /** The store of the cluster, as URLs. */
   readonly store: readonly string[]
   readonly lifetimeMs: number
@@ -15,7 +15,7 @@ export type JoinPortOptions = {
 }
 
 export const createJoinPort =
-  ({ authority, readRevoked, store, lifetimeMs, audit }: JoinPortOptions): Handler =>
+  ({ authority, readTrusted, store, lifetimeMs, audit }: JoinPortOptions): Handler =>
   async ({ method, path, peer, body }) => {
     if (method !== 'POST' || path !== '/join' || peer.kind !== 'tcp')
       return textResponse(404, 'machines join here, by "fleetctl cluster join"')
@@ -27,9 +27,9 @@ export const createJoinPort =
       audit?.({ user, address, method, path, status, rule })
     try {
       const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs })
-      const revoked = await readRevoked()
+      const trusted = await readTrusted()
       told(`machine ${machine}`, 200, 'a token')
-      return jsonResponse(200, { certificate: certificate.pem, revoked, address, store })
+      return jsonResponse(200, { certificate: certificate.pem, ...trusted, address, store })
     } catch (error) {
       if (!isClusterError(error) || !error.code.startsWith('pki/')) throw error
       const [why = '', ...more] = describeError(error)

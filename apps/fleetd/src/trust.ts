@@ -8,25 +8,28 @@ import { DaemonError, replaceFile } from '@cluster/daemon'
 import type { Keyspace } from '@cluster/fleet'
 import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import {
-  type Certificate,
   type ClusterAuthority,
-  check,
-  isListOf,
+  isIssuedBy,
+  joinPem,
   type MachineFiles,
+  type MachineTrust,
   machineFilesIn,
   openClusterAuthority,
-  type RevocationList,
   readCertificate,
+  readCertificates,
   readRevocationLists,
   roleOf,
+  type TrustNews,
+  takeTrustNews,
 } from '@cluster/pki'
-import { type Clock, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
+import { type Clock, createDoorbell, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
+import { createAuthorityRound, trustKeysOf } from './authority-round.ts'
 import type { FleetdConfig } from './config.ts'
 
-/** Revoked machines are out within five seconds: so often the authority's folder is looked at. */
+/** Revoked machines are out within five seconds: so often the authority's folder is looked at, and what failed is tried again. */
 const lookEveryMs = 1000
-/** How often the authority looks at which certificates machines have. */
-const learnEveryMs = 60_000
+/** Without news, only time changes anything. */
+const restMs = 60_000
 
 export type Trust = {
   /** Undefined: another machine has it. */
@@ -67,135 +70,135 @@ export async function openTrust(options: TrustOptions): Promise<Trust> {
       hint: 'run "fleetctl cluster init" on the first machine of a cluster, and "fleetctl cluster join" on the others',
     })
   }
-  const root = readCertificate(await readFile(files.caFile))
-  let own = readCertificate(await readFile(files.certFile))
-  const holder = roleOf(own)?.holder
+  const first = await readTrust(files)
+  const holder = roleOf(first.certificate)?.holder
   if (holder !== machine) {
     throw new DaemonError('daemon/bad-config', `${files.certFile} is for machine ${holder}, and this is ${machine}`, {
       hint: 'was the disk copied? Delete trust_dir, and join the cluster again',
     })
   }
   const authority = existsSync(files.authority) ? await openClusterAuthority(files.authority) : undefined
+  if (authority !== undefined && !first.authorities.some(({ pem }) => pem === authority.certificate.pem)) {
+    throw new DaemonError('daemon/bad-config', `${files.authority} is not the authority of this cluster`, {
+      hint: 'use a copy that was made after the last "fleetctl cluster rotate-ca", or remove the folder',
+    })
+  }
   const now = (): Date => new Date(clock.nowMs())
-  const isDue = ({ notAfter }: Certificate): boolean => notAfter.getTime() - clock.nowMs() < lifetimeMs / 3
+  const warnOfEnd = createEndWarning(clock, log)
 
-  const take = async (next: Certificate): Promise<void> => {
-    await replaceFile(files.certFile, next.pem + root.pem, 0o644)
-    own = next
-    log.info('the certificate of this machine was renewed', { until: next.notAfter.toISOString() })
+  /** The files are read each time: "fleetctl cluster join" writes them, too. */
+  const take = async (news: TrustNews): Promise<MachineTrust> => {
+    const held = await readTrust(files)
+    // Not through the store: after a long time off, that cannot be reached with the old certificate.
+    const own = authority?.isDue(held.certificate, lifetimeMs, now())
+      ? { certificate: (await authority.renew(held.certificate, lifetimeMs, now())).pem }
+      : {}
+    const next = takeTrustNews(held, { ...news, ...own }, now())
+    await writeTrust(files, held, next, log)
+    warnOfEnd(next)
+    return next
   }
-  // After a long time off, the store could not be reached with the old one.
-  if (authority !== undefined && isDue(own)) await take(await authority.renew(own, lifetimeMs, now()))
-
-  /** Anybody in the store can have written it. */
-  const takeCertificate = async (text: string): Promise<void> => {
-    const next = readCertificate(text)
-    const isMine = next.publicKey.equals(own.publicKey) && roleOf(next)?.holder === machine
-    const findings = check(next, { authorities: [root], purpose: 'client', now: now() })
-    if (isMine && next.notAfter > own.notAfter && !findings.some(({ severity }) => severity === 'error'))
-      await take(next)
-  }
-  const readRevoked = async (): Promise<RevocationList | undefined> =>
-    readRevocationLists(await readFile(files.crlFile))[0]
-  const takeRevocationList = async (text: string): Promise<void> => {
-    const [next] = readRevocationLists(text)
-    const before = await readRevoked()
-    if (next === undefined || !isListOf(next, root) || next.number <= (before?.number ?? 0n)) return
-    await replaceFile(files.crlFile, next.pem, 0o644)
-    log.info('machines were shut out', { certificates: next.revoked.size })
-  }
-
-  let failure = ''
-  const attempt = async (work: () => Promise<unknown>): Promise<void> => {
-    try {
-      await work()
-      failure = ''
-    } catch (error) {
-      // Trouble with the store is told where the machine keeps its place in it.
-      if (isClusterError(error) && error.code.startsWith('kv/')) return
-      const reason = describeError(error).join(': ')
-      if (reason !== failure) log.warn('certificates are not kept current; trying again', { reason })
-      failure = reason
-    }
-  }
+  await take({})
 
   return {
     authority,
     files,
-    async run(kv, { trust, machine: machineKey }, signal) {
-      // All machines read the news. What each of them has is for the authority only.
-      const [news, machines] = [`${trust}/news`, `${trust}/machines`]
-      const revokedKey = `${news}/revoked`
-      const renewedKey = (id: string): Key => `${news}/certificate-${id}`
+    async run(kv, keyspace, signal) {
+      const keys = trustKeysOf(keyspace)
+      const serve = authority && createAuthorityRound({ authority, kv, keyspace, lifetimeMs, clock, log, signal })
+      const doorbell = createDoorbell(clock)
       /** Undefined: not read yet, and there may be a newer list than ours. */
       let published: ReadonlyMap<Key, KvEntry> | undefined
+      let reported = ''
 
-      let announced = ''
-      const announce = async (): Promise<void> => {
-        const { serial, pem } = own
-        if (serial !== announced) await kv.put(`${machines}/${machine}`, pem, { signal })
-        announced = serial
+      const round = async (news: typeof published): Promise<void> => {
+        const offer = news?.get(keys.certificate(machine))
+        const held = await take({
+          certificate: offer?.value,
+          succession: news?.get(keys.succession)?.value,
+          revocationLists: news?.get(keys.revoked)?.value,
+        })
+        if (news === undefined) return
+        const report = joinPem([held.certificate, ...held.authorities])
+        if (report !== reported) await kv.put(`${keys.reports}/${machine}`, report, { signal })
+        reported = report
+        if (offer !== undefined) await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
+        await serve?.(news, held.revocationLists)
       }
-      const followStore = async (): Promise<void> => {
-        for await (const update of follow(kv, news, { signal, clock, random, log })) {
-          if (update.kind !== 'view') continue
-          const { entries } = update
-          const [list, next] = [entries.get(revokedKey), entries.get(renewedKey(machine))]
-          if (list !== undefined) await attempt(() => takeRevocationList(list.value))
-          if (next !== undefined) {
-            await attempt(() => takeCertificate(next.value))
-            await attempt(() => kv.delete(next.key, { onlyIf: { kind: 'value', value: next.value }, signal }))
-          }
-          await attempt(announce)
-          published = entries
-        }
-      }
-
-      /** Certificates that their machines have, or were sent. */
-      const given = new Set<string>()
-      let learnedMs = Number.NEGATIVE_INFINITY
-      const learn = async (from: ClusterAuthority, list: RevocationList): Promise<void> => {
-        if (clock.monotonicMs() - learnedMs < learnEveryMs) return
-        for (const { value } of (await kv.range(machines, signal)).entries) {
-          const certificate = readIfAny(value)
-          if (certificate === undefined || list.revoked.has(certificate.serial)) continue
-          await from.learn(certificate)
-          given.add(certificate.serial)
-        }
-        learnedMs = clock.monotonicMs()
-      }
-      const serve = async (from: ClusterAuthority): Promise<void> => {
-        if (published === undefined) return
-        const list = await from.revocationList(await readRevoked(), now())
-        if (published.get(revokedKey)?.value !== list.pem) await kv.put(revokedKey, list.pem, { signal })
-        await learn(from, list)
-        for (const { machine: id, certificate, isRenewal } of await from.machines()) {
-          if (certificate.notAfter < now()) continue
-          // Nobody renews for machines that are gone.
-          if (isDue(certificate) && (await kv.get(machineKey(id), signal)) !== undefined) {
-            await from.renew(certificate, lifetimeMs, now())
-          } else if (isRenewal && !given.has(certificate.serial)) {
-            await kv.put(renewedKey(id), certificate.pem, { signal })
-            given.add(certificate.serial)
-          }
-        }
-      }
-      const serveAll = async (from: ClusterAuthority): Promise<void> => {
+      const keepCurrent = async (): Promise<void> => {
+        let failure = ''
         while (!signal.aborted) {
-          await attempt(() => serve(from))
-          await clock.sleep(lookEveryMs, signal)
+          try {
+            await round(published && new Map(published))
+            failure = ''
+          } catch (error) {
+            const reason = describeError(error).join(': ')
+            // Trouble with the store is told where the machine keeps its place in it.
+            const isOurs = !(isClusterError(error) && error.code.startsWith('kv/'))
+            if (isOurs && reason !== failure) log.warn('certificates are not kept current; trying again', { reason })
+            failure = reason
+          }
+          await doorbell.wait(serve === undefined && failure === '' ? restMs : lookEveryMs, signal)
         }
       }
-      await Promise.all([followStore(), authority === undefined ? undefined : serveAll(authority)])
+      const followNews = async (): Promise<void> => {
+        const ours = [keys.revoked, keys.succession, keys.certificate(machine)]
+        for await (const update of follow(kv, keys.news, { signal, clock, random, log })) {
+          if (update.kind !== 'view') continue
+          published = update.entries
+          // The store may have been restored from a backup.
+          if (update.resync) reported = ''
+          if (update.resync || ours.some((key) => update.changedKeys.has(key))) doorbell.ring()
+        }
+      }
+      await Promise.all([followNews(), keepCurrent()])
     },
   }
 }
 
-/** Anybody in the store can have written it. */
-function readIfAny(text: string): Certificate | undefined {
-  try {
-    return readCertificate(text)
-  } catch {
-    return undefined
+const readTrust = async ({ certFile, caFile, crlFile }: MachineFiles): Promise<MachineTrust> => ({
+  certificate: readCertificate(await readFile(certFile)),
+  authorities: readCertificates(await readFile(caFile)),
+  revocationLists: readRevocationLists(await readFile(crlFile)),
+})
+
+/** After each write the files fit together: listeners read them at any moment, and the power may fail. */
+async function writeTrust(files: MachineFiles, held: MachineTrust, next: MachineTrust, log: Logger): Promise<void> {
+  const { certificate, authorities, revocationLists } = next
+  if (certificate !== held.certificate) {
+    // Machines that join see the authority in it.
+    const issuers = authorities.filter((one) => isIssuedBy(certificate, one))
+    await replaceFile(files.certFile, joinPem([certificate, ...issuers]), 0o644)
+    log.info('the certificate of this machine was renewed', { until: certificate.notAfter.toISOString() })
+  }
+  if (joinPem(revocationLists) !== joinPem(held.revocationLists)) {
+    await replaceFile(files.crlFile, joinPem(revocationLists), 0o644)
+    const certificates = revocationLists.reduce((sum, { revoked }) => sum + revoked.size, 0)
+    log.info('the list of revoked certificates has changed', { certificates })
+  }
+  if (joinPem(authorities) !== joinPem(held.authorities)) {
+    await replaceFile(files.caFile, joinPem(authorities), 0o644)
+    log.info('the authorities of the cluster have changed', { count: authorities.length })
+  }
+}
+
+/** Says once that a renewal is overdue, and once that it is too late. */
+function createEndWarning(clock: Clock, log: Logger): (held: MachineTrust) => void {
+  const dayMs = 24 * 3_600_000
+  let said = ''
+  return ({ certificate: { notBefore, notAfter } }) => {
+    const [leftMs, lifeMs] = [+notAfter - clock.nowMs(), +notAfter - +notBefore]
+    const until = notAfter.toISOString()
+    const isOverdue = leftMs < 0 || (lifeMs > dayMs && leftMs < lifeMs / 4)
+    const stage = `${until} ${leftMs < 0}`
+    if (!isOverdue || said === stage) return
+    said = stage
+    if (leftMs < 0) {
+      const hint = 'run "fleetctl token create" on the machine with the authority, and paste its line here'
+      log.error('the certificate of this machine has expired', { until, hint })
+    } else {
+      const hint = 'check that fleetd runs on the machine with the authority, and that the authority does not end, too'
+      log.warn('the certificate of this machine ends soon', { until, hint })
+    }
   }
 }

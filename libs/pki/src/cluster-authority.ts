@@ -2,19 +2,24 @@
  * The authority of a cluster, in a folder of one machine. Machines with a token get a certificate, which is renewed until somebody
  * shuts them out. What holds is what lies in the folder, so a daemon and a command line can work on it at the same time:
  *
- *     ca.crt  ca.key
+ *     ca.crt  ca.key         the first authority; each rotation brings the next, ca-2.crt and ca-2.key, and removes the one before
+ *     ca-2.signs             all machines believe it, so it issues the certificates
+ *     awaited                the machines for which a rotation waits
  *     issued/SERIAL.crt      certificates of machines
  *     revoked/KEY.crt        one of each key that was shut out
  */
-import { createHmac, hkdfSync, type KeyObject, timingSafeEqual } from 'node:crypto'
+import { createHmac, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto'
 import { join } from 'node:path'
-import { authorityOf, createAuthority, renewCertificate } from './authority.ts'
-import { type Certificate, isIssuedBy, readCertificate } from './certificate.ts'
+import { setImmediate } from 'node:timers/promises'
+import { isClusterError } from '@cluster/prelude'
+import { type Authority, authorityOf, createAuthority, renewCertificate } from './authority.ts'
+import { type Certificate, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
 import { DepotFiles } from './depot-files.ts'
 import { PkiError } from './errors.ts'
-import { keyIdOf, readKey, renderKey } from './key.ts'
+import { createKey, keyIdOf, readKey, renderKey } from './key.ts'
+import { namesIssuer, oldestFirst, readOrNone, renderSuccession } from './machine-trust.ts'
 import { readRequest, signRequest } from './request.ts'
-import { createRevocationList, type RevocationList } from './revocation.ts'
+import { createRevocationList, isListOf, type RevocationList } from './revocation.ts'
 import { isMachineRole, type MachineRole, roleOf } from './role.ts'
 
 /** The latest certificate of a machine that was not shut out. */
@@ -37,7 +42,18 @@ export type Admission = {
   readonly now?: Date | undefined
 }
 
+/** What a machine says that it has. */
+export type MachineReport = { readonly certificate: Certificate; readonly authorities: readonly Certificate[] }
+
+export type ClusterRotation = {
+  /** `prepare`: machines learn the new authority. `sign`: they get certificates of it. Then the old one is dropped. */
+  readonly step: 'prepare' | 'sign'
+  /** What `noteAwaited` found last. */
+  readonly awaited: readonly string[]
+}
+
 export type ClusterAuthority = {
+  /** Of the authority that issues certificates now. */
   readonly certificate: Certificate
   /** One line that lets machines join at `url` for a while, by default as agents. Nothing is kept of it. */
   readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole) => string
@@ -48,18 +64,35 @@ export type ClusterAuthority = {
    */
   readonly admit: (admission: Admission) => Promise<Certificate>
   readonly machines: () => Promise<readonly MachineCertificate[]>
+  /** Whether a certificate is in the last third of its life, or of an authority that is being replaced. */
+  readonly isDue: (certificate: Certificate, lifetimeMs: number, now: Date) => boolean
   /** The next certificate for the same key. */
   readonly renew: (certificate: Certificate, lifetimeMs: number, now?: Date) => Promise<Certificate>
   /** Shuts a machine out: its key never gets a certificate again. Gives how many keys that were. */
   readonly revoke: (machine: string) => Promise<number>
   /**
-   * The list of all that was shut out.
+   * All that was shut out: one list for each authority.
    *
-   * @param before the latest one, whoever made it: it is given back while nothing changed, and nobody on it gets in again
+   * @param before the latest ones, whoever made them: they are given back while nothing changed, and nobody on them gets in again
    */
-  readonly revocationList: (before?: RevocationList, now?: Date) => Promise<RevocationList>
-  /** Takes up a certificate that it has issued when the folder was elsewhere: an old copy may have come into use. */
-  readonly learn: (certificate: Certificate) => Promise<void>
+  readonly revocationLists: (before?: readonly RevocationList[], now?: Date) => Promise<readonly RevocationList[]>
+  /**
+   * Reads what machines report, and takes up certificates that it has issued when the folder was elsewhere: an old copy may
+   * have come into use.
+   *
+   * @param reports by machine, as PEM: its certificate, then the authorities that it believes. False ones are left out
+   */
+  readonly learn: (reports: ReadonlyMap<string, string>) => Promise<ReadonlyMap<string, MachineReport>>
+  /** Makes the next authority, unless a rotation is under way. */
+  readonly beginRotation: () => Promise<void>
+  /** Reads from the folder how far the rotation is. Undefined: none is under way. */
+  readonly rotation: () => Promise<ClusterRotation | undefined>
+  /** The machines that the next step would lock out. They are written down for `rotation`. */
+  readonly noteAwaited: (reports: ReadonlyMap<string, MachineReport>, now: Date) => Promise<readonly string[]>
+  /** Takes the next step. Only one process may do so. */
+  readonly advanceRotation: () => Promise<void>
+  /** Which authorities machines shall believe, signed, for `takeTrustNews`. Undefined: there has only ever been one. */
+  readonly succession: () => string | undefined
 }
 
 /** What a token says. `secret` is for the authority at `url`, after that has shown the certificate with this fingerprint. */
@@ -69,6 +102,9 @@ export type JoinToken = {
   readonly secret: string
   readonly role: MachineRole
 }
+
+/** Three certificates are a third of it. More would only keep the authority busy. */
+const reportLengthMax = 8192
 
 /** Stands in front of the end of a token, where the proof covers it. */
 const memberMark = 'store-'
@@ -84,30 +120,33 @@ export function readJoinToken(text: string): JoinToken {
 }
 
 /** Makes the authority; the folder above must be there. @throws `pki/exists`, `pki/not-found` */
-export async function createClusterAuthority(folder: string, name: string): Promise<ClusterAuthority> {
+export async function createClusterAuthority(folder: string): Promise<ClusterAuthority> {
   const files = new DepotFiles(folder)
-  const { certificate, key } = await createAuthority({ subject: name, pathLength: 0 })
-  // The key first: there is an authority as soon as its certificate is there.
-  await files.create('ca.key', renderKey(key), 'secret')
-  await files.create('ca.crt', certificate.pem)
+  const [generation = 1] = generationsIn(await files.list())
+  await createGeneration(files, generation)
   return await openClusterAuthority(folder)
 }
 
 /** @throws `pki/not-found`, `pki/unsafe-mode` */
 export async function openClusterAuthority(folder: string): Promise<ClusterAuthority> {
   const files = new DepotFiles(folder)
-  const certificate = readCertificate(await files.read('ca.crt'))
-  const authority = authorityOf(certificate, readKey(await files.read('ca.key', 'secret')))
+  let state = await readAuthorities(files)
+  const refresh = async (): Promise<void> => {
+    state = await readAuthorities(files, state)
+  }
   const issued = new DepotFiles(join(folder, 'issued'))
   const revoked = new DepotFiles(join(folder, 'revoked'))
-  const proofOf = createProof(authority.key)
+  const proofOf = (terms: string): Buffer => createProof(state.signer.key, terms)
 
   /** Certificates never change, so each is read once. */
   const known = new Map<string, Certificate>()
   const readIssued = async (): Promise<readonly Certificate[]> => {
     const names = (await issued.list()).filter(isCertificateFile)
-    for (const name of names) if (!known.has(name)) known.set(name, readCertificate(await issued.read(name)))
-    return names.flatMap((name) => known.get(name) ?? []).sort((one, other) => +one.notAfter - +other.notAfter)
+    for (const name of names.filter((one) => !known.has(one))) {
+      const text = await issued.read(name).catch(unlessGone)
+      if (text !== undefined) known.set(name, readCertificate(text))
+    }
+    return names.flatMap((name) => known.get(name) ?? []).sort(oldestFirst(state.certificates))
   }
   const readRevokedKeys = async (): Promise<ReadonlySet<string>> =>
     new Set((await revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
@@ -115,6 +154,14 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
     await issued.create(`${made.serial}.crt`, made.pem)
     return made
   }
+  const shutOutKeys = async (found: readonly Certificate[]): Promise<number> => {
+    const [keys, before] = [new Map(found.map((one) => [keyIdOf(one.publicKey), one])), await readRevokedKeys()]
+    const fresh = [...keys].filter(([key]) => !before.has(key))
+    for (const [key, { pem }] of fresh) await revoked.create(`${key}.crt`, pem)
+    return fresh.length
+  }
+  const readAwaited = async (): Promise<readonly string[]> =>
+    (await files.read('awaited').catch(unlessGone))?.match(/\S+/g) ?? []
   const machines = async (): Promise<readonly MachineCertificate[]> => {
     const [all, shutOut] = [await readIssued(), await readRevokedKeys()]
     const latest = new Map<string, MachineCertificate>()
@@ -130,10 +177,12 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
   }
 
   return {
-    certificate,
+    get certificate() {
+      return state.signer.certificate
+    },
     createToken: (url, lifetimeMs, now = new Date(), role = 'agent') => {
       const terms = `${role === 'member' ? memberMark : ''}${Math.floor((now.getTime() + lifetimeMs) / 1000)}`
-      return `${url}#${certificate.fingerprint}.${terms}.${proofOf(terms).toString('base64url')}`
+      return `${url}#${state.signer.certificate.fingerprint}.${terms}.${proofOf(terms).toString('base64url')}`
     },
     async admit({ secret, request, machine, names, lifetimeMs, now = new Date() }) {
       const [terms = '', proof = ''] = secret.split('.')
@@ -151,46 +200,162 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
       if (before !== undefined && before.notAfter > now && keyIdOf(before.publicKey) !== key)
         throw refusal(`there is a machine ${machine} with another key`, 'if it was installed anew, revoke it first')
       return await keep(
-        signRequest(authority, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
+        signRequest(state.signer, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
       )
     },
     machines,
+    isDue(one, lifetimeMs, now) {
+      const { certificate } = state.signer
+      // One that ends with its authority cannot get a longer life.
+      const endsSoon = +one.notAfter - +now < lifetimeMs / 3 && one.notAfter < certificate.notAfter
+      return endsSoon || !namesIssuer(one, certificate)
+    },
     async renew(old, lifetimeMs, now = new Date()) {
       const key = keyIdOf(old.publicKey)
       const past = (await readIssued()).filter(
         (one) => one.serial !== old.serial && one.notAfter < now && keyIdOf(one.publicKey) === key,
       )
-      const made = await keep(renewCertificate(authority, old, { lifetimeMs, now }))
+      const issuer = state.certificates.find((one) => namesIssuer(old, one))
+      const made = await keep(renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
       await issued.remove(...past.map(({ serial }) => `${serial}.crt`))
+      for (const { serial } of past) known.delete(`${serial}.crt`)
       return made
     },
-    async revoke(machine) {
-      const found = (await readIssued()).filter((one) => machineOf(one) === machine)
-      const [keys, before] = [new Map(found.map((one) => [keyIdOf(one.publicKey), one])), await readRevokedKeys()]
-      const fresh = [...keys].filter(([key]) => !before.has(key))
-      for (const [key, { pem }] of fresh) await revoked.create(`${key}.crt`, pem)
-      return fresh.length
-    },
-    async revocationList(before, now = new Date()) {
+    revoke: async (machine) => shutOutKeys((await readIssued()).filter((one) => machineOf(one) === machine)),
+    async revocationLists(before = [], now = new Date()) {
+      const all = await readIssued()
+      // An old copy of the folder does not know whom the others have shut out.
+      await shutOutKeys(all.filter(({ serial }) => before.some((list) => list.revoked.has(serial))))
       const shutOut = await readRevokedKeys()
-      const serials = (await readIssued())
-        .filter((one) => one.notAfter > now && shutOut.has(keyIdOf(one.publicKey)))
-        .map(({ serial }) => serial)
-      const news = serials.filter((serial) => before?.revoked.has(serial) !== true)
-      if (before !== undefined && news.length === 0) return before
-      return createRevocationList(authority, {
-        revoked: [...(before?.revoked ?? []), ...news.map((serial) => [serial, {}] as const)],
-        // Machines hear of a new list at once. An old one must not stop the cluster when the authority is gone.
-        lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
-        // The time is its number, which has to grow: the clock of who made the one before may have been ahead.
-        now: new Date(Math.max(now.getTime(), Number(before?.number ?? 0n) + 1)),
-      })
+      const refused = all.filter((one) => one.notAfter > now && shutOut.has(keyIdOf(one.publicKey)))
+      return state.all.map((authority) => listOf(authority, refused, before, now))
     },
-    async learn(one) {
-      const isKnown = known.has(`${one.serial}.crt`) || (await issued.list()).includes(`${one.serial}.crt`)
-      if (!isKnown && isMachineRole(roleOf(one)?.role) && isIssuedBy(one, certificate)) await keep(one)
+    async learn(texts) {
+      const serials = new Set((await readIssued()).map(({ serial }) => serial))
+      const reports = new Map<string, MachineReport>()
+      for (const [machine, text] of texts) {
+        const [certificate, ...authorities] = readOrNone(readCertificates, text.slice(0, reportLengthMax))
+        if (
+          certificate === undefined ||
+          !isMachineRole(roleOf(certificate)?.role) ||
+          machineOf(certificate) !== machine
+        )
+          continue
+        if (!serials.has(certificate.serial)) {
+          // Once the new authority signs, whoever has the old key can bring in nobody.
+          if (!isIssuedBy(certificate, state.signer.certificate)) continue
+          await keep(certificate)
+        }
+        reports.set(machine, { certificate, authorities })
+        // A thousand reports take a second: others have their turn in between.
+        await setImmediate()
+      }
+      return reports
     },
+    async beginRotation() {
+      await refresh()
+      if (state.next === undefined) await createGeneration(files, state.generation + 1)
+      await refresh()
+    },
+    async rotation() {
+      await refresh()
+      return state.next && { step: state.signer === state.next ? 'sign' : 'prepare', awaited: await readAwaited() }
+    },
+    async noteAwaited(reports, now) {
+      const { signer, next = signer } = state
+      const isReady = ({ certificate, authorities }: MachineReport): boolean =>
+        namesIssuer(certificate, signer.certificate) && authorities.some(({ pem }) => pem === next.certificate.pem)
+      const ready = new Set([...reports].flatMap(([machine, report]) => (isReady(report) ? machine : [])))
+      const awaited = (await machines()).flatMap(({ machine, certificate }) =>
+        certificate.notAfter > now && !ready.has(machine) ? machine : [],
+      )
+      if (awaited.join() !== (await readAwaited()).join()) await files.overwrite('awaited', awaited.join('\n'))
+      return awaited
+    },
+    async advanceRotation() {
+      const { generation, signer, next } = state
+      if (next === undefined) return
+      const [old, coming] = [nameOf(generation), nameOf(generation + 1)]
+      if (signer !== next) await files.create(`${coming}.signs`, '')
+      else {
+        // This alone ends the rotation.
+        await files.remove(`${old}.crt`)
+        await files.remove(`${old}.key`, `${old}.signs`, 'awaited')
+      }
+      await refresh()
+    },
+    succession: () => state.succession,
   }
+}
+
+/** The authorities in the folder. */
+type Authorities = {
+  /** The names of the files from which this was read. */
+  readonly stamp: string
+  /** The number of the oldest. */
+  readonly generation: number
+  readonly all: readonly Authority[]
+  readonly certificates: readonly Certificate[]
+  readonly signer: Authority
+  readonly next: Authority | undefined
+  readonly succession: string | undefined
+}
+
+async function readAuthorities(files: DepotFiles, before?: Authorities): Promise<Authorities> {
+  const names = (await files.list()).filter((name) => /\.(crt|signs)$/.test(name))
+  const stamp = names.join()
+  if (before?.stamp === stamp) return before
+  const read = async (name: string): Promise<Authority> =>
+    authorityOf(readCertificate(await files.read(`${name}.crt`)), readKey(await files.read(`${name}.key`, 'secret')))
+  const [generation = 1, following] = generationsIn(names)
+  const oldest = await read(nameOf(generation))
+  const next = following === undefined ? undefined : await read(nameOf(following))
+  const all = next === undefined ? [oldest] : [oldest, next]
+  const certificates = all.map(({ certificate }) => certificate)
+  const signer = next !== undefined && names.includes(`${nameOf(generation + 1)}.signs`) ? next : oldest
+  const succession = generation === 1 && next === undefined ? undefined : renderSuccession(certificates, oldest.key)
+  return { stamp, generation, all, certificates, signer, next, succession }
+}
+
+async function createGeneration(files: DepotFiles, generation: number): Promise<void> {
+  const name = nameOf(generation)
+  // The key first: there is an authority as soon as its certificate is there. A crash may have left the key alone.
+  if (!(await files.list()).includes(`${name}.key`))
+    await files.create(`${name}.key`, renderKey(await createKey()), 'secret')
+  const key = readKey(await files.read(`${name}.key`, 'secret'))
+  const subject = `cluster ${randomBytes(4).toString('hex')}`
+  await files.create(`${name}.crt`, (await createAuthority({ subject, key, pathLength: 0 })).certificate.pem)
+}
+
+const nameOf = (generation: number): string => (generation === 1 ? 'ca' : `ca-${generation}`)
+const generationsIn = (names: readonly string[]): readonly number[] =>
+  names
+    .filter((name) => /^ca(-\d+)?\.crt$/.test(name))
+    .map((name) => Number(/\d+/.exec(name) ?? 1))
+    .sort((one, other) => one - other)
+
+function listOf(
+  authority: Authority,
+  refused: readonly Certificate[],
+  lists: readonly RevocationList[],
+  now: Date,
+): RevocationList {
+  const { certificate } = authority
+  const before = lists.find((list) => isListOf(list, certificate))
+  const news = refused.filter((one) => namesIssuer(one, certificate) && before?.revoked.has(one.serial) !== true)
+  if (before !== undefined && news.length === 0) return before
+  return createRevocationList(authority, {
+    revoked: [...(before?.revoked ?? []), ...news.map(({ serial }) => [serial, {}] as const)],
+    // Machines hear of a new list at once. An old one must not stop the cluster when the authority is gone.
+    lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
+    // The time is its number, which has to grow: the clock of who made the one before may have been ahead.
+    now: new Date(Math.max(now.getTime(), Number(before?.number ?? 0n) + 1)),
+  })
+}
+
+/** Another process may have removed a file since the folder was listed. */
+function unlessGone(error: unknown): undefined {
+  if (!isClusterError(error, 'pki/not-found')) throw error
 }
 
 const refusal = (message: string, hint: string): PkiError => new PkiError('pki/not-allowed', message, { hint })
@@ -198,7 +363,7 @@ const isCertificateFile = (name: string): boolean => /^[0-9a-f]+\.crt$/.test(nam
 const machineOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
 
 /** Whoever has the authority's key can check a token, and nobody else can make one: the store has nothing to steal. */
-function createProof(key: KeyObject): (terms: string) => Buffer {
+function createProof(key: KeyObject, terms: string): Buffer {
   const secret = Buffer.from(hkdfSync('sha256', key.export({ type: 'pkcs8', format: 'der' }), '', 'join token', 32))
-  return (terms) => createHmac('sha256', secret).update(terms).digest()
+  return createHmac('sha256', secret).update(terms).digest()
 }

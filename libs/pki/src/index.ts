@@ -15,7 +15,7 @@ export {
   renewCertificate,
   type Subject,
 } from './authority.ts'
-export { type Certificate, readCertificate, readCertificates } from './certificate.ts'
+export { type Certificate, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
 export {
   type CfsslAnswer,
   type CfsslRequest,
@@ -28,9 +28,11 @@ export { type CheckOptions, check, type Finding, type FindingKind } from './chec
 export {
   type Admission,
   type ClusterAuthority,
+  type ClusterRotation,
   createClusterAuthority,
   type JoinToken,
   type MachineCertificate,
+  type MachineReport,
   openClusterAuthority,
   readJoinToken,
 } from './cluster-authority.ts'
@@ -39,6 +41,7 @@ export { PkiError, type PkiErrorCode } from './errors.ts'
 export type { Purpose } from './extensions.ts'
 export { createKey, type KeyType, readKey, renderKey } from './key.ts'
 export { type MachineFiles, machineFilesIn } from './machine-files.ts'
+export { joinPem, type MachineTrust, type TrustNews, takeTrustNews } from './machine-trust.ts'
 export type { NameConstraints } from './name-constraints.ts'
 export { encodePkcs12, type Pkcs12Options } from './pkcs12.ts'
 export { type Profile, type ProfileName, profiles } from './profile.ts'

@@ -8,9 +8,14 @@ import {
   createClusterAuthority,
   createKey,
   createRequest,
+  joinPem,
+  type MachineTrust,
   openClusterAuthority,
+  type RevocationList,
   readJoinToken,
   roleOf,
+  type TrustNews,
+  takeTrustNews,
 } from '../src/index.ts'
 import { dayMs } from '../src/profile.ts'
 
@@ -22,7 +27,7 @@ let folder = ''
 let authority: ClusterAuthority
 beforeAll(async () => {
   folder = join(await mkdtemp(join(tmpdir(), 'authority-')), 'authority')
-  authority = await createClusterAuthority(folder, 'cluster one')
+  authority = await createClusterAuthority(folder)
 })
 afterAll(() => rm(join(folder, '..'), { recursive: true }))
 
@@ -36,7 +41,7 @@ const join1 = (asked: { machine: string; request: string }, secret = readJoinTok
 
 describe('a cluster authority', () => {
   it('is made once', async () => {
-    await expect(createClusterAuthority(folder, 'cluster two')).rejects.toMatchObject({ code: 'pki/exists' })
+    await expect(createClusterAuthority(folder)).rejects.toMatchObject({ code: 'pki/exists' })
   })
 
   it('gives a machine with a token a certificate for itself, and for no name that it asks for', async () => {
@@ -46,7 +51,7 @@ describe('a cluster authority', () => {
     const options = {
       authorities: [authority.certificate],
       now,
-      revocationLists: [await authority.revocationList(undefined, now)],
+      revocationLists: await authority.revocationLists([], now),
     }
     expect(check(made, { ...options, purpose: 'client' })).toEqual([])
     expect(check(made, { ...options, purpose: 'server', name: '10.0.0.12' })).toMatchObject([{ kind: 'wrong-purpose' }])
@@ -113,15 +118,15 @@ describe('a cluster authority', () => {
     expect([await authority.revoke('m6'), await authority.revoke('m6'), await authority.revoke('m7')]).toEqual([
       1, 0, 0,
     ])
-    const list = await authority.revocationList(undefined, now)
+    const list = await listOf(authority, [], now)
     const second = await authority.renew(first, 30 * dayMs, after(1))
-    const next = await authority.revocationList(list, after(1))
+    const next = await listOf(authority, [list], after(1))
     expect([[...list.revoked.keys()], [...next.revoked.keys()].sort()]).toEqual([
       [first.serial],
       [first.serial, second.serial].sort(),
     ])
     expect(next.number > list.number).toBe(true)
-    expect(await authority.revocationList(next, after(60))).toBe(next)
+    expect(await listOf(authority, [next], after(60))).toBe(next)
     expect((await authority.machines()).some(({ machine }) => machine === 'm6')).toBe(false)
     await expect(join1(asked)).rejects.toThrow('the key of machine m6 was shut out')
     await expect(join1(await requestOf('m6'))).resolves.toBeDefined()
@@ -134,19 +139,111 @@ describe('a cluster authority', () => {
     const restored = await openClusterAuthority(copy)
     const [lost, kept] = [await join1(await requestOf('m8')), await join1(await requestOf('m9'))]
     await authority.revoke('m8')
-    const list = await authority.revocationList(undefined, now)
-    const stranger = await createClusterAuthority(join(folder, '../stranger'), 'cluster one')
+    const list = await listOf(authority, [], now)
+    const stranger = await createClusterAuthority(join(folder, '../stranger'))
     const { secret } = readJoinToken(stranger.createToken(url, dayMs, now))
     const foreign = await stranger.admit({ ...(await requestOf('m9')), secret, names: [], lifetimeMs: dayMs, now })
-    for (const one of [kept, kept, foreign]) await restored.learn(one)
+    for (const pem of [kept.pem, kept.pem, foreign.pem, lost.pem, 'x']) await restored.learn(new Map([['m9', pem]]))
     expect((await restored.machines()).map(({ certificate }) => certificate.serial)).toEqual([kept.serial])
     await restored.revoke('m9')
+    await restored.learn(new Map([['m8', lost.pem]]))
     // Its clock is behind.
-    const next = await restored.revocationList(list, after(-1))
+    const next = await listOf(restored, [list], after(-1))
     expect(next.number > list.number).toBe(true)
     expect([...next.revoked.keys()]).toEqual(expect.arrayContaining([lost.serial, kept.serial]))
+    expect(await restored.machines()).toEqual([])
   })
 })
+
+describe('a rotation', () => {
+  async function clusterIn(name: string) {
+    const place = join(folder, '..', name)
+    const issuer = await createClusterAuthority(place)
+    const { secret } = readJoinToken(issuer.createToken(url, dayMs, now))
+    const admit = async (machine: string): Promise<MachineTrust> => ({
+      certificate: await issuer.admit({ ...(await requestOf(machine)), secret, names: [], lifetimeMs: dayMs, now }),
+      authorities: [issuer.certificate],
+      revocationLists: await issuer.revocationLists([], now),
+    })
+    const news = async () => ({
+      succession: issuer.succession(),
+      revocationLists: joinPem(await issuer.revocationLists([], now)),
+    })
+    const awaited = async ({ certificate, authorities }: MachineTrust, date = now) =>
+      issuer.noteAwaited(await issuer.learn(new Map([['m1', joinPem([certificate, ...authorities])]])), date)
+    return { place, issuer, admit, news, awaited }
+  }
+
+  it('goes step by step, twice, and nothing that was said on the way leads back', async () => {
+    const { place, issuer, admit, news, awaited } = await clusterIn('twice')
+    let held = await admit('m1')
+    const said: TrustNews[] = [{ certificate: held.certificate.pem }]
+    const hear = (next: TrustNews): void => {
+      held = takeTrustNews(held, next, now)
+      for (const old of said) expect(textOf(takeTrustNews(held, old, now))).toBe(textOf(held))
+      said.push(next)
+    }
+    for (const generation of [2, 3]) {
+      const commandLine = await openClusterAuthority(place)
+      await commandLine.beginRotation()
+      await issuer.beginRotation()
+      expect(await awaited(held)).toEqual(['m1'])
+      expect(await commandLine.rotation()).toEqual({ step: 'prepare', awaited: ['m1'] })
+      hear(await news())
+      expect([await awaited(held), issuer.isDue(held.certificate, dayMs, now)]).toEqual([[], false])
+      await issuer.advanceRotation()
+      expect([await awaited(held), issuer.isDue(held.certificate, dayMs, now)]).toEqual([['m1'], true])
+      // It ends before the old one, and is newer all the same.
+      hear({ certificate: (await issuer.renew(held.certificate, dayMs - generation * 1000, now)).pem })
+      expect(await awaited(held)).toEqual([])
+      await issuer.advanceRotation()
+      hear(await news())
+      expect([await commandLine.rotation(), joinPem(held.authorities)]).toEqual([undefined, issuer.certificate.pem])
+      expect(check(held.certificate, { ...held, purpose: 'client', now })).toEqual([])
+      expect((await readdir(place)).filter((name) => name.endsWith('.key'))).toEqual([`ca-${generation}.key`])
+    }
+    await expect(admit('m2')).rejects.toThrow('the token is not of this cluster')
+    await expect(createClusterAuthority(place)).rejects.toMatchObject({ code: 'pki/exists' })
+  })
+
+  it('waits for a silent machine until that is revoked or has expired', async () => {
+    const { issuer, admit, news, awaited } = await clusterIn('silent')
+    const [first] = [await admit('m1'), await admit('m2')]
+    await issuer.beginRotation()
+    const held = takeTrustNews(first, await news(), now)
+    expect([await awaited(held), await awaited(held, after(2))]).toEqual([['m2'], []])
+    await issuer.revoke('m2')
+    expect(await awaited(held)).toEqual([])
+  })
+
+  it('is not believed from a stranger, in part, or by a machine that it would lock out', async () => {
+    const [ours, theirs] = [await clusterIn('ours'), await clusterIn('theirs')]
+    const held = await ours.admit('m1')
+    for (const { issuer } of [ours, theirs]) await issuer.beginRotation()
+    const [real, strange] = [await ours.news(), await theirs.news()]
+    const revocationLists = real.revocationLists + strange.revocationLists
+    for (const news of [
+      strange,
+      { succession: real.succession + theirs.issuer.certificate.pem, revocationLists },
+      { succession: real.succession },
+      { certificate: (await ours.issuer.renew((await ours.admit('m2')).certificate, 2 * dayMs, now)).pem },
+      { certificate: 'x', succession: 'x\nx', revocationLists: 'x' },
+    ])
+      expect(textOf(takeTrustNews(held, news, now))).toBe(textOf(held))
+    const prepared = takeTrustNews(held, real, now)
+    await ours.issuer.advanceRotation()
+    await ours.issuer.advanceRotation()
+    expect(takeTrustNews(prepared, await ours.news(), now).authorities).toHaveLength(2)
+  })
+})
+
+const textOf = ({ certificate, authorities, revocationLists }: MachineTrust): string =>
+  joinPem([certificate, ...authorities, ...revocationLists])
+
+async function listOf(from: ClusterAuthority, before: readonly RevocationList[], date: Date): Promise<RevocationList> {
+  const [list] = await from.revocationLists(before, date)
+  return list ?? expect.unreachable()
+}
 
 /** A token whose fingerprint is too short. */
 function tokenAtNothing(): string {

@@ -80,7 +80,7 @@ function machine(number: number) {
   }
 }
 
-it('machines join by a token, get new certificates while they run, and are shut out', async () => {
+it('machines join by a token, get new certificates and a new authority while they run, and are shut out', async () => {
   const [first, second, third] = [machine(1), machine(2), machine(3)]
   const port = await threeFreePorts()
   const made = await first.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(port), ...first.machineId])
@@ -89,7 +89,7 @@ it('machines join by a token, get new certificates while they run, and are shut 
   const [authority, copy] = [join(first.home, 'trust/authority'), join(folder, 'copy')]
   cpSync(authority, copy, { recursive: true })
   appendFileSync(first.config, 'certificate_life = "10m"\n')
-  first.start()
+  const stopFirst = first.start()
   await first.lists(1)
 
   const { stdout: line } = await first.fleetctl(['token', 'create'])
@@ -116,7 +116,10 @@ it('machines join by a token, get new certificates while they run, and are shut 
   const certificates = () => [first, second, third].map(({ certificate }) => certificate())
   const before = certificates()
   await stopThird()
+  await stopFirst()
   rmSync(authority, { recursive: true })
+  appendFileSync(first.config, 'join_listen = ""\n')
+  first.start()
   renameSync(copy, join(third.home, 'trust/authority'))
   appendFileSync(third.config, `join_listen = "https://127.0.0.1:${ports + 2}"\n`)
   // Ten minutes are less than a third of it: all need new ones now.
@@ -125,8 +128,15 @@ it('machines join by a token, get new certificates while they run, and are shut 
   await until(async () => certificates(), {
     ...patient,
     what: 'new certificates',
-    is: (now) => now.slice(1).every((text, index) => text !== before[index + 1]),
+    is: (now) => now.every((text, index) => text !== before[index]),
   })
+
+  const trusted = () => [first, second, third].map(({ home }) => readFileSync(join(home, 'trust/ca.crt'), 'utf8'))
+  const [old = ''] = trusted()
+  const rotated = await third.fleetctl(['cluster', 'rotate-ca'])
+  expect([rotated.exit, rotated.stdout.match(/\d{32}/g)?.sort()]).toEqual([0, [1, 2, 3].map(idOf)])
+  await expect.poll(() => trusted().join()).not.toContain(old)
+  await Promise.all([first, second, third].map(({ lists }) => lists(3)))
 
   for (const [number, left] of [
     [2, 2],

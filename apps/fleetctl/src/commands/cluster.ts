@@ -1,14 +1,14 @@
-/** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time. Ours. */
-import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { join as joinPath } from 'node:path'
+/** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time; and `rotate-ca`. Ours. */
+
 import { exitCodes, type Invocation } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
-import { createClusterAuthority, openClusterAuthority, readJoinToken } from '@cluster/pki'
+import { createClusterAuthority, joinPem, openClusterAuthority, readJoinToken } from '@cluster/pki'
+import { isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import { foldersOf, forRoot, machineIdOf, requestFor, writeCertificates } from '../machines/cluster-files.ts'
 import { askToJoin, storeMembers } from '../machines/join-cluster.ts'
+import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
 
 export const run = async (context: Context, invocation: Invocation): Promise<number> => {
@@ -16,11 +16,12 @@ export const run = async (context: Context, invocation: Invocation): Promise<num
   try {
     if (word === 'init' && address !== undefined && others.length === 0) return await init(context, invocation, address)
     if (word === 'join' && others.length === 0) return await join(context, invocation, address)
+    if (word === 'rotate-ca' && address === undefined) return await rotateAuthority(context, invocation.flags)
   } catch (error) {
     return printFailure(context, `Error with "cluster ${word}": `, forRoot(error))
   }
   context.io.stderr.write(
-    'Say init and the address of this machine, or join\nExample: fleetctl cluster init 10.0.0.11\n',
+    'Say init and the address of this machine, join, or rotate-ca\nExample: fleetctl cluster init 10.0.0.11\n',
   )
   return exitCodes.usage
 }
@@ -49,13 +50,14 @@ async function init(context: Context, { flags }: Invocation, address: string): P
     })
   conf.refuse(writtenKeys)
   const { request } = await requestFor(machine, folders)
-  const authority = existsSync(joinPath(folders.authority, 'ca.crt'))
-    ? await openClusterAuthority(folders.authority)
-    : await createClusterAuthority(folders.authority, `cluster ${randomBytes(4).toString('hex')}`)
-  const { secret } = readJoinToken(authority.createToken(joins, minuteMs, new Date(), 'member'))
-  const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: monthMs })
-  const { pem: revoked } = await authority.revocationList()
-  await writeCertificates(folders, { certificate: certificate.pem, authority: authority.certificate.pem, revoked })
+  const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {
+    if (!isClusterError(error, 'pki/exists')) throw error
+    return openClusterAuthority(folders.authority)
+  })
+  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member'))
+  const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: briefMs })
+  const revoked = joinPem(await authority.revocationLists())
+  await writeCertificates(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })
   await conf.set({
     trust_dir: folders.trust,
     store_dir: folders.store,
@@ -71,8 +73,8 @@ async function init(context: Context, { flags }: Invocation, address: string): P
   return exitCodes.done
 }
 
-const minuteMs = 60_000
-const monthMs = 30 * 24 * 60 * minuteMs
+/** Only fleetd knows `certificate_life`. It renews the first certificate when it starts. */
+const briefMs = 30_000
 
 async function join(context: Context, { flags }: Invocation, address?: string): Promise<number> {
   if (address !== undefined && !isIpAddress(address))
@@ -100,7 +102,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     context.io.stdout.write('This machine has a new certificate. Its configuration stays as it is.\n')
     return exitCodes.done
   }
-  const tls = { ca: joined.authority, cert: joined.certificate, key: keyText }
+  const tls = { ca: joined.authorities, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.number('port'))
   const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
   await conf.set({

@@ -40,6 +40,8 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
     const trouble = await leaving?.catch((error: unknown) => error)
     await authority.revoke(machine)
     const isTold = async (): Promise<boolean> =>
+      // One that has expired gets on no list.
+      +certificate.notAfter < clock.nowMs() ||
       readRevocationLists(await readFile(folders.crlFile)).some(({ revoked }) => revoked.has(certificate.serial))
     const untilMs = clock.monotonicMs() + patienceMs
     while (!(await isTold())) {

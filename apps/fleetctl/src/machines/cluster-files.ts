@@ -37,12 +37,12 @@ export async function requestFor(
 
 export async function writeCertificates(
   { certFile, caFile, crlFile }: ClusterFolders,
-  texts: { readonly certificate: string; readonly authority: string; readonly revoked: string },
+  texts: { readonly certificate: string; readonly authorities: string; readonly revoked: string },
 ): Promise<void> {
-  await replaceFile(caFile, texts.authority, 0o644)
+  await replaceFile(caFile, texts.authorities, 0o644)
   await replaceFile(crlFile, texts.revoked, 0o644)
   // Machines that join see the authority in it.
-  await replaceFile(certFile, texts.certificate + texts.authority, 0o644)
+  await replaceFile(certFile, texts.certificate + texts.authorities, 0o644)
 }
 
 /** @throws SettingsError when another machine has it */

@@ -13,7 +13,8 @@ const patienceMs = 3000
 
 export type Joined = {
   readonly certificate: string
-  readonly authority: string
+  /** Two while the cluster replaces its authority. */
+  readonly authorities: string
   readonly revoked: string
   /** Of this machine, as the others see it. */
   readonly address: string
@@ -38,7 +39,7 @@ export async function askToJoin(
   const [certificate, revoked, address] = ['certificate', 'revoked', 'address'].map((name) => textIn(answer, name))
   const [store] = listIn(answer, 'store')
   if (!certificate || !revoked || !address || !store) throw refusal(`${url} gives an answer without a certificate`)
-  return { certificate, revoked, address, store, authority: root.pem }
+  return { certificate, revoked, address, store, authorities: textIn(answer, 'authorities') || root.pem }
 }
 
 export type StoreMembers = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
