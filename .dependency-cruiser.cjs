@@ -79,14 +79,15 @@ module.exports = {
       name: 'service-constructs-no-adapter',
       // kv-server is a server as a library: openServer and openStore are what constructs it, so that a program embeds
       // the store with one call. What they construct, and the threads that hold the log, are named here; all else in
-      // kv-server is under the rule.
+      // kv-server is under the rule. The same holds for replica and its openReplica.
       comment: 'services know ports; apps choose the adapter: no store client, no socket, no file',
       severity: 'error',
       from: {
         path: sources('service'),
         pathNot: [
           tests,
-          '^libs/kv-server/src/(threads/|auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          '^libs/replica/src/(threads/|open-replica\\.ts$|worker\\.ts$)',
+          '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
         ],
       },
       to: {

@@ -2,9 +2,11 @@
  * A data directory of a store as a reader finds it who does not open it: log, snapshots, and what they mean. Formats:
  * docs/formats. The directory may be in use.
  */
-import { entryDataHeadBytes, entryKind, memberCommandsOf, timeOfEntry } from '@cluster/kv-server/entry'
+
+import { memberCommandsOf } from '@cluster/kv-server/entry'
 import { type Command, createRestore, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
 import { isClusterError } from '@cluster/prelude'
+import { entryDataHeadBytes, entryKind, timeOfEntry } from '@cluster/replica/formats'
 import {
   createNodeDisk,
   type Finding,

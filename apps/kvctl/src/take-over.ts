@@ -2,7 +2,7 @@
  * The tree of an etcd as a data directory of ours: keys with their indexes and deadlines, users, roles and the auth flag. Who
  * the members were stays behind: the directory begins a cluster of its own.
  */
-import { encodeSnapshotHead } from '@cluster/kv-server/entry'
+import { encodeSnapshotHead } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
 import type { EtcdStore } from './etcd-directory.ts'
 import { closingAfter, makeDirectory, newIdentity } from './make-directory.ts'

@@ -4,7 +4,8 @@
  */
 import type { Command } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
-import { foreignData, KvServerError } from './errors.ts'
+import { type Founder, foreignData, recordForcedCluster } from '@cluster/replica/parts'
+import { fromReplicaError, KvServerError } from './errors.ts'
 import type { JoinedCluster } from './join-cluster.ts'
 import {
   addMemberCommand,
@@ -18,7 +19,6 @@ import {
   removeMemberCommand,
   updateMemberCommand,
 } from './membership.ts'
-import type { Founder } from './replica/founding.ts'
 import type { Replica } from './replica/replica.ts'
 
 /** What a member is told of itself. Peer URLs and token only matter when the data directory is new. */
@@ -71,14 +71,10 @@ export async function bootstrap(replica: Replica, settings: MemberSettings): Pro
   // Those of another cluster, whose data this is.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0 && settings.isForcedNewCluster !== true) {
-    throw foreignData(
-      memberId,
-      others.map(({ id }) => id),
-    )
+    const ids = others.map(({ id }) => id)
+    throw fromReplicaError(foreignData(memberId, ids))
   }
-  // Otherwise the next start would look for them.
-  if (replica.forgotten.length > 0) await replica.changeMembers({ kind: 'keep', id: memberId })
-  for (const id of replica.forgotten) await replica.changeMembers({ kind: 'forget', id })
+  await recordForcedCluster(replica)
   for (const { id } of others) await write(replica, removeMemberCommand(id))
   if (readMember(store, memberId) === undefined) {
     const peerUrls = others.length > 0 ? forcedPeerUrls : settings.peerUrls

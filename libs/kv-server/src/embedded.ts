@@ -39,8 +39,9 @@ import {
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { assert, type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
+import type { ProposalFailure } from '@cluster/replica/parts'
 import { detached } from './buffer-latin1.ts'
-import type { ProposalFailure, Replica } from './replica/replica.ts'
+import type { Replica } from './replica/replica.ts'
 
 export type EmbeddedKvOptions = {
   readonly replica: Replica

@@ -1,13 +1,5 @@
 /**
- * The content of log entries and of the head of snapshots, for programs that read a data directory without opening it.
+ * What entries of the log do to the members in the store, for programs that read a data directory without opening it.
  * @packageDocumentation
  */
-export {
-  decodeSnapshotHead,
-  encodeSnapshotHead,
-  entryDataHeadBytes,
-  entryKind,
-  type SnapshotHead,
-  timeOfEntry,
-} from './replica/entry.ts'
-export { memberCommandsOf } from './replica/member-changes.ts'
+export { memberCommandsOf } from './replica/store-roster.ts'

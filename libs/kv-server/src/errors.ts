@@ -1,4 +1,4 @@
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** What can go wrong with a store as a whole. Errors of its log are those of `@cluster/wal`, passed on. */
 export type KvServerErrorCode =
@@ -38,12 +38,31 @@ export class KvServerError extends ClusterError<KvServerErrorCode> {
   override readonly name = 'KvServerError'
 }
 
-/** The data of another cluster, or a copy: it names members, and this one is none of them. */
-export const foreignData = (self: string, others: readonly string[]): KvServerError =>
-  new KvServerError(
-    'kv-server/wrong-identity',
-    `the data directory knows of ${others.length + 1} members (${others.join(', ')} besides ${self}), but ${self} does not belong to their cluster`,
-    {
-      hint: 'if this is a restored backup, or the others are gone for good, start it once with --force-new-cluster (a program: member.isForcedNewCluster)',
-    },
-  )
+const sharedWithReplica = [
+  'lost-log',
+  'unknown-snapshot',
+  'unknown-entry',
+  'wrong-identity',
+  'thread-died',
+  'removed',
+  'not-committed',
+] as const
+
+/** An error of `@cluster/replica` with the store's code, and with its commands in the hint. Other errors stay as they are. */
+export function fromReplicaError(
+  error: Error,
+  {
+    memberId = 'ID',
+    directory = 'its data directory',
+  }: { readonly memberId?: string | undefined; readonly directory?: string } = {},
+): Error {
+  if (!isClusterError(error)) return error
+  const name = sharedWithReplica.find((one) => error.code === `replica/${one}`)
+  if (name === undefined) return error
+  const hints: Partial<Record<typeof name, string>> = {
+    'lost-log': `replace it by a new member: kvctl member remove ${memberId}, kvctl member add NAME PEER-URL, delete ${directory}, and start it with --initial-cluster-state existing`,
+    'wrong-identity':
+      'if this is a restored backup, or the others are gone for good, start it once with --force-new-cluster (a program: member.isForcedNewCluster)',
+  }
+  return new KvServerError(`kv-server/${name}`, error.message, { hint: hints[name] ?? error.hint, cause: error.cause })
+}

@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/parts'
 export { identityOf, type MemberSettings } from './bootstrap.ts'
 export { type ClusterSource, type FoundRole, findRole, hasLog, type RoleOptions } from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
@@ -14,6 +15,5 @@ export { findCluster, type JoinedCluster, type JoinOptions } from './join-cluste
 export { type ListedMember, type MemberState, readMemberStates } from './member-states.ts'
 export { type EmbeddedMembers, type EmbeddedStore, type OpenStoreOptions, openStore } from './open-store.ts'
 export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } from './proxy/open-proxy.ts'
-export type { Replica, ReplicaStatus } from './replica/replica.ts'
-export type { SnapshotLimits } from './replica/snapshotter.ts'
+export type { Replica } from './replica/replica.ts'
 export { openServer, type Server, type ServerOptions } from './server.ts'

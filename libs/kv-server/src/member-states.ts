@@ -1,6 +1,6 @@
 /** How the members of a cluster are. Each says it at its peer port (docs/formats/peer.md). */
 import { type HttpClient, readText } from '@cluster/http'
-import type { MemberStatus } from './threads/peers.ts'
+import type { MemberStatus } from '@cluster/replica/parts'
 
 export type ListedMember = {
   /** Hex, shortest form. */

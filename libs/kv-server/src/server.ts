@@ -29,7 +29,18 @@ import {
   silentMeter,
 } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { openLog, openSnapshots } from '@cluster/wal'
+import {
+  type ElectionTiming,
+  encodeFounders,
+  entryBytesMaxOf,
+  fullSnapshotLimits,
+  openPipeline,
+  type PeerPort,
+  type Pipeline,
+  processTimers,
+  type SnapshotLimits,
+} from '@cluster/replica/parts'
+import { openSnapshots } from '@cluster/wal'
 import { createAuthorizer } from './auth/authorizer.ts'
 import { createBlockingHasher } from './auth/bcrypt-hasher.ts'
 import { createPasswordChecker, type PasswordHasher } from './auth/passwords.ts'
@@ -43,16 +54,8 @@ import type { ProcessFacts } from './http/debug-vars.ts'
 import { createHandler } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
 import type { MetricsText } from './http/metrics.ts'
-import { encodeFounders } from './replica/founding.ts'
 import type { Replica } from './replica/replica.ts'
-import { type RunningReplica, startReplica } from './replica/replica-loop.ts'
-import { fullSnapshotLimits, type SnapshotLimits } from './replica/snapshotter.ts'
-import type { ElectionTiming } from './threads/consensus-part.ts'
-import type { PeerPort } from './threads/consensus-worker.ts'
-import { createLocalPipeline } from './threads/local-pipeline.ts'
-import type { Pipeline } from './threads/pipeline.ts'
-import { startWorkerPipeline } from './threads/worker-pipeline.ts'
-import { processTimers } from './timers.ts'
+import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthPart } from './v2/auth.ts'
 import { createMembersPart } from './v2/members.ts'
 
@@ -63,7 +66,7 @@ export type ServerOptions = {
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: TlsOptions | undefined }[]
   /** Default: name `default`, etcd's default peer URLs and token, client URLs as listened on. */
   readonly member?: Partial<MemberSettings> | undefined
-  /** Where to listen for other members. Without it, the member is alone and stays so. Needs `threads: 'workers'`. */
+  /** Where to listen for other members. Without it, the member is alone and stays so. */
   readonly peerPort?: PeerPort | undefined
   /** Gives up opening: a member may wait long for the others. Once the server is open, use `close`. */
   readonly signal?: AbortSignal | undefined
@@ -122,9 +125,6 @@ const defaultMember = {
   clusterVersion: '2.3.0',
 }
 
-/** What a segment of the log holds beside one entry, rounded up. */
-const segmentMarginBytes = 4096
-
 /** When the thread for passwords starts: after the rush of a start. */
 const prepareAfterMs = 1000
 
@@ -157,9 +157,9 @@ export async function openServer(given: ServerOptions): Promise<Server> {
   }
   try {
     const { keep, ...limits } = options.snapshots ?? {}
-    const entryBytesMax = (options.segmentSizeBytes ?? 64 * 1024 * 1024) - segmentMarginBytes
-    const pipeline = openPipeline(options, clock, log)
-    const replica: RunningReplica = await startReplica({
+    const entryBytesMax = entryBytesMaxOf(options.segmentSizeBytes ?? 64 * 1024 * 1024)
+    const pipeline = await pipelineOf(options, clock, log)
+    const replica: RunningReplica = await startStoreReplica({
       pipeline,
       snapshots: openSnapshots({ directory: options.directory, keep }),
       clock,
@@ -236,20 +236,15 @@ function accessOf({ access, corsOrigins = [], member }: ServerOptions): BrowserA
   }
 }
 
-function openPipeline(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Pipeline {
+function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<Pipeline> {
   const { directory, segmentSizeBytes } = options
   const member: MemberSettings = { ...defaultMember, clientUrls: [], ...options.member }
   const location = { directory, identity: { ...identityOf(member), extra: '' }, segmentSizeBytes }
-  // Any number but those of earlier lives: their entries in the log must not be taken for ours.
-  const origin = randomInt(2 ** 32)
   const founding = member.joins === undefined ? encodeFounders(foundersOf(member)) : null
-  if (options.threads === 'none') {
-    return createLocalPipeline({ opened: openLog(location), origin, founding, monotonicMs: clock.monotonicMs })
-  }
-  return startWorkerPipeline({
-    workerFile: workerFileOf(options),
+  return openPipeline({
+    workerFile: options.threads === 'none' ? undefined : workerFileOf(options),
     log: location,
-    origin,
+    monotonicMs: clock.monotonicMs,
     founding,
     peerPort: options.peerPort && { ...options.peerPort, members: member.joins?.members },
     timing: options.timing,

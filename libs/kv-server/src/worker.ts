@@ -4,30 +4,10 @@
  * @packageDocumentation
  */
 import { parentPort, workerData } from 'node:worker_threads'
+import { runReplicaWorker } from '@cluster/replica/parts'
 import { runPasswordsWorker } from './auth/passwords-worker.ts'
-import { runConsensusWorker } from './threads/consensus-worker.ts'
-import { describeFailure } from './threads/failure.ts'
-import { runLogWorker } from './threads/log-worker.ts'
 
-const port = parentPort
-if (port !== null) {
-  try {
-    switch (workerData.role) {
-      case 'consensus':
-        runConsensusWorker(workerData, (text) => port.postMessage({ type: 'said', text })).catch((error: unknown) =>
-          port.postMessage(describeFailure(error)),
-        )
-        break
-      case 'log':
-        runLogWorker(workerData)
-        break
-      case 'passwords':
-        runPasswordsWorker(port)
-        break
-      default:
-        throw new Error(`no worker has the role ${JSON.stringify(workerData.role)}`)
-    }
-  } catch (error) {
-    port.postMessage(describeFailure(error))
-  }
+if (parentPort !== null) {
+  if (workerData.role === 'passwords') runPasswordsWorker(parentPort)
+  else void runReplicaWorker(parentPort, workerData)
 }

@@ -5,7 +5,7 @@
 import { seededRandom } from '@cluster/prelude'
 import { allSurvives, nothingSurvives, type Survival } from '@cluster/wal'
 import { expect, it } from 'vitest'
-import type { RunningReplica } from '../src/replica/replica-loop.ts'
+import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose } from './local-replica.ts'
 

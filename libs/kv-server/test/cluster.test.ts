@@ -1,9 +1,9 @@
 /** The traps in names of tests are those of docs/rules/raft.md. */
 import { emptyConfiguration } from '@cluster/raft'
+import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
 import { nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
-import type { RunningReplica } from '../src/replica/replica-loop.ts'
-import { openSocketPeers, type SocketPeers } from '../src/threads/socket-peers.ts'
+import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
 

@@ -2,15 +2,16 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { kvContract } from '@cluster/kv/contract'
+import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
 import { openStore } from '../src/open-store.ts'
-import { type Built, buildWorker } from './build-worker.ts'
 
 for (const threads of ['workers', 'none'] as const) {
   kvContract({
     name: `openStore with threads: ${threads}`,
     open: async () => {
       const directory = await mkdtemp(join(tmpdir(), 'kv-server-contract-'))
-      const built: Built | undefined = threads === 'workers' ? await buildWorker() : undefined
+      const built: Built | undefined =
+        threads === 'workers' ? await buildEntries(import.meta.url, { worker: '../src/worker.ts' }) : undefined
       const workerFile = built === undefined ? {} : { workerFile: built.file('worker') }
       const options = { dir: directory, threads, segmentSizeBytes: 1024 * 1024, ...workerFile }
       const store = await openStore(options)

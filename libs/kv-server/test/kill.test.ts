@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
+import { buildEntries } from '../../../test-support/build-entries.ts'
 import { openStore } from '../src/open-store.ts'
-import { buildEntries } from './build-worker.ts'
 
 const rounds = Number(process.env['KV_SERVER_KILLS'] ?? 20)
 
@@ -33,7 +33,7 @@ function runAndKill(args: readonly string[], afterCount: number): Promise<readon
 
 it(`loses nothing in ${rounds} kills under load`, { timeout: 300_000 + rounds * 8000 }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'kv-server-kill-'))
-  await using built = await buildEntries({ worker: '../src/worker.ts', writer: './writer-process.ts' })
+  await using built = await buildEntries(import.meta.url, { worker: '../src/worker.ts', writer: './writer-process.ts' })
   const random = seededRandom(4)
   const dir = join(directory, 'store')
   const acknowledged = new Set<number>()

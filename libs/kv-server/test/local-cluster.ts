@@ -1,8 +1,8 @@
 /** Three members in one process, each with a disk of its own, over a network in memory. */
+
+import { encodeFounders, type Peers } from '@cluster/replica/parts'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/wal'
-import { encodeFounders } from '../src/replica/founding.ts'
-import type { RunningReplica } from '../src/replica/replica-loop.ts'
-import type { Peers } from '../src/threads/peers.ts'
+import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica } from './local-replica.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 

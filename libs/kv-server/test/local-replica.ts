@@ -1,13 +1,16 @@
 /** The replica with its pipeline in one thread over a disk in memory, with clocks that the test sets. */
 import type { Command } from '@cluster/kv-store/v2'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import {
+  createLocalPipeline,
+  fullSnapshotLimits,
+  type Peers,
+  type SnapshotLimits,
+  type Timers,
+} from '@cluster/replica/parts'
 import { type Disk, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import type { Settled } from '../src/replica/replica.ts'
-import { type RunningReplica, startReplica } from '../src/replica/replica-loop.ts'
-import { fullSnapshotLimits, type SnapshotLimits } from '../src/replica/snapshotter.ts'
-import { createLocalPipeline } from '../src/threads/local-pipeline.ts'
-import type { Peers } from '../src/threads/peers.ts'
-import type { Timers } from '../src/timers.ts'
+import { type RunningReplica, startStoreReplica } from '../src/replica/store-replica.ts'
 
 export type LocalReplicaOptions = {
   readonly disk: Disk
@@ -90,7 +93,7 @@ export function openLocalReplica({
     randomBytes: (count) => new Uint8Array(count).fill(origin),
     monotonicMs: clock.monotonicMs,
   })
-  return startReplica({
+  return startStoreReplica({
     pipeline: createLocalPipeline({
       opened,
       origin,

@@ -1,5 +1,5 @@
 /** A network in memory between members: in order, and without loss as long as the test cuts nothing. */
-import type { PeerMessage, Peers } from '../src/threads/peers.ts'
+import type { PeerMessage, Peers } from '@cluster/replica/parts'
 
 export interface MemoryNetwork {
   /** The end of one member. A new one replaces the old: the process was started again. */

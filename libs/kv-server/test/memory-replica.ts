@@ -1,6 +1,7 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
 import { type Command, createStore, type Store } from '@cluster/kv-store/v2'
-import type { ProposalFailure, Replica, ReplicaStatus, Settled } from '../src/replica/replica.ts'
+import type { ProposalFailure, ReplicaStatus } from '@cluster/replica/parts'
+import type { Replica, Settled } from '../src/replica/replica.ts'
 
 export type MemoryReplicaOptions = {
   /** The store's time; the test moves it. */

@@ -2,7 +2,7 @@ import type { Command } from '@cluster/kv-store/v2'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import type { Settled } from '../src/replica/replica.ts'
-import type { RunningReplica } from '../src/replica/replica-loop.ts'
+import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
 
 const newDisk = (): MemoryDisk => createMemoryDisk(['/data'])

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createHttpClient } from '@cluster/http'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
 import { freePort } from '../../../test-support/free-port.ts'
 import { findCluster } from '../src/join-cluster.ts'
 import { openServer, type Server } from '../src/server.ts'
-import { type Built, buildWorker } from './build-worker.ts'
 
 /** An election takes its time on a busy machine. */
 const proposalTimeoutMs = 60_000
@@ -15,7 +15,7 @@ const proposalTimeoutMs = 60_000
 let built: Built
 let directory: string
 beforeAll(async () => {
-  built = await buildWorker()
+  built = await buildEntries(import.meta.url, { worker: '../src/worker.ts' })
   directory = await mkdtemp(join(tmpdir(), 'kv-server-test-'))
 })
 afterAll(async () => {

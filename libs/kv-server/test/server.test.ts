@@ -6,14 +6,14 @@ import { promisify } from 'node:util'
 import { createHttpClient, type HttpHeaders, readText } from '@cluster/http'
 import type { Result } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
 import { openServer, type Server, type ServerOptions } from '../src/server.ts'
-import { type Built, buildEntries, buildWorker } from './build-worker.ts'
 
 let built: Built
 let directory: string
 let stores = 0
 beforeAll(async () => {
-  built = await buildWorker()
+  built = await buildEntries(import.meta.url, { worker: '../src/worker.ts' })
   directory = await mkdtemp(join(tmpdir(), 'kv-server-test-'))
 })
 afterAll(async () => {
@@ -104,7 +104,7 @@ describe.each(['workers', 'none'] as const)('a server with threads: %s', (thread
 })
 
 it('hostile 5: goes on when the process can open no more files', async () => {
-  await using program = await buildEntries({ program: './no-descriptors.ts' })
+  await using program = await buildEntries(import.meta.url, { program: './no-descriptors.ts' })
   const limited = ['-c', 'ulimit -n 60 && exec "$@"', 'sh', process.execPath, program.file('program'), newDirectory()]
   const { stdout } = await promisify(execFile)('sh', limited)
   expect(stdout).toBe('index 103\n')

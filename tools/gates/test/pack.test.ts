@@ -17,8 +17,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/core'
 import { problemAffectsResolutionKind } from '@arethetypeswrong/core/problems'
+import { transformSync } from 'esbuild'
 import { publint } from 'publint'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { threeFreePorts } from '../../../test-support/free-port.ts'
 import { run, runToEnd } from './run-program.ts'
 import { projectRoot } from './workspace-copy.ts'
 
@@ -187,6 +189,17 @@ describe.each(['scheduler', 'kv-server', 'unit-file'])('the first example of %s'
     writeFileSync(join(folder, 'first-example.js'), program)
     expect(await node(['first-example.js'], folder)).toBe(printed)
   })
+})
+
+it('the example of replica compiles, and runs with its worker threads from the tarballs alone', async () => {
+  const readme = readFileSync(join(projectRoot, 'libs/replica/README.md'), 'utf8')
+  const [, program = '', printed = ''] = /```ts\n(.*?)```.*?```text\n(.*?)```/s.exec(readme) ?? []
+  const folder = folderOf('@cluster/replica')
+  writeFileSync(join(folder, 'example.ts'), program)
+  await typeCheck([join(folder, 'example.ts')])
+  const before = `process.env.PORT = ${await threeFreePorts()}; process.once('worker', () => console.log('a worker'))`
+  writeFileSync(join(folder, 'example.js'), transformSync(program, { loader: 'ts', banner: before }).code)
+  expect(await node(['example.js'], folder)).toBe(`a worker\n${printed}`)
 })
 
 describe('the example programs, from the tarballs alone', () => {

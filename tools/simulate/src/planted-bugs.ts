@@ -20,7 +20,7 @@ const log = 'libs/raft/src/raft-log.ts'
 const members = 'libs/raft/src/members.ts'
 const server = 'libs/sim/src/server.ts'
 const disk = 'libs/sim/src/disk.ts'
-const replica = 'libs/kv-server/src/replica/replica-loop.ts'
+const replica = 'libs/replica/src/replica-loop.ts'
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -210,14 +210,14 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'answer-before-flush',
     about: 'the log says that a write is durable, and has not flushed it',
-    file: 'libs/kv-server/src/threads/log-part.ts',
+    file: 'libs/replica/src/threads/log-part.ts',
     find: '    log.sync()\n',
     replace: '',
   },
   {
     name: 'hard-state-unwritten',
     about: 'the log gets no votes and terms, only the commit now and then',
-    file: 'libs/kv-server/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/threads/consensus-part.ts',
     find: 'if (isPromise || hardState.commit',
     replace: 'if (hardState.commit',
   },
@@ -225,41 +225,41 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'own-clock',
     about: 'each member applies a write at the time that its own clock shows',
     file: replica,
-    find: 'this.#store.apply(this.#decode(index), { index, timeMs })',
-    replace: 'this.#store.apply(this.#decode(index), { index, timeMs: this.#time.nowMs() })',
+    find: 'this.#machine.apply(this.#decode(index), { index, timeMs })',
+    replace: 'this.#machine.apply(this.#decode(index), { index, timeMs: this.#time.nowMs() })',
   },
   {
     name: 'clock-goes-back',
     about: 'a late message sets the time back, and what is written then ends early',
-    file: 'libs/kv-server/src/replica/store-time.ts',
+    file: 'libs/replica/src/store-time.ts',
     find: 'const messagesHeeded = 3',
     replace: 'const messagesHeeded = 1',
   },
   {
     name: 'written-twice',
     about: 'a leader takes a write again that was passed to it twice',
-    file: 'libs/kv-server/src/threads/own-proposals.ts',
+    file: 'libs/replica/src/threads/own-proposals.ts',
     find: 'let next = Math.max(this.#next.get(origin) ?? 0, oldest)',
     replace: 'let next = oldest',
   },
   {
     name: 'passed-too-early',
     about: 'writes are passed to a new leader before it is known which ones the old one committed',
-    file: 'libs/kv-server/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/threads/consensus-part.ts',
     find: 'if (leader === undefined || term !== settledTerm) return',
     replace: 'if (leader === undefined) return',
   },
   {
     name: 'served-too-early',
     about: 'a member serves clients before it has caught up',
-    file: 'libs/kv-server/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/threads/consensus-part.ts',
     find: 'if (appliedIndex < startIndex || !(hasTime',
     replace: 'if (!(hasTime',
   },
   {
     name: 'snapshot-name-off',
     about: 'a snapshot of the store holds one entry more than its name says',
-    file: 'libs/kv-server/src/replica/snapshotter.ts',
+    file: 'libs/replica/src/snapshotter.ts',
     find: 'working = run(applied).finally',
     replace: 'working = run({ ...applied, index: applied.index - 1 }).finally',
   },

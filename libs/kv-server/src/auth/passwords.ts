@@ -9,7 +9,7 @@
 import { hash as digestOf } from 'node:crypto'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { processTimers, type Timers } from '../timers.ts'
+import { processTimers, type Timers } from '@cluster/replica/parts'
 import { createPasswordLine } from './password-line.ts'
 import { createRefusalLine } from './refusal-line.ts'
 

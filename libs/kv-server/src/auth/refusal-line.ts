@@ -3,7 +3,7 @@
  * again after each answer. The limit keeps his share of the event loop small, however many connections he has: Node
  * accepts one new connection per turn of the loop, so too many guesses would make others wait for seconds.
  */
-import type { Timers } from '../timers.ts'
+import type { Timers } from '@cluster/replica/parts'
 
 const perTurn = 16
 const pauseMs = 16

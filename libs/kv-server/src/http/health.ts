@@ -4,8 +4,8 @@
  */
 import type { Exchange } from '@cluster/http'
 import type { Command } from '@cluster/kv-store/v2'
+import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
-import type { Timers } from '../timers.ts'
 import { respondMethodNotAllowed, respondPlainError, respondText } from './plain-answers.ts'
 
 export type HealthOptions = {

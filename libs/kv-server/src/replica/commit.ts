@@ -1,7 +1,8 @@
 /** Writes of the server itself (users, roles, members): sends one command and waits for its result. */
 import type { Command, Outcome } from '@cluster/kv-store/v2'
+import type { ProposalFailure } from '@cluster/replica/parts'
 import { KvServerError } from '../errors.ts'
-import type { ProposalFailure, Replica } from './replica.ts'
+import type { Replica } from './replica.ts'
 
 /** A write of the server's own was not committed in time; it may still be applied. */
 export class NotCommitted extends KvServerError {

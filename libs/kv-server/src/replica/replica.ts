@@ -3,63 +3,12 @@
  * log. Log, consensus and threads are behind it.
  */
 import type { Command, Outcome, Store } from '@cluster/kv-store/v2'
-import type { MembersChange } from './member-changes.ts'
+import type { ReplicaPort, Settled as SettledWith } from '@cluster/replica/parts'
 
 /** What became of a proposal. A failed one may still be applied later (a 300 of the protocol says no more). */
-export type Settled =
-  | { readonly kind: 'applied'; readonly outcome: Outcome; readonly index: number; readonly term: number }
-  | { readonly kind: 'failed'; readonly failure: ProposalFailure }
+export type Settled = SettledWith<Outcome>
 
-export type ProposalFailure =
-  /** Not committed within the deadline (5 s + 2 × election timeout). */
-  | 'timeout'
-  | 'timeout-leader-lost'
-  | 'timeout-connection-lost'
-  | 'stopped'
-  /** The disk has no room left: nothing was written. */
-  | 'no-space'
-  /** More than the limit of proposals waits already. */
-  | 'too-many'
-  /** The encoded command is larger than an entry may be. */
-  | 'too-large'
-  /** The command cannot be encoded: a bug of whoever made it. Nothing was written, and everybody else's go on. */
-  | 'not-encodable'
-
-export type ReplicaStatus = {
-  /** Hex, shortest form. */
-  readonly memberId: string
-  readonly clusterId: string
-  /** Member id of the leader, undefined during elections. */
-  readonly leaderId: string | undefined
-  /** When this member last began to lead or follow, wall time in ms. */
-  readonly leaderSinceMs: number
-  readonly startedMs: number
-  readonly isLeader: boolean
-  /** False: the disk has no room left, and writes of clients are refused. */
-  readonly hasRoom: boolean
-}
-
-export interface Replica {
+/** Ids are hex, in the shortest form. Errors are `KvServerError`s. */
+export interface Replica extends ReplicaPort<Command, Outcome> {
   readonly store: Store
-  /** Raft index and term of the last applied entry. */
-  readonly appliedIndex: number
-  readonly appliedTerm: number
-  readonly status: ReplicaStatus
-  /** The ids of all members that count, as of the last applied entry. */
-  readonly members: readonly string[]
-  /** Members in the log that a forced new cluster does not have. */
-  readonly forgotten: readonly string[]
-  /**
-   * The store's time: wall time at start, monotonic from there on, never behind a time in the log. Deadlines are made
-   * from it and what is shown is counted from it, so that a clock that jumps neither loses a TTL nor ends one early.
-   */
-  nowMs(): number
-  /** Calls back exactly once, after the command was applied here (in the same turn as the store changed) or has failed. */
-  propose(command: Command, settle: (settled: Settled) => void): void
-  /**
-   * Adds or removes a member. Resolves when that is in force here.
-   *
-   * @throws NotCommitted
-   */
-  changeMembers(change: MembersChange): Promise<void>
 }

@@ -1,8 +1,8 @@
 import type { Command } from '@cluster/kv-store/v2'
 import { expect, it } from 'vitest'
-import { createStoreMachine } from './store-machine.ts'
+import { createCommandCodec } from './store-machine.ts'
 
-const { heldBytesOf } = createStoreMachine()
+const { heldBytesOf } = createCommandCodec()
 const long = 'x'.repeat(100_000)
 const swap: Command = {
   kind: 'compare-and-swap',

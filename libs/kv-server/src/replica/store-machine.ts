@@ -1,45 +1,43 @@
-/**
- * All that the replica knows about its state machine: how commands become bytes, and which of them need disk space. For
- * another store behind the same log, write another file like this one.
- */
+/** The store as the state machine of a replica: how commands become bytes, and which of them need disk space. */
 import {
   type Command,
   createRestore,
-  createStore,
   decodeCommand,
   encodeCommand,
   encodedSizeMax,
-  type Restore,
+  type Outcome,
   type Store,
   type StoreOptions,
 } from '@cluster/kv-store/v2'
 import { type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
 
-export type StoreMachine = {
-  /** An empty one. */
-  readonly create: () => Store
-  /** One from the parts of its snapshot. */
-  readonly restore: () => Restore
-  /** Bytes that a command needs at most. */
-  readonly encodedSizeMax: (command: Command) => number
-  /** Writes a command; returns where it ends. */
-  readonly encode: (command: Command, bytes: Uint8Array, offset: number) => number
-  readonly decode: (bytes: Uint8Array) => Command
-  /** What a command holds in memory beside itself. */
-  readonly heldBytesOf: (command: Command) => number
-  /** Whether a command is refused when the disk has no room for more. */
-  readonly takesRoom: (command: Command) => boolean
-}
+/** @param options those that `store` was made with */
+export const createStoreMachine = (store: Store, options: StoreOptions): StateMachine<Command, Outcome> => ({
+  apply: (command, at) => store.apply(command, at),
+  *snapshot() {
+    const parts = store.snapshot()
+    try {
+      for (let part = parts.next(); part !== undefined; part = parts.next()) yield part
+    } finally {
+      parts.close()
+    }
+  },
+  restore: async (parts) => {
+    const restore = createRestore(options)
+    for await (const part of parts) restore.add(part)
+    store.skipTo(restore.finish())
+  },
+  takesRoom,
+  deadlines: { nextMs: () => store.nextDeadlineMs, commandAt: (timeMs) => ({ kind: 'sync', timeMs }) },
+})
 
-/** @param codec for commands in the rings; default: plain JavaScript */
-export const createStoreMachine = (options: StoreOptions = {}, codec: Latin1Codec = pureLatin1): StoreMachine => ({
-  create: () => createStore(options),
-  restore: () => createRestore(options),
+/** @param codec for the texts in commands; default: plain JavaScript */
+export const createCommandCodec = (codec: Latin1Codec = pureLatin1): InPlaceCodec<Command> => ({
   encodedSizeMax,
   encode: (command, bytes, offset) => encodeCommand(command, bytes, offset, codec),
   decode: (bytes) => decodeCommand(bytes, codec),
   heldBytesOf,
-  takesRoom,
 })
 
 /** All its texts: path and value to compare with may be long, too. 0 for what is no text: it is refused when it is encoded. */

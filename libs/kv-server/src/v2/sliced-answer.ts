@@ -5,8 +5,8 @@
  */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
+import type { Timers } from '@cluster/replica/parts'
 import { serverLimits } from '../limits.ts'
-import type { Timers } from '../timers.ts'
 import type { SlicedBody } from './listing-body.ts'
 
 export type SlicedAnswersOptions = {

@@ -3,8 +3,9 @@ import { escapeGoJson, renderGoDuration, renderGoTime } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { StoreStats } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
+import type { ReplicaStatus } from '@cluster/replica/parts'
 import { respondJson, respondMessage, respondMethodNotAllowed } from '../http/plain-answers.ts'
-import type { Replica, ReplicaStatus } from '../replica/replica.ts'
+import type { Replica } from '../replica/replica.ts'
 
 export type StatsOptions = {
   readonly replica: Replica

@@ -8,8 +8,8 @@
  */
 import type { AnswerStream, Exchange } from '@cluster/http'
 import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
+import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
-import type { Timers } from '../timers.ts'
 import { respondError } from './errors.ts'
 import type { EventBodies } from './event-bodies.ts'
 import type { KeysRequest } from './keys-request.ts'

@@ -2,6 +2,9 @@
  * A machine with one member of the store on it: the real replica, consensus and log of `kvd`, in one thread, over a disk in
  * memory. It can lose its power at every operation of the disk, and stand still.
  */
+
+import { type RunningReplica, startStoreReplica } from '@cluster/kv-server/one-thread'
+import { type Logger, seededRandom, silentMeter } from '@cluster/prelude'
 import {
   createLocalPipeline,
   decodePeerMessage,
@@ -10,11 +13,8 @@ import {
   type Part,
   type PeerMessage,
   type Peers,
-  type RunningReplica,
-  startReplica,
   type Timers,
-} from '@cluster/kv-server/one-thread'
-import { type Logger, seededRandom, silentMeter } from '@cluster/prelude'
+} from '@cluster/replica/parts'
 import type { World } from '@cluster/sim'
 import {
   allSurvives,
@@ -143,7 +143,7 @@ export class Machine {
         sizes: { proposalsBytes: 65_536, appendsBytes: 65_536, committedBytes: 16_384 },
         atDisk: (log) => this.#slow(log),
       })
-      const starting = startReplica({
+      const starting = startStoreReplica({
         pipeline,
         snapshots: openSnapshots({ disk: toAsyncDisk(disk), directory, keep: 2 }),
         clock,

@@ -2,8 +2,9 @@
  * One life of a replicated store: the real members of a cluster of `kvd` in one thread, with clients that write, read and
  * watch. Twenty seconds of storm, ten of calm; the seed decides everything.
  */
-import { encodeFounders, type PeerMessage } from '@cluster/kv-server/one-thread'
+
 import type { Command } from '@cluster/kv-store/v2'
+import { encodeFounders, type PeerMessage } from '@cluster/replica/parts'
 import { broken, promiseOf, recoveryMs, type SimOptions, type SimOutcome, stormMs, World } from '@cluster/sim'
 import { Machine } from './machine.ts'
 import { StoreJudge } from './store-judge.ts'

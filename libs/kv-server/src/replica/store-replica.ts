@@ -1,0 +1,46 @@
+/** The store on `@cluster/replica`, which brings log, consensus, snapshots and peers. */
+import { type Command, createStore, type Outcome, type StoreOptions } from '@cluster/kv-store/v2'
+import type { Latin1Codec } from '@cluster/prelude'
+import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/parts'
+import { fromReplicaError } from '../errors.ts'
+import { serverLimits } from '../limits.ts'
+import type { Replica } from './replica.ts'
+import { createCommandCodec, createStoreMachine } from './store-machine.ts'
+import { createStoreRoster } from './store-roster.ts'
+
+export type StoreReplicaOptions = Omit<
+  ReplicaOptions<Command, Outcome>,
+  'machine' | 'codec' | 'roster' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain'
+> & {
+  readonly storeOptions?: StoreOptions
+  /** For the texts in commands; default: plain JavaScript. */
+  readonly codec?: Latin1Codec
+}
+
+/** A replica of the store at work, and the way to end it. */
+export type RunningReplica = Running<Command, Outcome> & Pick<Replica, 'store'>
+
+/**
+ * Resolves when the store has everything that was committed before.
+ *
+ * @throws KvServerError, and what opening the log threw
+ */
+export async function startStoreReplica({
+  storeOptions = {},
+  codec,
+  ...options
+}: StoreReplicaOptions): Promise<RunningReplica> {
+  const store = createStore(storeOptions)
+  const nodes = options.meter.gauge('kv_tree_nodes', 'Nodes in the tree, directories included')
+  const replica = await startReplica({
+    ...options,
+    machine: createStoreMachine(store, storeOptions),
+    codec: createCommandCodec(codec),
+    roster: createStoreRoster(store),
+    waitingLimits: serverLimits,
+    metricsPrefix: 'kv',
+    measure: () => nodes.set(store.nodeCount),
+    explain: (error, memberId) => fromReplicaError(error, { memberId, directory: options.directory }),
+  })
+  return Object.assign(replica, { store })
+}

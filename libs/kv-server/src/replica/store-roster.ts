@@ -1,0 +1,63 @@
+/** The replica's list of members, kept as records in the store, where etcd keeps it. */
+import type { Command, Store } from '@cluster/kv-store/v2'
+import { byteStringOf } from '@cluster/prelude'
+import { decodeFounders, decodeMembersChange, entryKind } from '@cluster/replica/formats'
+import type { Founder, MembersChange, Roster } from '@cluster/replica/parts'
+import {
+  addMemberCommand,
+  buryMemberCommand,
+  readMembers,
+  readRemovedMembers,
+  removeMemberCommand,
+  renderMembersForPeers,
+} from '../membership.ts'
+
+export function createStoreRoster(store: Store): Roster {
+  const applyAll = (commands: readonly Command[], index: number): void => {
+    for (const command of commands) store.apply(command, { index, timeMs: 0 })
+  }
+  return {
+    found: (founders) => applyAll(founders.map(foundingCommand), 1),
+    change: (change, index) => applyAll(commandsOf(change), index),
+    read: (clusterId) => {
+      const members = readMembers(store)
+      const headers = { 'X-Etcd-Cluster-Id': clusterId }
+      return { members, removed: readRemovedMembers(store), rendered: renderMembersForPeers(members), headers }
+    },
+  }
+}
+
+const foundingCommand = ({ id, peerUrls }: Founder): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
+
+/** What the change does to the list of members in the store. */
+function commandsOf(change: MembersChange): readonly Command[] {
+  switch (change.kind) {
+    case 'add':
+      return [addMemberCommand(change.id, change.peerUrls)]
+    case 'remove':
+      return [removeMemberCommand(change.id), buryMemberCommand(change.id)]
+    case 'keep':
+    case 'forget':
+      return []
+    default:
+      return change satisfies never
+  }
+}
+
+/** What an entry does to the store's list of members, if it founds the cluster or changes who belongs to it. */
+export function memberCommandsOf({
+  index,
+  kind,
+  data,
+}: {
+  readonly index: number
+  readonly kind: number
+  readonly data: Uint8Array
+}): readonly Command[] {
+  if (kind === entryKind.configuration) {
+    const asked = decodeMembersChange(data)
+    return asked === undefined ? [] : commandsOf(asked)
+  }
+  if (kind !== entryKind.empty || index !== 1) return []
+  return decodeFounders(data).map(foundingCommand)
+}

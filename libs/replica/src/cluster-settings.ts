@@ -1,0 +1,89 @@
+/** Checks who a member is and where the others are, and derives what its log and its peer port need. */
+import { createHash } from 'node:crypto'
+import { isLocalOnly, type ListenAddress, type TlsOptions } from '@cluster/http'
+import { ReplicaError } from './errors.ts'
+import { encodeFounders } from './founding.ts'
+import type { PeerPort } from './threads/consensus-worker.ts'
+
+export type ClusterSettings = {
+  /** This member: up to 64 letters, digits, dots, dashes and underscores. The id of a removed member is never used again. */
+  readonly id: string
+  /**
+   * The URL of each member by its id, this one included. All founders must be given the same. After the first start the
+   * log knows the members.
+   */
+  readonly members: Readonly<Record<string, string>>
+  /** For a member that was added to a running cluster: that cluster's `status.clusterId`. */
+  readonly joins?: string | undefined
+  /** Where to listen; default: host and port of this member's URL. */
+  readonly listen?: ListenAddress | undefined
+  /** For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. */
+  readonly tls?: TlsOptions | undefined
+  /** Allows listening beyond loopback without `tls.ca`. Whoever reaches the port can then change the state. */
+  readonly trustsNetwork?: boolean | undefined
+}
+
+export type Place = {
+  readonly url: string
+  /** For a log that is new, as is `founding`. */
+  readonly clusterId: string
+  readonly founding: Uint8Array | null
+  readonly peerPort: PeerPort
+}
+
+/** @throws ReplicaError `replica/invalid-member` */
+export function placeOf({ id, members, joins, listen, tls, trustsNetwork = false }: ClusterSettings): Place {
+  const all = Object.entries(members)
+    .map(([id, url]) => ({ id, url }))
+    .sort((left, right) => (left.id < right.id ? -1 : 1))
+  for (const [at, member] of all.entries()) checkNewMember(member, all.slice(0, at), tls)
+  const url = all.find((member) => member.id === id)?.url
+  if (url === undefined) throw invalidMember(id, 'it is not in members', 'list this member too, with its URL')
+  const address = listen ?? addressOf(new URL(url))
+  if (tls?.ca === undefined && !trustsNetwork && !isLocalOnly(address)) {
+    throw invalidMember(
+      id,
+      `everybody who reaches ${url} could change the state`,
+      'set tls with a ca, or trustsNetwork',
+    )
+  }
+  const listed = all.map(({ id, url }) => ({ id, peerUrls: [url] }))
+  return {
+    url,
+    // Founders with different lists get different ids, and refuse each other.
+    clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
+    founding: joins === undefined ? encodeFounders(listed) : null,
+    peerPort: { listen: [{ address, tls }], members: listed },
+  }
+}
+
+type Addressed = { readonly id: string; readonly url: string }
+
+/** @throws ReplicaError `replica/invalid-member` */
+export function checkNewMember(
+  { id, url }: Addressed,
+  others: readonly Addressed[],
+  tls: TlsOptions | undefined,
+): void {
+  if (!/^[\w.-]{1,64}$/.test(id))
+    throw invalidMember(id, 'this is no id', 'use up to 64 letters, digits, dots, dashes and underscores')
+  const scheme = tls === undefined ? 'http' : 'https'
+  if (!URL.canParse(url) || !new RegExp(`^${scheme}://[\\w.:[\\]-]+$`).test(url)) {
+    throw invalidMember(
+      id,
+      `its URL is ${url}`,
+      `write ${scheme}://HOST:PORT; https and the option tls belong together`,
+    )
+  }
+  const twin = others.find((other) => other.id === id || other.url === url)
+  if (twin !== undefined)
+    throw invalidMember(id, `there is a member ${twin.id} at ${twin.url}`, 'give each member its own id and URL')
+}
+
+function addressOf({ hostname, port, protocol }: URL): ListenAddress {
+  const usualPort = protocol === 'https:' ? 443 : 80
+  return { kind: 'tcp', host: hostname.replace(/^\[|\]$/g, ''), port: port === '' ? usualPort : Number(port) }
+}
+
+export const invalidMember = (id: string, why: string, hint: string): ReplicaError =>
+  new ReplicaError('replica/invalid-member', `member ${JSON.stringify(id)}: ${why}`, { hint })

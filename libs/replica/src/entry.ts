@@ -1,0 +1,92 @@
+/**
+ * The data of a log entry: who proposed it, the number of the proposal, the time, and the command. Format:
+ * docs/formats/entry.md.
+ */
+import type { Configuration, Entry } from '@cluster/raft'
+import { ReplicaError } from './errors.ts'
+
+/** Kinds of entries, as the log keeps them with each. */
+export const entryKind = {
+  /** A command for the state machine, behind an entry head. */
+  command: 1,
+  /** Begins a leader's term, without data. Entry 1 founds the cluster: see founding.ts. */
+  empty: 2,
+  /** A membership change. */
+  configuration: 3,
+} as const satisfies { readonly [Kind in Entry['kind']]: number }
+
+/** What the consensus core calls a kind; undefined: a newer version wrote it. */
+export function nameOfKind(kind: number): Entry['kind'] | undefined {
+  switch (kind) {
+    case entryKind.command:
+      return 'command'
+    case entryKind.empty:
+      return 'empty'
+    case entryKind.configuration:
+      return 'configuration'
+    default:
+      return undefined
+  }
+}
+
+/** Origin (4 bytes), number (4), time (8, float), then the command. All little endian. */
+export const entryDataHeadBytes = 16
+
+/** Writes the head of an entry's data. `origin` and `number` are unsigned 32-bit numbers. */
+export function writeEntryDataHead(
+  view: DataView,
+  offset: number,
+  origin: number,
+  number: number,
+  timeMs: number,
+): void {
+  view.setUint32(offset, origin, true)
+  view.setUint32(offset + 4, number, true)
+  view.setFloat64(offset + 8, timeMs, true)
+}
+
+/** When an entry was proposed, by the store's time. */
+export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
+
+/** What the snapshot of a store begins with: the part before those of the state machine. */
+export type SnapshotHead = {
+  readonly formatVersion: 1
+  /** The last entry in it. */
+  readonly index: number
+  readonly term: number
+  /** The store's time when it was taken, in ms since 1970: time goes on from here. */
+  readonly timeMs: number
+  /** Who belonged to the cluster at that entry. Undefined, in files of older versions: this member alone. */
+  readonly configuration?: Configuration | undefined
+}
+
+const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
+
+/** The head as the first part of a snapshot. */
+export const encodeSnapshotHead = (head: SnapshotHead): Uint8Array => utf8.encode.encode(JSON.stringify(head))
+
+/**
+ * The head from the first part of a snapshot.
+ *
+ * @throws ReplicaError `replica/unknown-snapshot`: a newer version, or no snapshot of a store at all
+ */
+export function decodeSnapshotHead(part: Uint8Array): SnapshotHead {
+  let parsed: Partial<SnapshotHead>
+  try {
+    parsed = JSON.parse(utf8.decode.decode(part))
+  } catch (cause) {
+    throw unknownSnapshot('it does not begin with a head', cause)
+  }
+  const { formatVersion, index, term, timeMs, configuration } = parsed
+  if (formatVersion !== 1) throw unknownSnapshot(`its format version is ${String(formatVersion)}, this program knows 1`)
+  if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || !Number.isFinite(timeMs)) {
+    throw unknownSnapshot(`its head is ${JSON.stringify(parsed)}`)
+  }
+  return { formatVersion, index: index ?? 0, term: term ?? 0, timeMs: timeMs ?? 0, configuration }
+}
+
+const unknownSnapshot = (why: string, cause?: unknown): ReplicaError =>
+  new ReplicaError('replica/unknown-snapshot', `the snapshot cannot be read: ${why}`, {
+    hint: 'start the program that wrote the data directory, or a newer one',
+    cause,
+  })

@@ -1,0 +1,57 @@
+import { ClusterError } from '@cluster/prelude'
+import type { ProposalFailure } from './replica.ts'
+
+/** What can go wrong with a member. Errors of its log are those of `@cluster/wal`, passed on. */
+export type ReplicaErrorCode =
+  /** This member was here before, and its data directory is empty. */
+  | 'replica/lost-log'
+  /** The snapshot in the data directory is of a newer version, or of another program. */
+  | 'replica/unknown-snapshot'
+  /** An entry of the log is of a newer version, or of another program. */
+  | 'replica/unknown-entry'
+  /** The data directory belongs to another member or cluster. */
+  | 'replica/wrong-identity'
+  /** A thread ended: nothing more is acknowledged. */
+  | 'replica/thread-died'
+  /** This member was removed from its cluster. */
+  | 'replica/removed'
+  /** A command or a membership change was refused, or not committed in time. */
+  | 'replica/not-committed'
+  /** An id, a URL or a membership change cannot work. Nothing was changed. */
+  | 'replica/invalid-member'
+
+/** A failure of a member. Recognise it by its code. */
+export class ReplicaError extends ClusterError<ReplicaErrorCode> {
+  override readonly name = 'ReplicaError'
+}
+
+const mayBeApplied = 'it may still be applied: check that a majority of the members runs, and look before you try again'
+
+const hints: Readonly<Record<ProposalFailure, string>> = {
+  timeout: mayBeApplied,
+  'timeout-leader-lost': mayBeApplied,
+  'timeout-connection-lost': mayBeApplied,
+  stopped: 'this member has ended; ask another one whether it was applied',
+  'no-space': 'nothing was written: make room on the disk',
+  'too-many': 'nothing was written: wait for earlier commands, then try again',
+  'too-large': 'nothing was written: split the command, or raise segmentSizeBytes on all members',
+  'not-encodable': 'nothing was written: check the command and its codec',
+}
+
+/** `replica/not-committed`, with the reason as a value. */
+export class NotCommitted extends ReplicaError {
+  readonly failure: ProposalFailure
+
+  constructor(what: string, failure: ProposalFailure, cause?: unknown) {
+    super('replica/not-committed', `${what} was not committed: ${failure}`, { hint: hints[failure], cause })
+    this.failure = failure
+  }
+}
+
+/** The data of another cluster, or a copy: it names members, and this one is none of them. */
+export const foreignData = (self: string, others: readonly string[]): ReplicaError =>
+  new ReplicaError(
+    'replica/wrong-identity',
+    `the data directory knows of ${others.length + 1} members (${others.join(', ')} besides ${self}), but ${self} does not belong to their cluster`,
+    { hint: 'if the others are gone for good, start it once with isForcedNewCluster' },
+  )

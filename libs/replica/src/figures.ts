@@ -1,0 +1,47 @@
+/** The metrics of the replica, and their names. */
+import type { Meter } from '@cluster/prelude'
+import type { ProposalFailure } from './replica.ts'
+
+export interface ReplicaFigures {
+  readonly flushed: (seconds: number, entries: number) => void
+  readonly snapshotEnded: (outcome: 'written' | 'failed', seconds: number) => void
+  readonly proposalFailed: (failure: ProposalFailure) => void
+  /** What is looked at now and then. */
+  readonly state: (state: {
+    readonly appliedIndex: number
+    readonly term: number
+    readonly pending: number
+    readonly hasRoom: boolean
+    /** Undefined: nobody measures it. */
+    readonly loopDelaySeconds: number | undefined
+  }) => void
+}
+
+export function createReplicaFigures(meter: Meter, prefix: string): ReplicaFigures {
+  const flushSeconds = meter.histogram(`${prefix}_log_flush_seconds`, 'How long one fdatasync of the log took')
+  const batchEntries = meter.histogram(`${prefix}_log_batch_entries`, 'Entries made durable by one flush')
+  const snapshotSeconds = meter.histogram(`${prefix}_snapshot_seconds`, 'How long a snapshot took', ['outcome'])
+  const failures = meter.counter(`${prefix}_proposals_failed_total`, 'Proposals that were not applied in time', [
+    'reason',
+  ])
+  const applied = meter.gauge(`${prefix}_applied_index`, 'The last applied entry of the log')
+  const term = meter.gauge(`${prefix}_term`, 'The term of the last applied entry')
+  const pending = meter.gauge(`${prefix}_pending_proposals`, 'Proposals that wait for the log')
+  const room = meter.gauge(`${prefix}_disk_has_room`, '1 while the disk has room for writes of clients')
+  const delay = meter.gauge(`${prefix}_loop_delay_seconds`, 'The longest delay of the event loop in the last second')
+  return {
+    flushed: (seconds, entries) => {
+      flushSeconds.observe(seconds)
+      batchEntries.observe(entries)
+    },
+    snapshotEnded: (outcome, seconds) => snapshotSeconds.observe(seconds, { outcome }),
+    proposalFailed: (reason) => failures.add({ reason }),
+    state: (state) => {
+      applied.set(state.appliedIndex)
+      term.set(state.term)
+      pending.set(state.pending)
+      room.set(state.hasRoom ? 1 : 0)
+      if (state.loopDelaySeconds !== undefined) delay.set(state.loopDelaySeconds)
+    },
+  }
+}

@@ -1,0 +1,14 @@
+/**
+ * The content of log entries and of the head of snapshots, for programs that read a data directory without opening it.
+ * @packageDocumentation
+ */
+export {
+  decodeSnapshotHead,
+  encodeSnapshotHead,
+  entryDataHeadBytes,
+  entryKind,
+  type SnapshotHead,
+  timeOfEntry,
+} from './entry.ts'
+export { decodeFounders } from './founding.ts'
+export { decodeMembersChange } from './member-changes.ts'

@@ -1,0 +1,13 @@
+/**
+ * Keeps a state machine the same on several machines, and loses nothing that it has answered. You write `apply`, `snapshot`
+ * and `restore`. `openReplica` brings Raft, the log on the disk, snapshots, membership and the connections between members.
+ * @packageDocumentation
+ */
+export type { ClusterSettings } from './cluster-settings.ts'
+export { NotCommitted, ReplicaError, type ReplicaErrorCode } from './errors.ts'
+export { type OpenReplicaOptions, openReplica, type Replica } from './open-replica.ts'
+export type { ProposalFailure, ReplicaStatus } from './replica.ts'
+export type { SnapshotLimits } from './snapshotter.ts'
+export type { AppliedAt, Deadlines, StateMachine } from './state-machine.ts'
+export type { ElectionTiming } from './threads/consensus-part.ts'
+export type { Codec, Member } from './with-roster.ts'

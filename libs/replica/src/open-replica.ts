@@ -1,0 +1,198 @@
+/** One call for a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
+import { existsSync } from 'node:fs'
+import { assert, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import { openSnapshots } from '@cluster/wal'
+import { type ClusterSettings, checkNewMember, invalidMember, type Place, placeOf } from './cluster-settings.ts'
+import { NotCommitted } from './errors.ts'
+import { type ReplicaStatus, recordForcedCluster } from './replica.ts'
+import { type RunningReplica, startReplica } from './replica-loop.ts'
+import { fullSnapshotLimits, type SnapshotLimits } from './snapshotter.ts'
+import type { StateMachine } from './state-machine.ts'
+import type { ElectionTiming } from './threads/consensus-part.ts'
+import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
+import { processTimers } from './timers.ts'
+import {
+  type Codec,
+  type Envelope,
+  envelopeCodec,
+  envelopeKind,
+  json,
+  type Member,
+  type Result,
+  type WithRoster,
+  withRoster,
+} from './with-roster.ts'
+
+export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
+  /** For log and snapshots; made when it does not exist. Its parent must. One process at a time. */
+  readonly directory: string
+  readonly machine: StateMachine<Command, Outcome>
+  /** Default: JSON. */
+  readonly codec?: Codec<Command> | undefined
+  /** Makes this member a cluster of its own, with the data that it has. Only for a majority that is gone for good. */
+  readonly isForcedNewCluster?: boolean | undefined
+  /** Gives up opening: a member waits until a majority runs. */
+  readonly signal?: AbortSignal | undefined
+  readonly timing?: ElectionTiming | undefined
+  /** How long a command waits at most for its commit; default 7 s. */
+  readonly proposalTimeoutMs?: number | undefined
+  readonly snapshots?: Partial<SnapshotLimits> | undefined
+  /** Size of the log's files, the same on all members; default 16 MiB. A command must fit into one. */
+  readonly segmentSizeBytes?: number | undefined
+  /** For bundled programs: the built file of `@cluster/replica/worker`. */
+  readonly workerFile?: string | URL | undefined
+  readonly log?: Logger | undefined
+  readonly meter?: Meter | undefined
+  /** Called once when this member was removed, or its disk or its state machine has failed. Close it then. */
+  readonly onFatal?: ((error: Error) => void) | undefined
+}
+
+/** A member at work. Calls that go through the log reject with `NotCommitted`. */
+export interface Replica<Command, Outcome> extends AsyncDisposable {
+  /** Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. */
+  readonly propose: (command: Command) => Promise<Outcome>
+  /** Resolves when this member has applied everything that any member had answered before. Call it before a read. */
+  readonly catchUp: () => Promise<void>
+  readonly status: ReplicaStatus
+  /** As of the last applied entry, in the order of their ids. */
+  readonly members: readonly Member[]
+  /** Lets a member in. Start it with `joins`; it gets its vote when it has caught up. */
+  readonly addMember: (member: Pick<Member, 'id' | 'url'>) => Promise<void>
+  /** Takes a member out, for good. */
+  readonly removeMember: (id: string) => Promise<void>
+  /** Writes a snapshot now. A failure is logged. */
+  readonly snapshot: () => Promise<void>
+  /** Waits up to `graceMs` (default 2000) for commands under way, hands over leadership, and closes port and log. */
+  readonly close: (graceMs?: number) => Promise<void>
+}
+
+/**
+ * Resolves when a majority runs, and the state machine has everything that was committed before.
+ *
+ * @throws ReplicaError; WalError for the directory; HttpError for the port. Then everything is closed again.
+ */
+export async function openReplica<Command, Outcome>(
+  options: OpenReplicaOptions<Command, Outcome>,
+): Promise<Replica<Command, Outcome>> {
+  const codec: Codec<Command> = options.codec ?? json
+  const place = placeOf(options)
+  const state = withRoster(options.machine, codec)
+  const running = await start(options, place, state)
+  const catchUp = async (): Promise<void> => {
+    await commit(running, { kind: envelopeKind.barrier, content: new Uint8Array(0) })
+  }
+  let closing: Promise<void> | undefined
+  const close = (graceMs = 2000): Promise<void> => {
+    closing ??= running.close(graceMs)
+    return closing
+  }
+  try {
+    await recordForcedCluster(running)
+    const self: Member = { id: options.id, url: place.url, hasStarted: true }
+    const known = state.members().find(({ id }) => id === self.id)
+    if (known?.hasStarted !== true || known.url !== self.url)
+      await commit(running, { kind: envelopeKind.started, content: json.encode(self) })
+  } catch (error) {
+    await close()
+    throw error
+  }
+  return {
+    propose: async (command) => {
+      const result = await commit(running, envelopeOf(command, codec))
+      assert(result !== undefined, 'a command has an outcome')
+      return result.outcome
+    },
+    catchUp,
+    get status() {
+      return running.status
+    },
+    get members() {
+      return state.members()
+    },
+    addMember: async ({ id, url }) => {
+      await catchUp()
+      checkNewMember({ id, url }, state.members(), options.tls)
+      if (state.roster.read(running.status.clusterId).removed.includes(id))
+        throw invalidMember(id, 'it was removed', 'give it a new id')
+      await running.changeMembers({ kind: 'add', id, peerUrls: [url] })
+    },
+    removeMember: async (id) => {
+      await catchUp()
+      if (!running.members.includes(id))
+        throw invalidMember(id, 'there is none', `name one of ${running.members.join(', ')}`)
+      if (!state.members().some((other) => other.id !== id && other.hasStarted))
+        throw invalidMember(id, 'no other member has the data', 'add and start another one first')
+      await running.changeMembers({ kind: 'remove', id })
+    },
+    snapshot: () => running.snapshot(),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  }
+}
+
+async function start<Command, Outcome>(
+  options: OpenReplicaOptions<Command, Outcome>,
+  { clusterId, founding, peerPort }: Place,
+  { machine, roster }: WithRoster<Outcome>,
+): Promise<RunningReplica<Envelope, Result<Outcome>>> {
+  const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
+  const pipeline = await openPipeline({
+    workerFile: options.workerFile ?? usualWorker(log),
+    log: { directory, identity: { clusterId, memberId: id, extra: '' }, segmentSizeBytes },
+    founding,
+    peerPort,
+    timing: options.timing,
+    monotonicMs: systemClock.monotonicMs,
+    say: (text) => log.info(text),
+  })
+  return startReplica({
+    machine,
+    roster,
+    codec: envelopeCodec,
+    pipeline,
+    directory,
+    memberId: id,
+    snapshots: openSnapshots({ directory }),
+    snapshotLimits: fullSnapshotLimits(options.snapshots ?? {}),
+    waitingLimits: { waitingWritesMax: 16_384, waitingBytesMax: 64 * 2 ** 20 },
+    entryBytesMax: entryBytesMaxOf(segmentSizeBytes),
+    proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
+    isForcedNewCluster: options.isForcedNewCluster,
+    signal: options.signal,
+    clock: systemClock,
+    timers: processTimers,
+    log,
+    meter: options.meter ?? silentMeter,
+    metricsPrefix: 'replica',
+    onFatal: (error) => options.onFatal?.(error),
+  })
+}
+
+/** A program that runs from source or from a bundle has no worker beside it, and a replica all the same. */
+function usualWorker(log: Logger): URL | undefined {
+  // A bundle in CommonJS does not know where it is.
+  const file = import.meta.url === undefined ? undefined : new URL('./worker.js', import.meta.url)
+  if (file !== undefined && existsSync(file)) return file
+  log.warn('the replica runs in the main thread: its worker file was not found', {
+    hint: 'build @cluster/replica/worker as a file of its own and give its path as workerFile',
+  })
+  return undefined
+}
+
+function envelopeOf<Command>(command: Command, codec: Codec<Command>): Envelope {
+  try {
+    // A copy: the codec may use its memory again.
+    return { kind: envelopeKind.command, content: new Uint8Array(codec.encode(command)) }
+  } catch (cause) {
+    throw new NotCommitted('a command', 'not-encodable', cause)
+  }
+}
+
+const commit = <Outcome>(running: RunningReplica<Envelope, Outcome>, envelope: Envelope): Promise<Outcome> =>
+  new Promise((resolve, reject) => {
+    running.propose(envelope, (settled) => {
+      if (settled.kind === 'applied') resolve(settled.outcome)
+      else reject(new NotCommitted('a command', settled.failure))
+    })
+  })

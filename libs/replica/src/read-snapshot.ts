@@ -1,0 +1,35 @@
+/** Restores a state machine from a snapshot, one part per turn of the event loop. */
+import { decodeSnapshotHead, type SnapshotHead } from './entry.ts'
+import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
+import type { StateMachine } from './state-machine.ts'
+import type { Timers } from './timers.ts'
+
+export type ReadSnapshotOptions = {
+  readonly snapshots: Pick<SnapshotFiles, 'read'>
+  readonly machine: Pick<StateMachine<never, unknown>, 'restore'>
+  readonly timers: Pick<Timers, 'nextTurn'>
+}
+
+/**
+ * Returns what the snapshot says of itself.
+ *
+ * @throws ReplicaError `replica/unknown-snapshot`, and what reading and restoring throw
+ */
+export async function readSnapshot(
+  at: SnapshotPosition,
+  { snapshots, machine, timers }: ReadSnapshotOptions,
+): Promise<SnapshotHead | undefined> {
+  let head: SnapshotHead | undefined
+  async function* partsBehindHead(): AsyncIterable<Uint8Array> {
+    for await (const part of snapshots.read(at, { verify: 'along' })) {
+      if (head === undefined) {
+        head = decodeSnapshotHead(part)
+        continue
+      }
+      yield part
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+    }
+  }
+  await machine.restore(partsBehindHead())
+  return head
+}

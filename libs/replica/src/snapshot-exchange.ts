@@ -1,0 +1,125 @@
+/**
+ * Snapshots from one member to another, in the parts in which the store writes them. The one who needs a snapshot asks for
+ * one part after the other; so a lost part is asked for again, and nobody sends faster than the other's disk writes.
+ */
+import { describeError, type Logger } from '@cluster/prelude'
+import type { Configuration, MemberId } from '@cluster/raft'
+import { decodeSnapshotHead, encodeSnapshotHead } from './entry.ts'
+import { alone } from './founding.ts'
+import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
+import type { SnapshotPart, SnapshotRequest, StoredSnapshot } from './threads/snapshot-records.ts'
+
+export type SnapshotExchangeOptions = {
+  readonly snapshots: SnapshotFiles
+  /** The newest snapshot on this disk that contains this entry; a new one if there is none. */
+  readonly snapshotWith: (index: number) => Promise<SnapshotPosition>
+  readonly log: Logger
+  readonly sendPart: (part: SnapshotPart) => void
+  readonly askFor: (request: SnapshotRequest) => void
+  readonly stored: (snapshot: StoredSnapshot) => void
+}
+
+type Writer = Awaited<ReturnType<SnapshotFiles['create']>>
+
+/** What is on its way to a member. */
+type Outgoing = {
+  readonly at: SnapshotPosition
+  readonly parts: AsyncIterator<Uint8Array>
+  /** Read ahead, to know which one is the last. */
+  next: IteratorResult<Uint8Array>
+  sent: SnapshotPart | undefined
+}
+
+/** What is coming in. */
+type Incoming = {
+  readonly at: SnapshotPosition
+  readonly writer: Writer
+  readonly configuration: Configuration
+  expected: number
+}
+
+export class SnapshotExchange {
+  readonly #options: SnapshotExchangeOptions
+  readonly #outgoing = new Map<MemberId, Outgoing>()
+  #incoming: Incoming | undefined
+  /** Requests and parts are worked off one after the other. */
+  #working: Promise<void> = Promise.resolve()
+
+  constructor(options: SnapshotExchangeOptions) {
+    this.#options = options
+  }
+
+  /** Another member asks for a part. */
+  request(request: SnapshotRequest): void {
+    this.#queue(`the snapshot for member ${request.member} cannot be sent`, () => this.#send(request))
+  }
+
+  /** A part has come. */
+  receive(part: SnapshotPart): void {
+    this.#queue('the snapshot of the leader cannot be stored', () => this.#store(part))
+  }
+
+  async close(): Promise<void> {
+    await this.#working
+    await this.#incoming?.writer.abort()
+    for (const { parts } of this.#outgoing.values()) await parts.return?.()
+  }
+
+  #queue(what: string, work: () => Promise<void>): void {
+    this.#working = this.#working.then(work).catch((error: unknown) => {
+      // It is asked for again.
+      this.#options.log.warn(what, { reason: describeError(error).join('; ') })
+    })
+  }
+
+  async #send({ member, number, atLeast }: SnapshotRequest): Promise<void> {
+    const { snapshots, sendPart } = this.#options
+    let outgoing = this.#outgoing.get(member)
+    // Asked twice while it was made: the first part goes out again.
+    const isBegun = outgoing?.sent?.number === 0 && outgoing.at.index >= atLeast
+    if (number === 0 && !isBegun) {
+      await outgoing?.parts.return?.()
+      const at = await this.#options.snapshotWith(atLeast)
+      const parts = snapshots.read(at, { verify: 'along' })[Symbol.asyncIterator]()
+      outgoing = { at, parts, next: await parts.next(), sent: undefined }
+      this.#outgoing.set(member, outgoing)
+    }
+    if (outgoing === undefined) return
+    if (outgoing.sent?.number !== number) {
+      const { at, parts, next } = outgoing
+      if (next.done === true || number !== (outgoing.sent?.number ?? -1) + 1) return
+      // A read that fails must not look like the end of the snapshot when it is tried again.
+      this.#outgoing.delete(member)
+      outgoing.next = await parts.next()
+      this.#outgoing.set(member, outgoing)
+      outgoing.sent = { member, number, ...at, isLast: outgoing.next.done === true, data: next.value }
+    }
+    sendPart(outgoing.sent)
+  }
+
+  async #store({ member, number, index, term, isLast, data }: SnapshotPart): Promise<void> {
+    if (number === 0) await this.#begin(member, { index, term }, data)
+    const incoming = this.#incoming
+    if (incoming === undefined || incoming.at.index !== index || incoming.expected !== number) return
+    if (number > 0) await incoming.writer.write(data)
+    incoming.expected += 1
+    if (!isLast) {
+      this.#options.askFor({ member, number: number + 1, atLeast: 0 })
+      return
+    }
+    this.#incoming = undefined
+    await incoming.writer.commit()
+    this.#options.stored({ ...incoming.at, configuration: incoming.configuration })
+  }
+
+  async #begin(member: MemberId, at: SnapshotPosition, firstPart: Uint8Array): Promise<void> {
+    await this.#incoming?.writer.abort()
+    this.#incoming = undefined
+    const head = decodeSnapshotHead(firstPart)
+    // Whoever wrote it for itself was alone; this member must not believe that of itself.
+    const configuration = head.configuration ?? alone(member)
+    const writer = await this.#options.snapshots.create(at)
+    this.#incoming = { at, writer, configuration, expected: 0 }
+    await writer.write(encodeSnapshotHead({ ...head, configuration }))
+  }
+}

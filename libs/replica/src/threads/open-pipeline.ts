@@ -1,0 +1,33 @@
+/** Opens the log in a directory and the peer port, in worker threads or in this one. */
+import { randomInt } from 'node:crypto'
+import { openLog } from '@cluster/wal'
+import { createLocalPipeline } from './local-pipeline.ts'
+import type { Pipeline } from './pipeline.ts'
+import { openSocketPeers } from './socket-peers.ts'
+import { startWorkerPipeline, type WorkerPipelineOptions } from './worker-pipeline.ts'
+
+export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'workerFile'> & {
+  /** Undefined: everything runs in this thread. */
+  readonly workerFile: string | URL | undefined
+  readonly monotonicMs: () => number
+}
+
+/** The data of an entry at most: a segment of the log, less what it holds beside the entry. */
+export const entryBytesMaxOf = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
+
+/** @throws WalError, HttpError; with workers they come through `onFatal` */
+export async function openPipeline({ workerFile, monotonicMs, ...options }: OpenPipelineOptions): Promise<Pipeline> {
+  // Any number but those of earlier lives: their entries in the log must not be taken for ours.
+  const origin = randomInt(2 ** 32)
+  if (workerFile !== undefined) return startWorkerPipeline({ ...options, workerFile, origin })
+  const { log, peerPort, say, founding, timing } = options
+  const peers = peerPort && (await openSocketPeers({ ...peerPort, say }))
+  try {
+    const pipeline = createLocalPipeline({ opened: openLog(log), origin, founding, timing, peers, monotonicMs })
+    const { end } = pipeline
+    return Object.assign(pipeline, { end: () => end().finally(peers?.close) })
+  } catch (error) {
+    await peers?.close()
+    throw error
+  }
+}

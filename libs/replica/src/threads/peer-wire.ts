@@ -1,0 +1,102 @@
+/**
+ * Messages between members as bytes: a head as JSON, then entries or proposals as they are. Format: docs/formats/peer.md.
+ */
+import type { Entry } from '@cluster/raft'
+import { entryKind, nameOfKind } from '../entry.ts'
+import type { PeerMessage } from './peers.ts'
+
+const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
+
+/** Term (8, float), kind (1), length of the data (4). */
+const entryHeadBytes = 13
+const lengthBytes = 4
+
+/** A message in pieces, to be sent one after the other. Data is not copied. */
+export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
+  switch (message.type) {
+    case 'append-entries': {
+      const { entries, ...head } = message
+      return [...headOf(head), ...entries.flatMap(encodeEntry)]
+    }
+    case 'proposals': {
+      const { data, ...head } = message
+      return [...headOf(head), ...data.flatMap((one) => [lengthOf(one.length), one])]
+    }
+    case 'snapshot-part':
+    case 'forward-proposal': {
+      const { data, ...head } = message
+      return [...headOf(head), data]
+    }
+    case 'install-snapshot': {
+      const { snapshot, ...head } = message
+      const { data, ...position } = snapshot
+      return [...headOf({ ...head, snapshot: position }), data]
+    }
+    default:
+      return headOf(message)
+  }
+}
+
+/** @throws when these bytes are no message */
+export function decodePeerMessage(frame: Uint8Array): PeerMessage {
+  const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
+  const headEnd = lengthBytes + view.getUint32(0, true)
+  const head = JSON.parse(utf8.decode.decode(frame.subarray(lengthBytes, headEnd)))
+  switch (head.type) {
+    case 'append-entries':
+      return { ...head, entries: decodeEntries(frame, view, headEnd, head.previousIndex) }
+    case 'proposals':
+      return { ...head, data: decodeProposals(frame, view, headEnd) }
+    case 'snapshot-part':
+    case 'forward-proposal':
+      return { ...head, data: frame.subarray(headEnd) }
+    case 'install-snapshot':
+      return { ...head, snapshot: { ...head.snapshot, data: frame.subarray(headEnd) } }
+    default:
+      return head
+  }
+}
+
+function headOf(head: object): readonly Uint8Array[] {
+  const text = utf8.encode.encode(JSON.stringify(head))
+  return [lengthOf(text.length), text]
+}
+
+function lengthOf(length: number): Uint8Array {
+  const bytes = new Uint8Array(lengthBytes)
+  new DataView(bytes.buffer).setUint32(0, length, true)
+  return bytes
+}
+
+function encodeEntry({ term, kind, data }: Entry): readonly Uint8Array[] {
+  const head = new Uint8Array(entryHeadBytes)
+  const view = new DataView(head.buffer)
+  view.setFloat64(0, term, true)
+  view.setUint8(8, entryKind[kind])
+  view.setUint32(9, data.length, true)
+  return [head, data]
+}
+
+function decodeEntries(frame: Uint8Array, view: DataView, from: number, previousIndex: number): readonly Entry[] {
+  const entries: Entry[] = []
+  for (let at = from; at < frame.length; ) {
+    const kind = nameOfKind(view.getUint8(at + 8))
+    if (kind === undefined) throw new Error(`an entry is of kind ${view.getUint8(at + 8)}: a newer version wrote it`)
+    const start = at + entryHeadBytes
+    const end = start + view.getUint32(at + 9, true)
+    const index = previousIndex + 1 + entries.length
+    entries.push({ index, term: view.getFloat64(at, true), kind, data: frame.subarray(start, end) })
+    at = end
+  }
+  return entries
+}
+
+function decodeProposals(frame: Uint8Array, view: DataView, from: number): readonly Uint8Array[] {
+  const data: Uint8Array[] = []
+  for (let at = from; at < frame.length; ) {
+    const start = at + lengthBytes
+    at = start + view.getUint32(at, true)
+    data.push(frame.subarray(start, at))
+  }
+  return data
+}

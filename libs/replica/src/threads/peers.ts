@@ -1,0 +1,75 @@
+/** The other members, as the consensus part sees them. */
+import type { Configuration, MemberId, Message } from '@cluster/raft'
+import type { PassedProposals } from './own-proposals.ts'
+import type { SnapshotPart, SnapshotRequest } from './snapshot-records.ts'
+
+export type PeerMessage =
+  | Message
+  | PassedProposals
+  /** Another member says that this one cannot take part, for good. */
+  | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
+  /** The store's time at the leader; or, for the leader, at a member that serves. */
+  | { readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId; readonly timeMs: number }
+  /** See snapshot-records.ts. */
+  | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
+  | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
+
+export type Exclusion =
+  /** It was removed from the cluster. */
+  | 'removed'
+  /** It has taken part before, and its log is empty now: it has forgotten its votes, and entries that it acknowledged. */
+  | 'lost-log'
+
+/** Brings messages to other members. It may lose, delay and repeat them; it does not change them. */
+export interface Peers {
+  /** Returns at once. */
+  readonly send: (message: PeerMessage) => void
+  /** The oldest message that came in and was not taken yet. */
+  readonly take: () => PeerMessage | undefined
+  readonly hasMessage: () => boolean
+  /** Calls back whenever a message comes in. */
+  readonly onMessage: (callback: () => void) => void
+  /** Who this member is, how it is, and where the others are. Before the first call nobody is reached. */
+  readonly know: (news: MembersNews, status: () => MemberStatus) => void
+}
+
+/** What a member says of itself to whoever asks at its peer port. */
+export type MemberStatus = {
+  /** Whom it follows; itself when it leads; absent during an election. */
+  readonly leader?: MemberId | undefined
+  readonly term: number
+  /** The last entry of which it knows that a majority has it. */
+  readonly commit: number
+  /** The last entry in its log. */
+  readonly lastIndex: number
+  readonly voters: readonly MemberId[]
+}
+
+/** Who belongs to the cluster: what the store knows as of the last entry it has applied. */
+export type MembersNews = {
+  /** This member. */
+  readonly self: MemberId
+  readonly clusterId: string
+  readonly configuration: Configuration
+  readonly members: readonly {
+    readonly id: MemberId
+    readonly peerUrls: readonly string[]
+    /** Empty or absent: it has not taken part yet. */
+    readonly name?: string | undefined
+  }[]
+  /** They never come back. */
+  readonly removed: readonly MemberId[]
+  /** All of them as the peer port shows them. */
+  readonly rendered: string
+  /** Sent with what the peer port shows. */
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+/** For a member that is alone. */
+export const noPeers: Peers = {
+  send: () => undefined,
+  take: () => undefined,
+  hasMessage: () => false,
+  onMessage: () => undefined,
+  know: () => undefined,
+}

@@ -1,0 +1,15 @@
+/** What a worker thread of a replica does; `role` says which one it is. */
+import type { MessagePort } from 'node:worker_threads'
+import { type ConsensusWorkerData, runConsensusWorker } from './consensus-worker.ts'
+import { describeFailure } from './failure.ts'
+import { type LogWorkerData, runLogWorker } from './log-worker.ts'
+
+/** Runs until the replica is closed. Never rejects: a failure is posted to the port. */
+export async function runReplicaWorker(port: MessagePort, data: ConsensusWorkerData | LogWorkerData): Promise<void> {
+  try {
+    if (data.role === 'log') runLogWorker(data)
+    else await runConsensusWorker(data, (text) => port.postMessage({ type: 'said', text }))
+  } catch (error) {
+    port.postMessage(describeFailure(error))
+  }
+}

@@ -1,0 +1,283 @@
+/**
+ * Messages to other members over sockets. Each member has two streams to each other one, `entries` for data and `control`
+ * for everything else, so that a vote or a heartbeat never waits behind data; and a third one while it sends a snapshot.
+ * Format: docs/formats/peer.md.
+ */
+import {
+  type FrameReception,
+  type FrameSender,
+  type HttpListener,
+  type ListenAddress,
+  openFrames,
+  serveFrames,
+  type TlsOptions,
+} from '@cluster/http'
+import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
+import { decodePeerMessage, encodePeerMessage } from './peer-wire.ts'
+import type { Exclusion, MemberStatus, MembersNews, PeerMessage, Peers } from './peers.ts'
+
+export type SocketPeersOptions = {
+  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: TlsOptions | undefined }[]
+  /** For a member that joins: where the others are, until its own store says so. */
+  readonly members?: MembersNews['members'] | undefined
+  /** Told of each change that an operator should know, once. */
+  readonly say: (text: string) => void
+  /** After so long without an answer streams are opened anew; default 3000. */
+  readonly patienceMs?: number | undefined
+}
+
+export interface SocketPeers extends Peers {
+  /** In the order of `listen`. */
+  readonly listeners: readonly HttpListener[]
+  readonly close: () => Promise<void>
+}
+
+const protocol = 'cluster-peer'
+const formatVersion = '1'
+const frameBytesMax = 128 * 1024 * 1024
+/** Answers after which a member ends. */
+const statusOf = { removed: 410, 'lost-log': 409 } as const satisfies Record<Exclusion, number>
+const openTimeoutMs = 2000
+const retryMs = 200
+const usualPatienceMs = 3000
+
+const exclusions: readonly Exclusion[] = ['removed', 'lost-log']
+
+type Channel = 'control' | 'entries' | 'snapshot'
+
+function channelOf(message: PeerMessage): Channel {
+  if (message.type === 'snapshot-part') return 'snapshot'
+  // Also appends without entries: one that overtakes entries would be refused, and the leader would have to ask anew.
+  return message.type === 'proposals' || message.type === 'append-entries' ? 'entries' : 'control'
+}
+
+/** Messages that wait until a stream is open; further ones are lost. */
+const waitingMax = 64
+
+/** One stream to another member. */
+type Line = {
+  readonly to: string
+  readonly channel: Channel
+  sender: FrameSender | undefined
+  isOpening: boolean
+  waiting: PeerMessage[]
+  attempts: number
+  /** What was said since it was open last: each URL may fail in its own way, again and again. */
+  readonly failures: Set<string>
+}
+
+/** A stream from another member. */
+type Incoming = {
+  readonly close: () => void
+  /** Where the member says it is. */
+  readonly urls: readonly string[]
+}
+
+/** @throws HttpError when the address cannot be listened on */
+export async function openSocketPeers(options: SocketPeersOptions): Promise<SocketPeers> {
+  const { listen, members = [], say, patienceMs = usualPatienceMs } = options
+  const inbox: PeerMessage[] = []
+  let known: MembersNews | undefined
+  let status: (() => MemberStatus) | undefined
+  const lines = new Map<string, Line>()
+  /** The stream that counts of each member and channel: the latest. */
+  const incoming = new Map<string, Incoming>()
+  /** When this member was sent the first and the latest message that it has not answered. */
+  const unanswered = new Map<string, { readonly firstMs: number; readonly latestMs: number }>()
+  let isClosed = false
+  let onMessage = (): void => undefined
+
+  /** More than the entry that founds the cluster. */
+  const hasLog = (): boolean => status !== undefined && status().lastIndex > 1
+
+  const lineTo = (to: string, channel: Channel): Line => {
+    const name = `${to} ${channel}`
+    const found = lines.get(name)
+    if (found !== undefined) return found
+    const rest = { sender: undefined, isOpening: false, waiting: [], attempts: 0, failures: new Set<string>() }
+    const line: Line = { to, channel, ...rest }
+    lines.set(name, line)
+    return line
+  }
+
+  /** A leader can be a member of which this one has not heard yet: then only itself can say where it is. */
+  const urlsOf = (member: string): readonly string[] =>
+    [...(known?.members ?? []), ...members].find(({ id }) => id === member)?.peerUrls ??
+    incoming.get(`${member} control`)?.urls ??
+    []
+
+  /**
+   * After a cut, TCP tries again only when as much time has passed as the cut took. So streams on which nothing comes back are
+   * given up.
+   */
+  const noteSent = (to: string): void => {
+    const nowMs = performance.now()
+    const { firstMs, latestMs } = unanswered.get(to) ?? { firstMs: nowMs, latestMs: nowMs }
+    const isConversation = nowMs - latestMs < patienceMs
+    if (!isConversation || nowMs - firstMs < patienceMs) {
+      unanswered.set(to, { firstMs: isConversation ? firstMs : nowMs, latestMs: nowMs })
+      return
+    }
+    unanswered.delete(to)
+    for (const line of lines.values()) {
+      if (line.to !== to) continue
+      line.sender?.close()
+      line.sender = undefined
+    }
+  }
+
+  /** Opens a stream that is not open. */
+  const open = async (line: Line): Promise<void> => {
+    const { to, channel } = line
+    const urls = urlsOf(to)
+    // A member may have several; each gets its turn.
+    const url = urls[line.attempts % urls.length]
+    if (known === undefined || url === undefined || line.sender !== undefined || line.isOpening || isClosed) return
+    const { self, clusterId } = known
+    let sender: FrameSender | undefined
+    line.isOpening = true
+    line.attempts += 1
+    try {
+      const opened = await openFrames({
+        url,
+        // The certificate by which clients of this member know it is also the one that it shows.
+        tls: listen.find(({ tls }) => tls !== undefined)?.tls,
+        protocol,
+        headers: {
+          'X-Format': formatVersion,
+          'X-Cluster': clusterId,
+          'X-From': self,
+          'X-To': to,
+          'X-Channel': channel,
+          'X-Urls': urlsOf(self).join(),
+          ...(hasLog() ? {} : { 'X-Log': 'empty' }),
+        },
+        timeoutMs: openTimeoutMs,
+        onClose: () => {
+          // It may have been replaced already.
+          if (line.sender === sender) line.sender = undefined
+        },
+      })
+      if (opened.kind === 'refused') {
+        const why = exclusions.find((one) => statusOf[one] === opened.status)
+        if (why !== undefined) {
+          inbox.push({ type: 'excluded', from: to, to: self, why })
+          onMessage()
+        }
+        throw new Error(opened.reason)
+      }
+      sender = opened.sender
+      line.sender = sender
+      if (line.failures.size > 0 && channel === 'control') say(`member ${to} is reached again at ${url}`)
+      line.failures.clear()
+      if (isClosed) sender.close()
+      for (const message of line.waiting) sender.send(encodePeerMessage(message))
+    } catch (error) {
+      const failure = describeError(error).join('; ')
+      // All streams fail together: one of them says so.
+      if (!line.failures.has(failure) && channel === 'control') say(`member ${to} is not reached: ${failure}`)
+      line.failures.add(failure)
+    }
+    line.waiting = []
+    setTimeout(
+      () => {
+        line.isOpening = false
+      },
+      line.sender === undefined ? retryMs : 0,
+    ).unref()
+  }
+
+  const receive = (headers: Readonly<Record<string, string | string[] | undefined>>, close: () => void) => {
+    const refuse = (status: number, reason: string): FrameReception => ({ kind: 'refuse', status, reason })
+    if (known === undefined) return refuse(503, 'this member is starting')
+    const { self, clusterId } = known
+    const [from, channel] = [String(headers['x-from']), String(headers['x-channel'])]
+    if (headers['x-format'] !== formatVersion) {
+      return refuse(412, `format version ${headers['x-format']}; this member knows ${formatVersion}`)
+    }
+    if (headers['x-cluster'] !== clusterId) return refuse(412, `this member belongs to cluster ${clusterId}`)
+    if (headers['x-to'] !== self) return refuse(412, `this is member ${self}`)
+    if (known.removed.includes(from)) return refuse(statusOf.removed, 'this member was removed')
+    const hasTakenPart = known.members.some(({ id, name = '' }) => id === from && name !== '')
+    // Who takes part has at least the entry with which its leader began: it was in the log before the member served anybody.
+    if (headers['x-log'] === 'empty' && hasTakenPart)
+      return refuse(statusOf['lost-log'], 'this member has lost its log')
+    const name = `${from} ${channel}`
+    // What the older one still holds must not come after what the new one brings.
+    incoming.get(name)?.close()
+    const urls = String(headers['x-urls'] ?? '').split(',')
+    const stream: Incoming = { close, urls: urls.filter((url) => URL.canParse(url)) }
+    incoming.set(name, stream)
+    const accepted: FrameReception = {
+      kind: 'accept',
+      onFrame: (frame) => {
+        if (incoming.get(name) !== stream) return
+        unanswered.delete(from)
+        try {
+          const message = decodePeerMessage(frame)
+          // Who is excluded hears it when it opens a stream.
+          if (message.from !== from || message.type === 'excluded')
+            throw new Error(`a ${message.type} of ${message.from}`)
+          inbox.push(message)
+        } catch (error) {
+          say(`member ${from} sent what cannot be read: ${describeError(error).join('; ')}`)
+          close()
+          return
+        }
+        if (inbox.length === 1) onMessage()
+      },
+      onClose: () => {
+        if (incoming.get(name) === stream) incoming.delete(name)
+      },
+    }
+    return accepted
+  }
+
+  const answer = (path: string) => {
+    if (known === undefined || status === undefined) return undefined
+    const { headers = {} } = known
+    if (path === '/members') return { headers, body: known.rendered }
+    return path === '/status' ? { headers, body: JSON.stringify(status()) } : undefined
+  }
+
+  const tell = (message: string, fields: LogFields = {}): void =>
+    say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
+  const log = { ...silentLogger, info: tell, warn: tell }
+  const listeners: HttpListener[] = []
+  for (const { address, tls } of listen) {
+    listeners.push(await serveFrames({ listen: address, tls, protocol, frameBytesMax, receive, answer, log }))
+  }
+
+  return {
+    listeners,
+    send: (message) => {
+      noteSent(message.to)
+      const line = lineTo(message.to, channelOf(message))
+      // What cannot be sent is lost; the core expects that.
+      if (line.sender !== undefined) line.sender.send(encodePeerMessage(message))
+      else {
+        if (line.waiting.length < waitingMax) line.waiting.push(message)
+        void open(line)
+      }
+    },
+    take: () => inbox.shift(),
+    hasMessage: () => inbox.length > 0,
+    onMessage: (callback) => {
+      onMessage = callback
+    },
+    know: (news, statusNow) => {
+      known = news
+      status = statusNow
+      // They open new ones, and are told.
+      for (const [name, { close }] of incoming) if (news.removed.some((id) => name.startsWith(`${id} `))) close()
+      for (const { id } of news.members) {
+        if (id !== news.self) for (const channel of ['control', 'entries'] as const) void open(lineTo(id, channel))
+      }
+    },
+    close: async () => {
+      isClosed = true
+      for (const { sender } of lines.values()) sender?.close()
+      await Promise.all(listeners.map((listener) => listener.close(0)))
+    },
+  }
+}

@@ -1,0 +1,26 @@
+import { describe, expect, it } from 'vitest'
+import { Waiters } from './waiters.ts'
+
+const ignore = (): void => undefined
+const command = 'anything'
+
+describe('hostile 3: writes that wait', () => {
+  it('are bounded by what their values take, too, however they end', () => {
+    const waiters = new Waiters(16, 1000, ignore)
+    const add = (valueBytes: number): void => waiters.add({ command, timeMs: 0, valueBytes, settle: ignore })
+    add(999)
+    expect(waiters.isFull).toBe(false)
+    add(5000)
+    expect([waiters.count, waiters.isFull]).toEqual([2, true])
+    waiters.withdraw(1, 'too-large')
+    expect(waiters.isFull).toBe(false)
+    add(1000)
+    waiters.take(0)
+    expect(waiters.isFull).toBe(true)
+    waiters.expire(0)
+    // Told, but it may still be applied: its command stays.
+    expect(waiters.isFull).toBe(true)
+    waiters.failAll('stopped')
+    expect([waiters.count, waiters.isFull]).toEqual([0, false])
+  })
+})

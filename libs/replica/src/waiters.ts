@@ -1,0 +1,129 @@
+/**
+ * Who waits for which proposal? Proposals are numbered, and each answer finds its caller here. The command stays here
+ * too, so it does not have to be decoded again.
+ */
+import type { ProposalFailure, Settled } from './replica.ts'
+
+export type Waiter<Command, Outcome> = {
+  readonly command: Command
+  /** When it was proposed, by the store's time. */
+  readonly timeMs: number
+  /** What it holds in memory beside itself. */
+  readonly valueBytes: number
+  /** Undefined: it has been told of a failure already; the command may be applied nonetheless. */
+  settle: ((settled: Settled<Outcome>) => void) | undefined
+}
+
+export class Waiters<Command, Outcome> {
+  readonly #slots: (Waiter<Command, Outcome> | undefined)[]
+  readonly #mask: number
+  readonly #valueBytesMax: number
+  readonly #onThrow: (error: unknown) => void
+  #oldest = 0
+  #next = 0
+  #valueBytes = 0
+
+  /**
+   * @param countMax a power of two
+   * @param valueBytesMax what the values of all that wait may take
+   * @param onThrow told when somebody fails at being told: the others are told all the same
+   */
+  constructor(countMax: number, valueBytesMax: number, onThrow: (error: unknown) => void) {
+    this.#valueBytesMax = valueBytesMax
+    this.#onThrow = onThrow
+    this.#slots = new Array<Waiter<Command, Outcome> | undefined>(countMax).fill(undefined)
+    this.#mask = countMax - 1
+  }
+
+  get count(): number {
+    return (this.#next - this.#oldest) >>> 0
+  }
+
+  get isFull(): boolean {
+    return this.count > this.#mask || this.#valueBytes >= this.#valueBytesMax
+  }
+
+  /** The number that the next proposal gets. */
+  get nextNumber(): number {
+    return this.#next
+  }
+
+  /** Must not be called when full. */
+  add(waiter: Waiter<Command, Outcome>): void {
+    this.#slots[this.#next & this.#mask] = waiter
+    this.#valueBytes += waiter.valueBytes
+    this.#next = (this.#next + 1) >>> 0
+  }
+
+  at(number: number): Waiter<Command, Outcome> | undefined {
+    return this.#slots[number & this.#mask]
+  }
+
+  /** Takes the waiter of a proposal that was committed. Older ones will not be any more: they fail. */
+  take(number: number): Waiter<Command, Outcome> | undefined {
+    while (this.#oldest !== number && this.count > 0) this.#drop('timeout-leader-lost')
+    const waiter = this.#clear(number)
+    this.#oldest = (this.#oldest + 1) >>> 0
+    this.#passGaps()
+    return waiter
+  }
+
+  /** Takes back a proposal that never went into the log, wherever it stands in the line. */
+  withdraw(number: number, failure: ProposalFailure): void {
+    const waiter = this.#clear(number)
+    this.#passGaps()
+    this.tell(waiter, { kind: 'failed', failure })
+  }
+
+  /** Tells whoever waits, once. What goes wrong there stays there. */
+  tell(waiter: Waiter<Command, Outcome> | undefined, settled: Settled<Outcome>): void {
+    const settle = waiter?.settle
+    if (waiter === undefined || settle === undefined) return
+    waiter.settle = undefined
+    try {
+      settle(settled)
+    } catch (error) {
+      this.#onThrow(error)
+    }
+  }
+
+  #clear(number: number): Waiter<Command, Outcome> | undefined {
+    const slot = number & this.#mask
+    const waiter = this.#slots[slot]
+    this.#slots[slot] = undefined
+    if (waiter !== undefined) this.#valueBytes -= waiter.valueBytes
+    return waiter
+  }
+
+  /** The oldest is always one that waits. */
+  #passGaps(): void {
+    while (this.#oldest !== this.#next && this.#slots[this.#oldest & this.#mask] === undefined) {
+      this.#oldest = (this.#oldest + 1) >>> 0
+    }
+  }
+
+  #drop(failure: ProposalFailure): void {
+    const waiter = this.#clear(this.#oldest)
+    this.#oldest = (this.#oldest + 1) >>> 0
+    this.tell(waiter, { kind: 'failed', failure })
+  }
+
+  /** When the oldest was proposed; undefined: nobody waits. */
+  get oldestTimeMs(): number | undefined {
+    return this.count === 0 ? undefined : this.at(this.#oldest)?.timeMs
+  }
+
+  /** Tells everybody who has waited since `timeMs` or longer. Their commands stay: they may still be applied. */
+  expire(timeMs: number): void {
+    for (let number = this.#oldest; number !== this.#next; number = (number + 1) >>> 0) {
+      const waiter = this.at(number)
+      if (waiter !== undefined && waiter.timeMs > timeMs) return
+      this.tell(waiter, { kind: 'failed', failure: 'timeout' })
+    }
+  }
+
+  /** Tells everybody, for good. */
+  failAll(failure: ProposalFailure): void {
+    while (this.count > 0) this.#drop(failure)
+  }
+}

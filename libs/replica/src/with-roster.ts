@@ -1,0 +1,137 @@
+/**
+ * Keeps the list of members beside a state machine that knows nothing of members. The first byte of each command says whom it
+ * is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
+ */
+import { assert } from '@cluster/prelude'
+import type { Roster } from './member-changes.ts'
+import type { InPlaceCodec, StateMachine } from './state-machine.ts'
+
+/** Commands as bytes. Every member applies what `decode` gives, also the one that proposed the command. */
+export type Codec<Command> = {
+  readonly encode: (command: Command) => Uint8Array
+  readonly decode: (bytes: Uint8Array) => Command
+}
+
+export type Member = {
+  readonly id: string
+  /** Where the other members reach it. */
+  readonly url: string
+  /** False: it was added, and has not run yet. */
+  readonly hasStarted: boolean
+}
+
+export const envelopeKind = {
+  /** For the state machine. */
+  command: 1,
+  /** A `Member` as JSON, from that member. */
+  started: 2,
+  /** Changes nothing. */
+  barrier: 3,
+} as const
+
+export type Envelope = { readonly kind: number; readonly content: Uint8Array }
+
+/** What an envelope gives; undefined if it was not for the state machine. */
+export type Result<Outcome> = { readonly outcome: Outcome } | undefined
+
+export type WithRoster<Outcome> = {
+  readonly machine: StateMachine<Envelope, Result<Outcome>>
+  readonly roster: Roster
+  readonly members: () => readonly Member[]
+}
+
+const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
+
+export const json = {
+  encode: (value: unknown): Uint8Array => {
+    const text: string | undefined = JSON.stringify(value)
+    // No member could read it, and all would end at its entry.
+    if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
+    return utf8.encode.encode(text)
+  },
+  decode: <Value>(bytes: Uint8Array): Value => JSON.parse(utf8.decode.decode(bytes)),
+}
+
+export const envelopeCodec: InPlaceCodec<Envelope> = {
+  encodedSizeMax: ({ content }) => 1 + content.length,
+  heldBytesOf: ({ content }) => content.length,
+  encode: ({ kind, content }, bytes, offset) => {
+    bytes[offset] = kind
+    bytes.set(content, offset + 1)
+    return offset + 1 + content.length
+  },
+  decode: (bytes) => {
+    const kind = Object.values(envelopeKind).find((known) => known === bytes[0])
+    if (kind === undefined) throw new Error(`it is of kind ${bytes[0]}`)
+    return { kind, content: bytes.slice(1) }
+  },
+}
+
+type Listed = { readonly members: readonly Member[]; readonly removed: readonly string[] }
+
+export function withRoster<Command, Outcome>(
+  inner: StateMachine<Command, Outcome>,
+  codec: Codec<Command>,
+): WithRoster<Outcome> {
+  let listed: Listed = { members: [], removed: [] }
+  const allBut = (id: string): readonly Member[] => listed.members.filter((member) => member.id !== id)
+  const put = (member: Member): void => {
+    if (listed.removed.includes(member.id)) return
+    listed = { ...listed, members: [...allBut(member.id), member].sort((left, right) => (left.id < right.id ? -1 : 1)) }
+  }
+  const add = ({ id, peerUrls: [url = ''] }: { readonly id: string; readonly peerUrls: readonly string[] }): void => {
+    if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
+  }
+
+  const roster: Roster = {
+    found: (founders) => founders.forEach(add),
+    change: (change) => {
+      if (change.kind === 'add') add(change)
+      else if (change.kind !== 'keep') listed = { members: allBut(change.id), removed: [...listed.removed, change.id] }
+    },
+    read: () => ({
+      members: listed.members.map(({ id, url, hasStarted }) => ({ id, peerUrls: [url], name: hasStarted ? id : '' })),
+      removed: listed.removed,
+      rendered: JSON.stringify(listed.members),
+    }),
+  }
+
+  const { deadlines } = inner
+  const machine: StateMachine<Envelope, Result<Outcome>> = {
+    apply: ({ kind, content }, at) => {
+      if (kind === envelopeKind.command) return { outcome: inner.apply(codec.decode(content), at) }
+      if (kind === envelopeKind.started) put(json.decode(content))
+      return undefined
+    },
+    *snapshot() {
+      const parts = inner.snapshot()[Symbol.iterator]()
+      try {
+        // Before our own part: the machine must begin at the same entry.
+        let part = parts.next()
+        yield json.encode(listed)
+        for (; part.done !== true; part = parts.next()) yield part.value
+      } finally {
+        parts.return?.()
+      }
+    },
+    restore: async (parts) => {
+      const rest = parts[Symbol.asyncIterator]()
+      try {
+        const first = await rest.next()
+        assert(first.done !== true, 'a snapshot has a list of members')
+        const restored = json.decode<Listed>(first.value)
+        await inner.restore({ [Symbol.asyncIterator]: () => rest })
+        listed = restored
+      } finally {
+        await rest.return?.()
+      }
+    },
+    takesRoom: ({ kind, content }) =>
+      kind === envelopeKind.command && inner.takesRoom?.(codec.decode(content)) !== false,
+    deadlines: deadlines && {
+      nextMs: () => deadlines.nextMs(),
+      commandAt: (timeMs) => ({ kind: envelopeKind.command, content: codec.encode(deadlines.commandAt(timeMs)) }),
+    },
+  }
+  return { machine, roster, members: () => listed.members }
+}

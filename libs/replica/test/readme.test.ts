@@ -1,0 +1,23 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, it, vi } from 'vitest'
+import { threeFreePorts } from '../../../test-support/free-port.ts'
+import { expectReadmeExample } from '../../../test-support/readme-example.ts'
+
+const home = process.cwd()
+let folder: string
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'replica-readme-'))
+  process.chdir(folder)
+})
+afterEach(async () => {
+  process.chdir(home)
+  await rm(folder, { recursive: true })
+})
+
+it('the example runs and prints what the README says', async () => {
+  vi.stubEnv('PORT', String(await threeFreePorts()))
+  await expectReadmeExample(import.meta.url)
+})

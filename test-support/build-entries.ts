@@ -1,0 +1,31 @@
+/** Node starts no TypeScript worker: entries, bundled into a folder that lives as long as the tests of a file. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
+
+export type Built = AsyncDisposable & { readonly directory: string; readonly file: (name: string) => string }
+
+/** Bundles entries that are given as name and path from `test`, an `import.meta.url`. */
+export async function buildEntries(test: string, entries: Readonly<Record<string, string>>): Promise<Built> {
+  const directory = await mkdtemp(join(tmpdir(), 'entries-'))
+  await build({
+    entryPoints: Object.fromEntries(
+      Object.entries(entries).map(([name, path]) => [name, fileURLToPath(new URL(path, test))]),
+    ),
+    outdir: directory,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    conditions: ['@cluster/source'],
+    logLevel: 'silent',
+  })
+  return {
+    directory,
+    file: (name) => join(directory, `${name}.mjs`),
+    [Symbol.asyncDispose]: () => rm(directory, { recursive: true, force: true }),
+  }
+}
