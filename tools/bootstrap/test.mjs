@@ -2,12 +2,13 @@
  * `npm test`: every check there is, from a fresh clone. Parts: `npm test -- unit` (all but the lab), `npm test -- e2e`
  * (the lab alone), `npm test -- e2e --store etcd-v3` (the same on another store: kvd, fleetd, etcd-v2, etcd-v3 or machines),
  * `npm test -- containers` (machines with docker, then with podman; not part of the whole run),
- * `npm test -- install` (docs/getting-started.md, typed on fresh machines from its first line to its last).
+ * `npm test -- install` (docs/getting-started.md, typed on fresh machines from its first line to its last),
+ * `npm test -- bundled` (the tests of libraries and programs on the Node of the package).
  * While you work: `npm test -- changed` checks what you changed since the branch left its upstream, `changed COMMIT` since
  * that commit. Closes with the line "N passed, N failed"; parts that this host cannot run are named with the reason.
  */
 import { spawn, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { stripVTControlCharacters } from 'node:util'
 import {
@@ -24,7 +25,7 @@ import {
 } from './prepare.mjs'
 
 const allTests = 'tools/bootstrap/all-tests.vitest.config.ts'
-const parts = ['unit', 'e2e', 'containers', 'install']
+const parts = ['unit', 'e2e', 'containers', 'install', 'bundled']
 /** What serves the lab's store; tools/lab/README.md says more. */
 const stores = ['kvd', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines']
 /** What is in the package, and what makes it. */
@@ -59,6 +60,7 @@ await runMain(async () => {
     if (withUnit) await ensureBrowser()
   }
   await Promise.all([ensurePackages(), fromDebian()])
+  if (asked === 'bundled') return testOnBundledNode()
   const withLab = asked !== 'unit' && obstacles.length === 0
   if (asked !== 'unit' && obstacles.length > 0) leftOut.push(['end-to-end scenarios in the lab', obstacles.join('; ')])
   if (withUnit) await runChecks()
@@ -106,6 +108,26 @@ async function testChanged(commit = git('merge-base', 'HEAD', '@{upstream}') || 
   await runVitest('tests that reach a changed file', allTests, { more })
   if (files.some((file) => file.endsWith('.md')))
     await runVitest('links and citations', allTests, { more: ['tools/gates/test/references.test.ts'] })
+  return conclude()
+}
+
+/** Machines run the Node of the package, which is newer than the one that the repository asks for. */
+async function testOnBundledNode() {
+  await build()
+  const folder = mkdtempSync(`${tmpdir()}/cluster-bundled-`)
+  try {
+    // Some tests start programs as another user.
+    chmodSync(folder, 0o755)
+    await step('Making the package', process.execPath, ['tools/package/dist/package.js', '--quick', '--output', folder])
+    const deb = readdirSync(folder).find((name) => name.endsWith('.deb'))
+    await step('Unpacking it', 'dpkg-deb', ['--extract', `${folder}/${deb}`, folder])
+    const bin = `${folder}/usr/lib/cluster/node/bin`
+    const more = ['libs/*', 'apps/*', 'tools/vectors', 'tools/conformance'].map((name) => `--project=${name}`)
+    const env = { PATH: `${bin}:${process.env.PATH}` }
+    await runVitest('tests on the Node of the package', allTests, { node: `${bin}/node`, env, more })
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
   return conclude()
 }
 
@@ -250,7 +272,7 @@ function countProjects(what, total, failed, { code, output, seconds }) {
 }
 
 /** One vitest run; its own report goes to the terminal, and its figures into the tally. Several may run at once. */
-async function runVitest(title, config, { env = {}, more = [] } = {}) {
+async function runVitest(title, config, { env = {}, more = [], node = process.execPath } = {}) {
   const folder = mkdtempSync(`${tmpdir()}/cluster-test-`)
   const report = `${folder}/report.json`
   const args = ['run', ...more, `--config=${config}`, '--reporter=default', '--reporter=json']
@@ -258,7 +280,7 @@ async function runVitest(title, config, { env = {}, more = [] } = {}) {
   try {
     const code = await new Promise((resolve, reject) => {
       const child = spawn(
-        process.execPath,
+        node,
         ['node_modules/.bin/vitest', ...args, `--outputFile.json=${report}`],
         // Not the terminal itself: there vitest redraws its lines over those of others.
         { cwd: repository, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } },

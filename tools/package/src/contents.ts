@@ -3,12 +3,13 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { declaration as fleetd } from '@cluster/fleetd/config'
-import { withoutSymbols } from './elf.ts'
+import { type Architecture, npmNames, withoutSymbols } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { renderFleetConf } from './fleet-conf.ts'
 import { renderManPage } from './man-page.ts'
 import { completions, manPages } from './manual.ts'
 import { type NodeRuntime, nodeFolder } from './node-runtime.ts'
+import { readNpmPackage } from './npm-package.ts'
 
 export type PackagedFile =
   | { readonly kind: 'file'; readonly content: Buffer | string; readonly isProgram?: boolean }
@@ -34,6 +35,7 @@ export function contentsOf(
     void contents.set(path, { kind: 'file', content, isProgram })
 
   for (const [path, content] of node.files) add(`${nodeFolder}/${path}`, withoutSymbols(content), path === 'bin/node')
+  const native = koffiFor(repository, node.architecture)
   const licences = new Set<string>()
   for (const program of programs) {
     const dist = join(repository, 'apps', program, 'dist')
@@ -42,6 +44,7 @@ export function contentsOf(
     }
     for (const [path, content] of programFiles(dist)) {
       if (path === 'LICENSES.txt') licences.add(content.toString())
+      else if (path.endsWith('koffi.node')) add(`${home}/${program}/${native.path}`, native.content)
       else if (commands.test(path)) {
         add(`${home}/${program}/${path}`, starterOf(path), true)
         add(`${home}/${program}/main-${path}`, content)
@@ -76,14 +79,21 @@ export function contentsOf(
 }
 
 function programFiles(dist: string): readonly (readonly [path: string, content: Buffer])[] {
-  return (
-    readdirSync(dist, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => join(entry.parentPath, entry.name))
-      // The bundled Node is linked to glibc.
-      .filter((path) => !path.includes('/musl_'))
-      .map((path) => [path.slice(dist.length + 1), readFileSync(path)])
-  )
+  return readdirSync(dist, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name))
+    .map((path) => [path.slice(dist.length + 1), readFileSync(path)])
+}
+
+/** The only native code of the programs, by which the udp tunnel calls into C. The bundled Node is linked to glibc. */
+function koffiFor(repository: string, architecture: Architecture): { readonly path: string; readonly content: Buffer } {
+  const name = `@koromix/koffi-linux-${npmNames[architecture]}`
+  const path = `linux_${npmNames[architecture]}/koffi.node`
+  const read = (folder: string) => ({ path, content: readFileSync(join(folder, path)) })
+  const installed = join(repository, 'node_modules', name)
+  if (existsSync(installed)) return read(installed)
+  const { packages } = JSON.parse(readFileSync(join(repository, 'package-lock.json'), 'utf8'))
+  return readNpmPackage({ ...packages[`node_modules/${name}`], name }, read)
 }
 
 const ownNode = `#!/${nodeFolder}/bin/node\n`

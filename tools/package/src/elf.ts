@@ -1,8 +1,15 @@
 /** What a program or library for Linux needs to be loaded. Format: elf(5), 64 bits, little-endian. */
-const machines: Readonly<Record<number, 'amd64' | 'arm64'>> = { 62: 'amd64', 183: 'arm64' }
+
+/** As Debian names them. */
+export type Architecture = 'amd64' | 'arm64'
+
+/** The same as Node and npm name them. */
+export const npmNames = { amd64: 'x64', arm64: 'arm64' } as const
+
+const machines: Readonly<Record<number, Architecture>> = { 62: 'amd64', 183: 'arm64' }
 
 /** The name that Debian has for the machines that run this file; `undefined` for others, and for what is no such file. */
-export const architectureOf = (file: Buffer): 'amd64' | 'arm64' | undefined =>
+export const architectureOf = (file: Buffer): Architecture | undefined =>
   file.toString('latin1', 0, 6) === '\x7fELF\x02\x01' ? machines[file.readUInt16LE(18)] : undefined
 
 /** The file without symbols for debuggers, which no program start reads: a third of some libraries. */

@@ -6,20 +6,21 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { describeError } from '@cluster/prelude'
 import { contentsOf } from './contents.ts'
-import { architectureOf, glibcOf } from './elf.ts'
+import { glibcOf } from './elf.ts'
 import { PackageError } from './errors.ts'
-import { findNode } from './node-runtime.ts'
+import { fetchNode, readNode } from './node-runtime.ts'
 import { writePackage } from './write-package.ts'
 
-const usage = `usage: npm run package -- [--node PATH] [--version VERSION] [--output DIR] [--quick]
+const usage = `usage: npm run package -- [--architecture NAME | --node PATH] [--version VERSION] [--output DIR] [--quick]
 
 Makes a Debian package and a tarball for other Linux systems, both with the Node that the programs need.
 
-  --node PATH        put this Node in; default: the newest with long-term support, from conda-forge by
-                     micromamba, or the one that runs this command where there is no micromamba
-  --version VERSION  version of the package; default: that of the repository
-  --output DIR       where to put the files; default: dist
-  --quick            compress less: to try things out
+  --architecture NAME  amd64 or arm64; default: that of this machine
+  --node PATH          put this Node in; default: the newest with long-term support, from conda-forge
+                       if micromamba is installed, else from npm
+  --version VERSION    version of the package; default: that of the repository
+  --output DIR         where to put the files; default: dist
+  --quick              compress less: to try things out
 `
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url))
@@ -27,6 +28,7 @@ const repository = fileURLToPath(new URL('../../..', import.meta.url))
 function main(): void {
   const { values } = parseArgs({
     options: {
+      architecture: { type: 'string', default: process.arch === 'x64' ? 'amd64' : process.arch },
       node: { type: 'string' },
       version: { type: 'string', default: JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')).version },
       output: { type: 'string', default: 'dist' },
@@ -38,15 +40,19 @@ function main(): void {
     process.stdout.write(usage)
     return
   }
-  const node = findNode(values.node === undefined ? undefined : resolve(values.node))
+  const { architecture, version } = values
+  if (architecture !== 'amd64' && architecture !== 'arm64') {
+    throw new PackageError('package/no-node', `there is no Node for ${architecture}`, {
+      hint: 'use --architecture amd64 or arm64',
+    })
+  }
+  const node = values.node === undefined ? fetchNode(architecture) : readNode(resolve(values.node))
+  if (node.architecture !== architecture) {
+    throw new PackageError('package/no-node', `${node.origin} is for ${node.architecture}, not for ${architecture}`)
+  }
   process.stderr.write(`Node ${node.version}: ${node.origin}\n`)
   const binaries = [...node.files.values()]
-  const architecture = architectureOf(binaries[0] ?? Buffer.alloc(0))
-  if (architecture === undefined) {
-    throw new PackageError('package/no-node', `${values.node ?? process.execPath} is no program for amd64 or arm64`)
-  }
   const time = sourceTime()
-  const { version } = values
   const files = writePackage(
     {
       version,

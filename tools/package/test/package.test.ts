@@ -1,5 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
@@ -11,6 +12,7 @@ import { architectureOf, glibcOf, withoutSymbols } from '../src/elf.ts'
 import { renderFleetConf } from '../src/fleet-conf.ts'
 import { escaped, renderManPage } from '../src/man-page.ts'
 import { manPages } from '../src/manual.ts'
+import { readNpmPackage } from '../src/npm-package.ts'
 import { writePackage } from '../src/write-package.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'cluster-package-test-'))
@@ -106,6 +108,19 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
     expect(data.readUInt32LE()).toBe(0xfd2fb528)
     const rest = archive.subarray(archive.indexOf(data) + data.length)
     expect(rest.toString().trim()).toBe('')
+  })
+})
+
+describe('a package of npm', () => {
+  it('is read only if it has the bytes that were expected', () => {
+    mkdirSync(join(folder, 'package'))
+    writeFileSync(join(folder, 'package/package.json'), '{"name":"x","version":"1.0.0"}')
+    const tarball = join(folder, 'x.tgz')
+    execFileSync('tar', ['-czf', tarball, 'package'], { cwd: folder })
+    const integrity = `sha512-${createHash('sha512').update(readFileSync(tarball)).digest('base64')}`
+    const known = { name: 'x', version: `file:${tarball}`, integrity }
+    expect(readNpmPackage(known, (place) => readdirSync(place))).toEqual(['package.json'])
+    expect(() => readNpmPackage({ ...known, integrity: 'sha512-other' }, () => 'read')).toThrow('cannot get x')
   })
 })
 
