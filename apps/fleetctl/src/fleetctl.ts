@@ -227,8 +227,7 @@ const commands: readonly Command<Context>[] = [
       summary: 'Show how units are doing, or the whole cluster',
       usage: 'status [UNIT|PATTERN...]',
       description:
-        'Without a unit: machines, units in trouble and what units wait for; exits with 1 if something needs you.\n' +
-        'In a script, add --output.\n' +
+        'Without a unit: machines, store, certificates, and units in trouble; exits with 1 if something needs you.\n' +
         'With units: runs systemctl if the unit is on this machine; else shows what its machine reports.\n' +
         'Exits with the code of systemctl: 0 if the unit runs, 3 if it does not.',
       examples: [
@@ -626,7 +625,7 @@ const commands: readonly Command<Context>[] = [
     summary: 'Find what is wrong with this machine, or with a connection',
     usage: 'doctor [tls HOST[:PORT]]',
     description:
-      'Checks systemd, cgroups, clock, names, SELinux, disk, store and fleetd of this machine, and says what to do.\n' +
+      'Checks systemd, cgroups, clocks, names, SELinux, disk, ports, firewall, store and fleetd, and says what to do.\n' +
       'With tls: ' +
       'connects to a fleetd or a store over TLS and lists what is wrong with the certificates of both sides.\n' +
       'The port is 49153 if you give none.',

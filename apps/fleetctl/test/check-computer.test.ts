@@ -1,5 +1,7 @@
+import { HttpError } from '@cluster/http'
 import { expect, it } from 'vitest'
-import { type Computer, checkComputer } from '../src/machines/check-computer.ts'
+import { checkComputer } from '../src/machines/check-computer.ts'
+import type { Computer } from '../src/machines/computer.ts'
 
 const files: Readonly<Record<string, string>> = {
   '/sys/fs/cgroup/cgroup.controllers': 'cpu memory\n',
@@ -12,7 +14,9 @@ const well: Computer = {
   run: async (program) => ({ systemctl: 'running\n', timedatectl: 'yes\n' })[program],
   addressesOf: async (name) => (name === 'localhost' ? ['127.0.0.1'] : ['10.0.0.1']),
   freeBytes: async () => 1e10,
-  ask: async () => 200,
+  ask: async () => ({ status: 200, aheadMs: -900 }),
+  isRoot: true,
+  peerUrls: async () => undefined,
   askFleetd: async () => 3,
 }
 
@@ -20,8 +24,8 @@ it('doctor: a machine that is well', async () => {
   const parts = await checkComputer(well)
   expect(parts.filter(({ state }) => state !== 'good')).toEqual([])
   expect(parts.filter(({ about }) => about === 'store').map(({ message }) => message)).toEqual([
-    'http://10.0.0.1:2379 is healthy',
-    'http://10.0.0.2:2379 is healthy',
+    'http://10.0.0.1:2379 answers',
+    'http://10.0.0.2:2379 answers',
   ])
 })
 
@@ -35,10 +39,20 @@ it.each<[string, Partial<Computer>, string, string]>([
   ['selinux', { read: async (path) => (path.includes('selinux') ? '1' : '') }, 'warning', 'SELinux is enforcing'],
   ['disk', { freeBytes: async () => 1000 }, 'error', '/var/lib has only 0 MiB left'],
   ['store', { ask: async () => new Error('refused') }, 'error', 'http://10.0.0.1:2379 does not answer: refused'],
-  ['store', { ask: async () => 503 }, 'error', 'http://10.0.0.1:2379 is not healthy (HTTP 503)'],
+  [
+    'store',
+    { ask: async () => ({ status: 503, aheadMs: 0 }) },
+    'error',
+    'http://10.0.0.1:2379 is not healthy (HTTP 503)',
+  ],
+  ['store', { read: async () => undefined, isRoot: false }, 'warning', 'were not checked'],
+  ['firewall', { ask: async () => new HttpError('http/connect-timeout', 'silence') }, 'error', '10.0.0.1:2379'],
+  ['clock', { ask: async () => ({ status: 200, aheadMs: -60_000 }) }, 'warning', '10.0.0.1 is 60 s behind this one'],
   ['fleetd', { askFleetd: async () => new Error('fleetd cannot be reached') }, 'error', 'fleetd cannot be reached'],
 ])('doctor finds a fault of %s, and says what to do', async (about, change, state, message) => {
-  const found = (await checkComputer({ ...well, ...change })).find((part) => part.about === about)
+  const found = (await checkComputer({ ...well, ...change })).find(
+    (part) => part.about === about && part.state !== 'good',
+  )
   expect(found).toMatchObject({ state, message: expect.stringContaining(message), hint: expect.any(String) })
 })
 
@@ -48,8 +62,31 @@ it('doctor: a machine that has joined shows its store the certificate of its clu
   await checkComputer({
     ...well,
     read: async (path) => (path === '/etc/fleet/fleet.conf' ? conf : path),
-    ask: async (_url, tls) => shown.push(tls),
+    ask: async (_url, tls) => ({ status: shown.push(tls), aheadMs: 0 }),
   })
   const trust = '/var/lib/fleet/trust'
   expect(shown).toEqual([{ ca: `${trust}/ca.crt`, cert: `${trust}/machine.crt`, key: `${trust}/machine.key` }])
+})
+
+const member = `store_dir = "/s"\nstore_listen = "https://10.0.0.1:2379"\npeer_address = "https://10.0.0.1:2380"
+peers = "https://10.0.0.1:2380,https://[fd00::2]:2380"\n`
+
+it('doctor dials the members that fleetd knows, and those of fleet.conf when fleetd is away', async () => {
+  const dialled = async (known?: readonly string[]) =>
+    (await checkComputer({ ...well, read: async () => member, peerUrls: async () => known })).flatMap(
+      ({ about, message }) => (about === 'store' ? [message] : []),
+    )
+  expect(await dialled(['https://10.0.0.3:2380'])).toEqual(['https://10.0.0.3:2380 answers'])
+  expect(await dialled()).toEqual(['https://10.0.0.1:2380 answers', 'https://[fd00::2]:2380 answers'])
+})
+
+it('doctor names the program that has a port of fleetd', async () => {
+  const sockets = `LISTEN 0      4096      *:2379      *:*    users:(("etcd",pid=77,fd=8))
+LISTEN 0      4096  127.0.0.1:2380  0.0.0.0:*  users:(("etcd",pid=77,fd=7))
+LISTEN 0      511    10.0.0.1:2380  0.0.0.0:*  users:(("node",pid=90,fd=21))\n`
+  const run = async (program: string) => (program === 'ss' ? sockets : '90\n')
+  const parts = await checkComputer({ ...well, read: async () => member, run })
+  expect(parts.filter(({ about }) => about === 'ports')).toMatchObject([
+    { state: 'error', message: 'fleetd needs port 2379 for store_listen, but etcd (PID 77) has it' },
+  ])
 })

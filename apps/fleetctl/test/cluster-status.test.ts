@@ -2,11 +2,10 @@ import { expect, it } from 'vitest'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { first, runningWorld, third } from './running-world.ts'
 
-it('status without a unit: a person sees the whole cluster, a script nothing unless it asks', async () => {
+it('status without a unit shows the whole cluster', async () => {
   const world = await runningWorld()
   world.cluster.engine = first
-  expect(await fleetctlIn(world, ['status'])).toMatchObject({ exit: 0, stdout: '', stderr: '' })
-  const seen = await fleetctlIn(world, ['status'], { isTerminal: true })
+  const seen = await fleetctlIn(world, ['status'])
   expect(seen).toMatchObject({ exit: 0, stderr: '' })
   expect(seen.stdout).toMatchSnapshot()
   const json = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
@@ -27,6 +26,38 @@ it('status names what waits and why, cordons and the brake, each with the next c
     { kind: 'machine', about: third, next: `fleetctl uncordon ${third}` },
     { kind: 'waiting', about: 'needy.service', next: 'fleetctl why needy.service' },
   ])
+})
+
+const members = (...behind: readonly (number | undefined)[]) =>
+  behind.map((count, at) => ({
+    id: `a${at}`,
+    name: `node${at}`,
+    peerUrls: [`https://10.77.0.1${at + 1}:2380`],
+    votes: true,
+    leads: at === 0,
+    behind: count,
+  }))
+
+it('status names a store member that is away, and a certificate that was not renewed', async () => {
+  const world = await runningWorld()
+  world.cluster.engine = first
+  world.cluster.store = { mayFail: 0, members: members(0, undefined, 0) }
+  world.cluster.certificates = [
+    { machineId: first, notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false },
+    { machineId: third, notAfter: '2030-01-05T10:00:00.000Z', isOverdue: true },
+    { machineId: 'of a machine that has left', notAfter: '2020-01-01T00:00:00.000Z', isOverdue: true },
+  ]
+  const seen = await fleetctlIn(world, ['status'])
+  expect(seen.exit).toBe(1)
+  expect(seen.stdout).toMatchSnapshot()
+})
+
+it('status of a store without a majority says who is missing', async () => {
+  const world = await runningWorld()
+  world.cluster.store = { mayFail: -1, members: members(0, undefined, undefined) }
+  const seen = await fleetctlIn(world, ['status'])
+  expect(seen.exit).toBe(1)
+  expect(seen.stdout).toMatchSnapshot()
 })
 
 it('status of a cluster that nobody can ask says so', async () => {

@@ -8,6 +8,7 @@ import {
   type FleetAccessRules,
   FleetApiError,
   type FleetBrake,
+  type FleetCertificate,
   type FleetClient,
   type FleetLogLine,
   type FleetStore,
@@ -71,6 +72,7 @@ export type FakeCluster = {
   engine?: string | undefined
   access: FleetAccessRules
   store: FleetStore
+  certificates: readonly FleetCertificate[]
   /** Whether daemons are original ones, without `why`, orders, reports, cordons and brake. */
   isOriginal: boolean
   /** What fleetd gives of any log; absent: it cannot. */
@@ -105,6 +107,7 @@ export function createFakeCluster(): FakeCluster {
     cordons: new Map(),
     brake: { kind: 'idle', released: [] },
     access: { isOn: false, users: [] },
+    certificates: [],
     store: { mayFail: 0, members: [] },
     isOriginal: false,
     stuck: new Set(),
@@ -227,6 +230,8 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
         cluster.brake = { kind: 'idle', released: cluster.brake.lostMachines }
         return 'done'
       }),
+    certificates: (signal) =>
+      request('GET certificates', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.certificates)),
     store: (signal) => request('GET store', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.store)),
     addStoreMember: (url, signal) => request(`ADD ${url}`, signal, () => 'done'),
     removeStoreMember: (id, signal) => request(`REMOVE ${id}`, signal, () => 'done'),

@@ -192,6 +192,16 @@ export async function composeFleetd(
     },
     records: createRecordFile(recordPath(config)),
     store: store.members,
+    certificates:
+      trust &&
+      (await import('./machine-certificates.ts')).machineCertificates({
+        kv,
+        keyspace: createKeyspace(config.etcdKeyPrefix),
+        machine: id,
+        certFile: trust.files.certFile,
+        lifetimeMs,
+        clock,
+      }),
     readLog: (query) => readLog(config, query),
     audit,
     metricsText: metrics.text,

@@ -7,6 +7,7 @@ import {
   type BadAnswer,
   decodeAccessRules,
   decodeBrake,
+  decodeCertificates,
   decodeCordons,
   decodeEngine,
   decodeErrorMessage,
@@ -26,6 +27,7 @@ import { FleetApiError } from './errors.ts'
 import type {
   FleetAccessRules,
   FleetBrake,
+  FleetCertificate,
   FleetCordon,
   FleetEngine,
   FleetLog,
@@ -102,6 +104,8 @@ export type FleetClient = {
   readonly releaseBrake: (signal?: AbortSignal) => Promise<'done' | 'not-held' | 'unsupported'>
   /** Which machine places units. */
   readonly engine: (signal?: AbortSignal) => Promise<FleetEngine | 'unsupported'>
+  /** Of machines that joined by a token, also of those that are away. */
+  readonly certificates: (signal?: AbortSignal) => Promise<readonly FleetCertificate[] | 'unsupported'>
   /** Who keeps the store together. Refused where no fleetd does. */
   readonly store: (signal?: AbortSignal) => Promise<FleetStore | 'unsupported'>
   /** Lets the fleetd with this peer URL keep the store, too. It gets its vote when it runs and has the data. */
@@ -270,6 +274,7 @@ export function createFleetClient(
     uncordon: (machineId, signal) => oursDone({ method: 'DELETE', path: cordonPath(machineId), signal }),
     brake: (signal) => oursRead('brake', decodeBrake, signal),
     engine: (signal) => oursRead('engine', decodeEngine, signal),
+    certificates: (signal) => oursRead('certificates', decodeCertificates, signal),
     store: (signal) => oursRead('store', decodeStore, signal),
     addStoreMember: (peerUrl, signal) =>
       oursDone({ method: 'POST', path: `${base}/store`, body: renderGoJson({ peerURL: peerUrl }), signal }),

@@ -9,6 +9,7 @@ import * as v from 'valibot'
 import type {
   FleetAccessRules,
   FleetBrake,
+  FleetCertificate,
   FleetCordon,
   FleetEngine,
   FleetLog,
@@ -172,6 +173,25 @@ const brakeSchema = v.pipe(
       held ? { kind: 'held', released, ...rest } : { kind: 'idle', released },
   ),
 )
+
+const certificatesSchema = v.pipe(
+  v.object({ certificates: v.array(v.object({ machineID: v.string(), notAfter: v.string(), overdue: v.boolean() })) }),
+  v.transform(({ certificates }) =>
+    certificates.map(({ machineID, notAfter, overdue }) => ({ machineId: machineID, notAfter, isOverdue: overdue })),
+  ),
+)
+
+/** The answer to `GET certificates`. */
+export const decodeCertificates = (value: unknown): Result<readonly FleetCertificate[], BadAnswer> =>
+  read(certificatesSchema, value)
+
+export const encodeCertificates = (all: readonly FleetCertificate[]): JsonValue => ({
+  certificates: all.map(({ machineId, notAfter, isOverdue }) => ({
+    machineID: machineId,
+    notAfter,
+    overdue: isOverdue,
+  })),
+})
 
 const storeSchema = v.pipe(
   v.object({

@@ -9,6 +9,7 @@ export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiErr
 export {
   type FleetAccessRules,
   type FleetBrake,
+  type FleetCertificate,
   type FleetCordon,
   type FleetEngine,
   type FleetLog,
@@ -36,6 +37,7 @@ export {
   decodeReport,
   encodeAccessRules,
   encodeBrake,
+  encodeCertificates,
   encodeCordons,
   encodeEngine,
   encodeError,

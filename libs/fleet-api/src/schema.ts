@@ -131,6 +131,15 @@ export type FleetEngine = {
   readonly machineId?: string | undefined
 }
 
+/** The certificate that a machine has from its cluster. An addition of ours. */
+export type FleetCertificate = {
+  readonly machineId: string
+  /** Its end, in RFC 3339 and UTC. */
+  readonly notAfter: string
+  /** It should have been renewed by now. */
+  readonly isOverdue: boolean
+}
+
 /** Who keeps the store of the cluster together. An addition of ours. */
 export type FleetStore = {
   /** How many more members may fail before the store takes no more changes. Negative: so many have to come back first. */

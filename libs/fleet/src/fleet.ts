@@ -15,7 +15,7 @@ import { createSeenUnits } from './agent/seen-units.ts'
 import { stopAllUnits } from './agent/stop-all-units.ts'
 import type { AuditEntry } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
-import type { StoreMembers } from './api/context.ts'
+import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/routes.ts'
 import { createEngine } from './engine/engine.ts'
 import { createEvents } from './events.ts'
@@ -64,6 +64,8 @@ export type FleetOptions = {
   readonly policy?: Policy | undefined
   /** Where to remember what must survive a crash of the process; default: nowhere. */
   readonly records?: RecordStore | undefined
+  /** Default: machines have none. */
+  readonly certificates?: ListCertificates | undefined
   /** Who keeps the store together; default: nobody is told. */
   readonly store?: StoreMembers | undefined
   /** Reads what units of this machine have logged; default: nobody is told. */
@@ -212,6 +214,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       options.readLog &&
       createLogDesk({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
+    certificates: options.certificates,
     events,
     version,
     isServing: presence.isCurrent,

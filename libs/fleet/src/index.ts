@@ -6,7 +6,7 @@
  */
 export type { RecordStore } from './agent/local-record.ts'
 export type { AuditEntry } from './api/access.ts'
-export type { StoreMembers } from './api/context.ts'
+export type { ListCertificates, StoreMembers } from './api/context.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetConfig, type FleetMachine, type FleetOptions } from './fleet.ts'
 export type { ClusterView, RegistryMachine, RegistryUnit } from './registry/cluster-view.ts'

@@ -75,6 +75,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/brake'],
   ['DELETE', '/fleet/v1/brake'],
   ['GET', '/fleet/v1/engine'],
+  ['GET', '/fleet/v1/certificates'],
   ['GET', '/fleet/v1/store'],
   ['POST', '/fleet/v1/store', undefined, { peerURL: 'http://10.0.0.4:2380' }],
   ['DELETE', '/fleet/v1/store/{name}', 'c3'],

@@ -211,6 +211,7 @@ export function createMachine({
             pid: index,
           }))
         },
+        certificates: async () => [{ machineId: id, notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false }],
         store: {
           list: async () => storeMembers,
           add: async (peerUrl) => {

@@ -4,7 +4,8 @@ import { createHttpClient, fetchServerCertificates, HttpError, hostOf, type TlsO
 import { type Certificate, check, type Purpose, readCertificate, readCertificates, renderName } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import { checkComputer, thisComputer } from '../machines/check-computer.ts'
+import { checkComputer } from '../machines/check-computer.ts'
+import { thisComputer } from '../machines/computer.ts'
 import { readTls } from '../open-fleet.ts'
 import { printFailure } from '../print/failure.ts'
 
@@ -54,6 +55,11 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
 
 async function examineComputer(context: Context, isJson: boolean): Promise<number> {
   const { io, signal } = context
+  const peerUrls = async (): Promise<readonly string[] | undefined> => {
+    await using fleet = await context.openFleet(context)
+    const store = await fleet.store(signal)
+    return store === 'unsupported' ? undefined : store.members.flatMap((member) => member.peerUrls)
+  }
   const askFleetd = async (): Promise<number | Error> => {
     try {
       await using fleet = await context.openFleet(context)
@@ -62,7 +68,7 @@ async function examineComputer(context: Context, isJson: boolean): Promise<numbe
       return error instanceof Error ? error : new Error(String(error))
     }
   }
-  const parts = await checkComputer(thisComputer(askFleetd))
+  const parts = await checkComputer(thisComputer({ askFleetd, peerUrls: () => peerUrls().catch(() => undefined) }))
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {

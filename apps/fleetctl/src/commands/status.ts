@@ -19,8 +19,7 @@ import { detailsOf } from '../print/unit-reason.ts'
 
 export const run: RunCommand = async (context, invocation) => {
   const { io } = context
-  // The original says nothing to a script whose list of units is empty.
-  if (invocation.args.length === 0 && (io.stdout.isTerminal || invocation.flags.given('output'))) {
+  if (invocation.args.length === 0) {
     const form = invocation.flags.text('output') === 'json' ? 'json' : 'text'
     return await printClusterStatus(context, form).catch((error: unknown) =>
       printFailure(context, 'Error asking the cluster: ', error),

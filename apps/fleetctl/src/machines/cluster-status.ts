@@ -1,14 +1,19 @@
 /** `fleetctl status` without a unit: how the whole cluster is, on one screen. Ours. */
 import { counted, groupReasons, isGlobal } from '@cluster/advice'
 import { exitCodes, printJson } from '@cluster/cli'
+import type { FleetStore } from '@cluster/fleet-api'
+import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
-import { machineCell, machinesById, withMachineCells } from '../print/machine-cell.ts'
+import { type Machines, machineCell, machinesById, withMachineCells } from '../print/machine-cell.ts'
 import { reasonOf } from '../print/unit-reason.ts'
+
+/** In the order in which they are shown. */
+const kinds = ['store', 'certificate', 'engine', 'brake', 'machine', 'failed', 'waiting'] as const
 
 /** Something that a person should look at. Keys are API. */
 type Trouble = {
-  readonly kind: 'engine' | 'brake' | 'machine' | 'waiting' | 'failed'
-  /** The unit or machine that it is about. */
+  readonly kind: (typeof kinds)[number]
+  /** The unit, machine or store member that it is about. */
   readonly about?: string
   readonly message: string
   /** What stands in its way, the most frequent first. */
@@ -19,6 +24,8 @@ type Trouble = {
 
 /** What names all of a kind. */
 const lists = {
+  store: 'store',
+  certificate: 'status --output json',
   engine: 'engine',
   brake: 'brake',
   machine: 'list-machines --fields machine,cordon',
@@ -32,12 +39,21 @@ const reasonsMax = 3
 
 /** Exits with 1 if somebody should look at something. */
 export async function printClusterStatus({ io, fleet, signal }: FleetContext, form: 'json' | 'text'): Promise<number> {
-  const [listed, units, states, engine, brake] = await Promise.all([
+  const store = await storeOf({ fleet, signal })
+  const troubles = [...troublesOf(store)]
+  // Without a majority, nothing else can be read.
+  if (store !== undefined && store.mayFail < 0) {
+    if (form === 'json') printJson(io, { store, troubles })
+    else io.stdout.write(render([storeLine(store), 'Units keep running where they are.'], troubles, new Map()))
+    return exitCodes.failed
+  }
+  const [listed, units, states, engine, brake, known] = await Promise.all([
     fleet.listMachines(signal),
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
     fleet.engine(signal),
     fleet.brake(signal),
+    fleet.certificates(signal),
   ])
   const machines = machinesById(listed)
   const wanted = units.filter(({ targetState }) => targetState === 'launched' || targetState === 'loaded')
@@ -46,7 +62,12 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
   const failed = states.filter(({ name, activeState }) => isWanted.has(name) && activeState === 'failed')
   const running = new Set(states.filter(({ activeState }) => activeState === 'active').map(({ name }) => name))
 
-  const troubles: Trouble[] = []
+  const certificates = known === 'unsupported' ? [] : known.filter(({ machineId }) => machines.has(machineId))
+  for (const { machineId, notAfter } of certificates.filter(({ isOverdue }) => isOverdue)) {
+    const message = `the certificate of ${machineId} was not renewed, and ends at ${minuteOf(notAfter)}`
+    const next = 'on the machine with the authority: systemctl status fleetd'
+    troubles.push({ kind: 'certificate', about: machineId, message, next })
+  }
   if (engine !== 'unsupported' && engine.machineId === undefined) {
     const message = 'no machine places units now; another one takes over within seconds'
     troubles.push({ kind: 'engine', message, next: 'fleetctl engine' })
@@ -78,16 +99,62 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
   if (form === 'json') {
     const counts = { units: units.length, running: running.size, waiting: waiting.length, failed: failed.length }
     const engineId = engine === 'unsupported' ? null : (engine.machineId ?? null)
-    printJson(io, { machines: listed.length, engine: engineId, ...counts, troubles })
+    printJson(io, {
+      machines: listed.length,
+      engine: engineId,
+      store: store ?? null,
+      certificates,
+      ...counts,
+      troubles,
+    })
     return exitCode
   }
   const places = engine === 'unsupported' || engine.machineId === undefined ? undefined : engine.machineId
   const by = places === undefined ? '' : `; ${machineCell(places, machines)} places units`
-  const lines = [
+  const [firstEnd] = certificates.map(({ notAfter }) => notAfter).sort()
+  const head = [
     `${counted(listed.length, 'machine')}${by}`,
+    ...(store === undefined ? [] : [storeLine(store)]),
+    ...(firstEnd === undefined
+      ? []
+      : [`${counted(certificates.length, 'certificate')}: good until ${minuteOf(firstEnd)} or longer`]),
     `${counted(units.length, 'unit')}: ${running.size} running, ${waiting.length} waiting, ${failed.length} failed`,
   ]
-  for (const kind of ['engine', 'brake', 'machine', 'failed', 'waiting'] as const) {
+  io.stdout.write(render(head, troubles, machines))
+  return exitCode
+}
+
+/** Undefined: this fleetd knows no members, because the store is elsewhere or alone. */
+async function storeOf({ fleet, signal }: Pick<FleetContext, 'fleet' | 'signal'>): Promise<FleetStore | undefined> {
+  try {
+    const store = await fleet.store(signal)
+    return store === 'unsupported' || store.members.length === 0 ? undefined : store
+  } catch (error) {
+    if (isClusterError(error, 'fleet-api/refused') || isClusterError(error, 'fleet-api/unavailable')) return undefined
+    throw error
+  }
+}
+
+const troublesOf = (store: FleetStore | undefined): readonly Trouble[] =>
+  (store?.members ?? [])
+    .filter(({ behind }) => behind === undefined)
+    .map(({ id, peerUrls: [place = id] }) => ({
+      kind: 'store',
+      about: id,
+      message: `the store member at ${place} does not answer`,
+      next: 'fleetctl store',
+    }))
+
+function storeLine({ mayFail, members }: FleetStore): string {
+  const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `${mayFail || 'none'} may fail`
+  return `${counted(members.length, 'store member')}: ${state}`
+}
+
+const minuteOf = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`
+
+function render(head: readonly string[], troubles: readonly Trouble[], machines: Machines): string {
+  const lines = [...head]
+  for (const kind of kinds) {
     const all = troubles.filter((trouble) => trouble.kind === kind)
     for (const { message, reasons = [], next } of all.slice(0, shownMax)) {
       const why = reasons.slice(0, reasonsMax).map((reason) => `  ${reason}`)
@@ -100,6 +167,5 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
     if (all.length > shownMax) lines.push('', `${all.length - shownMax} more: fleetctl ${lists[kind]}`)
   }
   if (troubles.length === 0) lines.push('Everything is well.')
-  io.stdout.write(lines.map((line) => `${line}\n`).join(''))
-  return exitCode
+  return lines.map((line) => `${line}\n`).join('')
 }

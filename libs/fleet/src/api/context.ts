@@ -1,10 +1,13 @@
-import type { FleetStoreMember } from '@cluster/fleet-api'
+import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
 import type { Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
 import type { LogDesk } from '../log-desk.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ChangeFeed } from './change-feed.ts'
+
+/** The certificates of machines, as far as this one knows them. */
+export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCertificate[]>
 
 /** The members of a store that fleetds keep. */
 export type StoreMembers = {
@@ -27,6 +30,7 @@ export type ApiContext = {
   /** What changes; absent where only the store is there, and no daemon. */
   readonly feed?: ChangeFeed | undefined
   readonly logs?: LogDesk | undefined
+  readonly certificates?: ListCertificates | undefined
   /** Absent: no fleetd keeps the store, or only this one and for ever. */
   readonly store?: StoreMembers | undefined
 }

@@ -20,6 +20,7 @@ import {
 } from './access.ts'
 import { errorAnswer, jsonAnswer } from './answers.ts'
 import { brakeState, releaseBrake } from './brake.ts'
+import { listCertificates } from './certificates.ts'
 import type { ApiContext } from './context.ts'
 import { cordonMachine, listCordons, uncordonMachine } from './cordons.ts'
 import { discoveryDocument } from './discovery.ts'
@@ -94,6 +95,7 @@ const routes = [
   ['GET', '/fleet/v1/watch', watchCluster, read],
   ['POST', '/fleet/v1/what-if', whatIf, read],
   ['GET', '/fleet/v1/openapi.json', describeRoutes, read],
+  ['GET', '/fleet/v1/certificates', listCertificates, read],
   ['GET', '/fleet/v1/store', storeState, read],
   ['POST', '/fleet/v1/store', addStoreMember, manage],
   ['DELETE', '/fleet/v1/store/{name}', removeStoreMember, manage],
@@ -156,6 +158,7 @@ const about: Readonly<Record<NameOf<(typeof routes)[number]>, RouteAbout>> = {
     gives: 'text/event-stream',
   },
   'POST /fleet/v1/what-if': { summary: 'Where a change would lead', takes: 'WhatIf', gives: 'WhatIfAnswer' },
+  'GET /fleet/v1/certificates': { summary: 'How long the certificates of machines are good', gives: 'Certificates' },
   'GET /fleet/v1/store': { summary: 'Which machines keep the store together, and how they are', gives: 'Store' },
   'POST /fleet/v1/store': { summary: 'Let another machine keep the store, too', takes: 'NewStoreMember' },
   'DELETE /fleet/v1/store/{name}': { summary: 'Take a member, known by its ID, out of the store' },

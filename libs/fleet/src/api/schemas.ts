@@ -41,6 +41,7 @@ export type SchemaName =
   | 'State'
   | 'StatePage'
   | 'Store'
+  | 'Certificates'
   | 'Unit'
   | 'UnitChange'
   | 'UnitOption'
@@ -140,6 +141,11 @@ export const schemas: Readonly<Record<SchemaName, JsonValue>> = {
     systemdSubState: text,
   }),
   StatePage: object({ nextPageToken: pageToken, states: listOf(one('State')) }),
+  Certificates: object({
+    'certificates!': listOf(
+      object({ 'machineID!': text, 'notAfter!': text, 'overdue!': about(flag, 'It should have been renewed by now') }),
+    ),
+  }),
   Store: object({
     'mayFail!': about(number, 'So many more members may fail; negative: so many have to come back'),
     'members!': listOf(

@@ -1,0 +1,113 @@
+/** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
+import type { TlsOptions } from '@cluster/http'
+import { machineFilesIn } from '@cluster/pki'
+import { isClusterError } from '@cluster/prelude'
+import { settingsIn } from '../files/fleet-conf.ts'
+import type { CheckedPart, Computer } from './computer.ts'
+
+type Setting = (key: string) => string
+
+export async function checkNetwork(computer: Computer): Promise<readonly CheckedPart[]> {
+  const text = await computer.read('/etc/fleet/fleet.conf')
+  if (text === undefined && !computer.isRoot) {
+    const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
+    return [{ about: 'store', state: 'warning', message, hint: 'run this command as root' }]
+  }
+  const get = settingsIn(text ?? '')
+  const setting: Setting = (key) => get(key) ?? ''
+  const parts = await Promise.all([checkPorts(computer, setting), checkStore(computer, setting)])
+  return parts.flat()
+}
+
+const urlsIn = (text: string): readonly string[] =>
+  (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
+
+/** Whether another program has a port that fleetd needs. */
+async function checkPorts({ run }: Computer, setting: Setting): Promise<readonly CheckedPart[]> {
+  const wanted = ['listen', 'store_listen', 'peer_address', 'join_listen'].flatMap((key) =>
+    [...setting(key).matchAll(/([^\s",/]*):(\d+)(?=[\s",/]|$)/g)].map(([, host = '', port = '']) => ({
+      key,
+      host,
+      port,
+    })),
+  )
+  const [sockets, fleetd] = await Promise.all([
+    run('ss', '--no-header', '--listening', '--tcp', '--numeric', '--processes'),
+    run('systemctl', 'show', '--property=MainPID', '--value', 'fleetd.service'),
+  ])
+  if (wanted.length === 0 || sockets === undefined || fleetd === undefined) return []
+  const others = [...sockets.matchAll(/^LISTEN(?:\s+\d+){2}\s+(\S+):(\d+)\s.*?"(.*?)",pid=(\d+)/gm)].filter(
+    ([, , , , pid]) => pid !== fleetd.trim(),
+  )
+  const isEverywhere = (host = ''): boolean => ['', '*', '0.0.0.0', '[::]'].includes(host)
+  const taken = wanted.flatMap(({ key, host, port }): readonly CheckedPart[] => {
+    const [, , , name, pid] =
+      others.find(([, at, its]) => its === port && (at === host || isEverywhere(at) || isEverywhere(host))) ?? []
+    if (pid === undefined) return []
+    const message = `fleetd needs port ${port} for ${key}, but ${name} (PID ${pid}) has it`
+    return [{ about: 'ports', state: 'error', message, hint: `find its unit, and stop it: systemctl status ${pid}` }]
+  })
+  const message = `no other program has port ${wanted.map(({ port }) => port).join(', ')}`
+  return taken.length > 0 ? taken : [{ about: 'ports', state: 'good', message }]
+}
+
+async function checkStore(computer: Computer, setting: Setting): Promise<readonly CheckedPart[]> {
+  if (setting('store_dir') === '') {
+    const tls = await readTls(computer, setting, 'etcd')
+    const urls = urlsIn(setting('etcd_servers') || 'http://127.0.0.1:2379')
+    return (await Promise.all(urls.map((url) => dial(computer, url, '/health', tls)))).flat()
+  }
+  // fleet.conf has the members of the day on which this machine joined.
+  const urls = (await computer.peerUrls()) ?? urlsIn(setting('peers'))
+  if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
+  const tls = await readTls(computer, setting, 'api')
+  return (await Promise.all(urls.map((url) => dial(computer, url, '/members', tls)))).flat()
+}
+
+/** A machine that has joined uses the files of its cluster, as its fleetd does. */
+async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api'): Promise<TlsOptions> {
+  const joined = setting('trust_dir') === '' ? undefined : machineFilesIn(setting('trust_dir'))
+  const tls: { ca?: string; cert?: string; key?: string } = {}
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    const text = await read(setting(`${side}_${name}file`) || (joined?.[`${name}File`] ?? ''))
+    if (text !== undefined) tls[name] = text
+  }
+  return tls
+}
+
+/** An answer has its time in whole seconds, and may be three seconds on its way. */
+const skewMsMax = 5000
+
+async function dial({ ask }: Computer, url: string, path: string, tls: TlsOptions): Promise<readonly CheckedPart[]> {
+  const answer = await ask(`${url}${path}`, tls)
+  if (answer instanceof Error) return [explainSilence(url, answer)]
+  const { status, aheadMs } = answer
+  const hint = 'look into the log of that machine: journalctl -u fleetd -u kvd -u etcd'
+  const health: CheckedPart =
+    status === 200
+      ? { about: 'store', state: 'good', message: `${url} answers` }
+      : { about: 'store', state: 'error', message: `${url} is not healthy (HTTP ${status})`, hint }
+  if (Math.abs(aheadMs) < skewMsMax) return [health]
+  const distance = `${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`
+  const message = `the clock of ${new URL(url).hostname} is ${distance} this one`
+  return [health, { about: 'clock', state: 'warning', message, hint: 'on both machines: timedatectl set-ntp true' }]
+}
+
+function explainSilence(url: string, error: Error): CheckedPart {
+  const { host, hostname, port } = new URL(url)
+  const message = `${url} does not answer: ${error.message}`
+  const fault = (about: CheckedPart['about'], hint: string): CheckedPart => ({ about, state: 'error', message, hint })
+  switch (isClusterError(error) ? error.code : '') {
+    case 'http/connect-timeout':
+    case 'http/unreachable':
+    case 'http/permission-denied':
+      return fault('firewall', `if ${hostname} is up, open TCP port ${port} between the machines (nft list ruleset)`)
+    case 'http/name-not-found':
+      return fault('names', `add ${hostname} to /etc/hosts, or write its address into fleet.conf`)
+    case 'http/tls':
+    case 'http/connection-reset':
+      return fault('store', `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`)
+    default:
+      return fault('store', `on ${hostname}, check that the store runs, and that no firewall rejects port ${port}`)
+  }
+}
