@@ -265,7 +265,6 @@ describe('why', () => {
 it.each([
   [['submit'], 'No units given\n', 0],
   [['restart'], 'No units given\n', 0],
-  [['status'], '', 0],
   [['cat'], 'One unit file must be provided\n', 1],
   [['journal', 'a', 'b'], 'One unit file must be provided.\n', 1],
 ])('%j says %j and ends with %i, as recorded', async (argv, stderr, exit) =>

@@ -51,6 +51,10 @@ const deviations: Readonly<Record<string, Deviation>> = {
     stderr: 'Error: version does not take "extra"\nSee "fleetctl version --help"\n',
     exit: 2,
   },
+  'no-units-given 7': {
+    because: 'status without a unit shows the whole cluster',
+    stdout: '3 machines\n0 units: 0 running, 0 waiting, 0 failed\nEverything is well.\n',
+  },
   'version 4': { because: 'who types --version wants the version', stdout: 'fleetctl version {{version}}\n' },
   ...wrongUsage('unknown-command-and-flags', {
     0: ['unknown command "nosuch" for "fleetctl"', 'See "fleetctl --help"'],
