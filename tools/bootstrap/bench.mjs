@@ -7,6 +7,13 @@ await runMain(async () => {
   if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
   }
-  await build(['@cluster/bench', '@cluster/kvd', '@cluster/flanneld', '@cluster/fleetctl', '@cluster/kvctl'])
+  await build([
+    '@cluster/bench',
+    '@cluster/kvd',
+    '@cluster/flanneld',
+    '@cluster/fleetd',
+    '@cluster/fleetctl',
+    '@cluster/kvctl',
+  ])
   return handOver('tools/bench/dist/bench.js', args)
 })

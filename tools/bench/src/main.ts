@@ -104,7 +104,7 @@ const benches: Readonly<Record<string, Bench>> = {
   start: {
     title: 'start: how soon command lines answer',
     parts: [],
-    run: (_, { rounds }, context) => benchStart({ rounds, starts: 10 }, context),
+    run: (_, { rounds }, context) => benchStart({ rounds, starts: 3 }, context),
   },
   units: {
     title: 'units: reading and writing unit files',

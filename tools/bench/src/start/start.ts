@@ -1,12 +1,13 @@
 /**
- * Claim: a command line answers before anybody waits: `fleetctl list-units` within 30 ms, beyond what Node itself needs to
- * start. Each program runs in turns with `node -e 0`, so that a busy machine slows all alike: the ratio is what to compare.
+ * Claim: a command line answers before anybody waits: within 100 ms on an idle cluster, beyond what Node itself needs to
+ * start. Each program runs in turns with an empty one, so that a busy machine slows all alike: the ratio is what to compare.
  */
-import { spawn } from 'node:child_process'
+import { type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer, type Server } from 'node:http'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { bringUpLocal, fleetctlEnvironment, makeLocalFolder, takeDownLocal } from '@cluster/lab/local-cluster'
+import { assert } from '@cluster/prelude'
 import type { BenchContext } from '../bench.ts'
 import { BenchError } from '../errors.ts'
 import { median } from '../statistics.ts'
@@ -16,53 +17,65 @@ export type StartOptions = {
   readonly rounds: number
   /** Starts of each program in a round. */
   readonly starts: number
+  /** Of fleetctl, in a folder that has `a.service`. */
+  readonly commands?: readonly string[]
 }
 
-const machines = ['1', '2', '3'].map((digit) => ({ id: digit.repeat(32), primaryIP: `10.0.0.${digit}` }))
-const states = Array.from({ length: 50 }, (_, index) => ({
-  name: `web-${index}.service`,
-  machineID: machines[index % machines.length]?.id,
-  systemdLoadState: 'loaded',
-  systemdActiveState: 'active',
-  systemdSubState: 'running',
-}))
-
-/** A fleetd that answers at once: 50 units on three machines. */
-const quickFleetd = (): Server =>
-  createServer((request, response) => {
-    response.setHeader('Content-Type', 'application/json')
-    response.end(JSON.stringify(request.url?.includes('/machines') === true ? { machines } : { states }))
-  })
+/** The life of a unit, and questions on the way. Commands that change something wait until a machine has done it. */
+const usualCommands = [
+  '--help',
+  'lint a.service',
+  'submit a.service',
+  'start a',
+  'list-units',
+  'list-unit-files',
+  'list-machines',
+  'cat a',
+  'status',
+  'status a',
+  'journal a',
+  'why a',
+  'what-if lose --any 1',
+  'store',
+  'stop a',
+  'unload a',
+  'destroy a',
+]
 
 /** Starts all programs in turns; gives the report as Markdown. */
 export async function benchStart(
-  { rounds, starts }: StartOptions,
-  { root, folder, say }: BenchContext,
+  { rounds, starts, commands = usualCommands }: StartOptions,
+  { root, say }: BenchContext,
 ): Promise<string> {
-  const place = mkdtempSync(join(folder, 'bench-start-'))
-  const socket = join(place, 'fleet.sock')
-  const fleetd = quickFleetd().listen(socket)
-  await once(fleetd, 'listening')
+  const place = makeLocalFolder()
+  const fleetd = join(root, 'apps/fleetd/dist/fleetd.cjs')
   const fleetctl = join(root, 'apps/fleetctl/dist/fleetctl.cjs')
   const kvctl = join(root, 'apps/kvctl/dist/kvctl.cjs')
   const programs: readonly (readonly [string, readonly string[]])[] = [
-    ['node -e 0', ['-e', '0']],
-    ['fleetctl --version', [fleetctl, '--version']],
-    ['fleetctl list-units', [fleetctl, '--endpoint', `unix://${socket}`, 'list-units']],
+    ['an empty program', ['/dev/null']],
+    ...commands.map((words) => [`fleetctl ${words}`, [fleetctl, ...words.split(' ')]] as const),
     ['kvctl --version', [kvctl, '--version']],
   ]
   const times = programs.map((): number[] => [])
   try {
+    const cluster = await bringUpLocal(
+      place,
+      { fleetd, fleetctl, examples: root },
+      { step: say, done: say },
+      new AbortController().signal,
+    )
+    const [machine] = cluster.machines
+    assert(machine !== undefined, 'a cluster has machines')
+    const where = { cwd: place, env: fleetctlEnvironment(cluster, machine) }
+    writeFileSync(join(place, 'a.service'), '[Unit]\nDescription=a\n[Service]\nExecStart=/bin/sleep infinity\n')
     for (let round = 1; round <= rounds; round += 1) {
       for (let start = 0; start < starts; start += 1) {
-        for (const [index, [name, words]] of programs.entries()) times[index]?.push(await timeOf(name, words))
+        for (const [index, [name, words]] of programs.entries()) times[index]?.push(await timeOf(name, words, where))
       }
-      say(`round ${round} of ${rounds}: ${programs.map(([name], index) => `${name} ${ms(times[index])}`).join(', ')}`)
+      say(`round ${round} of ${rounds}`)
     }
   } finally {
-    fleetd.closeAllConnections()
-    fleetd.close()
-    rmSync(place, { recursive: true, force: true })
+    await takeDownLocal(place)
   }
   const own = median(times[0] ?? [])
   const rows = programs.map(([name], index) => {
@@ -75,9 +88,9 @@ export async function benchStart(
 
 const ms = (values: readonly number[] = []): string => `${median(values).toFixed(0)} ms`
 
-async function timeOf(name: string, words: readonly string[]): Promise<number> {
+async function timeOf(name: string, words: readonly string[], where: SpawnOptions): Promise<number> {
   const startedMs = performance.now()
-  const [code] = await once(spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'exit')
+  const [code] = await once(spawn(process.execPath, words, { ...where, stdio: 'ignore' }), 'exit')
   if (code !== 0) throw new BenchError('bench/program-failed', `${name} ended with ${code}`)
   return performance.now() - startedMs
 }
