@@ -3,10 +3,12 @@
  * played. What the recordings say in templates (`{{m1}}`, `{{m2.ip}}`) is said in this cluster's words.
  */
 import { Agent } from 'node:http'
+import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { fetchFleet } from '@cluster/fleet-api/browser'
-import { type HttpListener, serve } from '@cluster/http'
+import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
+import type { ManualClock } from '@cluster/kv'
 import {
   type AnyWorld,
   clientOfStore,
@@ -27,6 +29,8 @@ export type FleetCluster = AsyncDisposable & {
   readonly cluster: TestCluster
   /** A request as recorded. */
   readonly ask: (request: RecordedCase) => Promise<FleetAnswer>
+  /** Lets time pass, once the requests that are on their way have been answered. */
+  readonly passTime: (ms: number) => Promise<void>
   /** As fleetctl opens it; time passes while it waits. */
   readonly open: AnyWorld['openFleet']
   /** The step with this cluster's names in place of the templates. */
@@ -52,7 +56,8 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   }
   const listeners: HttpListener[] = []
   for (const { fleet } of cluster.machines) {
-    listeners.push(await serve(fleet().api, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } }))
+    const api = withTimePassing((request) => fleet().api(request), cluster.clock)
+    listeners.push(await serve(api, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } }))
   }
   const agent = new Agent({ keepAlive: true })
   const names = new Map(
@@ -64,18 +69,22 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   )
   names.set('{{version}}', '1.0.0')
   names.set('{{etcd}}', storeAddress)
-  const ask: FleetCluster['ask'] = async (request) => {
-    const index = cluster.machines.findIndex(({ id }) => id === request['on'])
-    const url = listeners[Math.max(0, index)]?.url ?? ''
-    const headers = { 'Content-Type': null, ...objectIn(request, 'headers') }
-    const exchange = send(url, { ...request, headers }, new Map(), agent)
-    // The store may be away: time passes until there is an answer.
-    for (let turn = 1; !exchange.isEnded(); turn++) {
-      await setImmediate()
-      if (turn % 100 === 0) await cluster.clock.advance(50)
-    }
-    return { status: exchange.status() ?? 0, headers: exchange.headers(), text: exchange.text() }
+  // One thing at a time, so that the speed of the host's sockets decides nothing.
+  let last: Promise<unknown> = Promise.resolve()
+  const inTurn = <Value>(work: () => Promise<Value>): Promise<Value> => {
+    const done = last.then(work)
+    last = done
+    return done
   }
+  const ask: FleetCluster['ask'] = (request) =>
+    inTurn(async () => {
+      const index = cluster.machines.findIndex(({ id }) => id === request['on'])
+      const url = listeners[Math.max(0, index)]?.url ?? ''
+      const headers = { 'Content-Type': null, ...objectIn(request, 'headers') }
+      const exchange = send(url, { ...request, headers }, new Map(), agent)
+      await exchange.ended
+      return { status: exchange.status() ?? 0, headers: exchange.headers(), text: exchange.text() }
+    })
   const clientOf = (endpoint: string, machine: string): FleetClient =>
     fetchFleet({
       url: endpoint,
@@ -97,20 +106,28 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     const machine = cluster.machines.find(
       (_, index) => endpoint.replace(/\/$/, '') === `http://10.0.0.${index + 1}:49153`,
     )
+    const here = await context.host.machineId()
     const found =
       endpoint === `http://${storeAddress}`
         ? settings.text('driver') === 'etcd' &&
           clientOfStore(cluster.store, { prefix: settings.text('etcd-key-prefix'), clock, endpoint })
         : /^unix:\/\/\/(?:var\/)?run\/fleet.sock$|^file:/.test(endpoint)
-          ? settings.text('driver') === 'API' && clientOf(endpoint, cluster.machine(0).id)
+          ? settings.text('driver') === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)
     if (found) return { ...found, [Symbol.asyncDispose]: async () => {} }
     // Whoever else has these addresses is not asked.
-    return endpoint.startsWith('http:') ? connectFleet({ endpoint: `http://${storeAddress}`, shownAs: endpoint }) : real
+    const nobody = `http://${storeAddress}`
+    if (real.endpoint === 'http://127.0.0.1:2379') {
+      const text = (flag: string): string => (flag === 'endpoint' ? nobody : settings.text(flag))
+      const number = (flag: string): number => (flag === 'request-timeout' ? 60 : settings.number(flag))
+      return openFleet({ ...context, settings: { ...settings, text, number } })
+    }
+    return endpoint.startsWith('http:') ? connectFleet({ endpoint: nobody, shownAs: endpoint }) : real
   }
   return {
     cluster,
     ask,
+    passTime: (ms) => inTurn(() => cluster.clock.advance(Math.ceil(ms))),
     open,
     filledIn: (recorded) =>
       JSON.parse(JSON.stringify(recorded).replace(/\{\{[\w.]+\}\}/g, (name) => names.get(name) ?? name)),
@@ -121,3 +138,12 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     },
   }
 }
+
+/** The store may be away: time passes while fleetd works on a request, and never while bytes are on their way. */
+const withTimePassing =
+  (api: Handler, clock: ManualClock): Handler =>
+  async (request) => {
+    const answering = api({ ...request, body: Readable.from([await readBytes(request.body)]) })
+    while ((await Promise.race([answering, setImmediate()])) === undefined) await clock.advance(50)
+    return answering
+  }

@@ -72,7 +72,11 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<Played> {
     return [`${request['method']} ${String(request['path']).slice(0, 60)}`, found]
   }
   const [, shut] = /^(first 503 seen|API answered again)/.exec(String(step['note'])) ?? []
-  if (shut !== undefined) await awaitCondition(fleet, { status: shut.startsWith('first') ? 503 : 200 })
+  if (shut !== undefined) {
+    // Each machine tries its store again after a random pause of its own.
+    const status = shut.startsWith('first') ? 503 : 200
+    for (const { id } of fleet.cluster.machines) await awaitCondition(fleet, { status, on: id })
+  }
   return ['', []]
 }
 
@@ -93,8 +97,8 @@ async function compareCommand(
   const env = Object.fromEntries(
     Object.entries(objectIn(step, 'env')).flatMap(([name, value]) => (value === null ? [] : [[name, String(value)]])),
   )
-  const outcome = await fleetctlWith(world, argv.slice(1), {
-    passTime: (ms) => fleet.cluster.clock.advance(Math.ceil(ms)),
+  const outcome = await fleetctlWith({ ...world, machineId: String(step['on'] ?? world.machineId) }, argv.slice(1), {
+    passTime: fleet.passTime,
     env,
     stdin: String(step['stdin'] ?? ''),
     ...(isEnded ? { interruptAfterMs: 8000 } : {}),
@@ -156,7 +160,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
     await clock.advance(Number(condition['sleep']) * 1000)
     return undefined
   }
-  const { unit, state, count, absent, status: wanted, ...fields } = condition
+  const { unit, state, count, absent, status: wanted, on, ...fields } = condition
   const path = unit === undefined ? `state?unitName=${state}` : `units/${unit}`
   const holds = (text: string): boolean => {
     const answer: RecordedCase = JSON.parse(text)
@@ -168,7 +172,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
     return count === undefined ? fitting.length > 0 : fitting.length === count
   }
   for (let waitedMs = 0; ; waitedMs += stepMs) {
-    const { status, text } = await fleet.ask({ method: 'GET', path: `/fleet/v1/${path}` })
+    const { status, text } = await fleet.ask({ on, method: 'GET', path: `/fleet/v1/${path}` })
     if (wanted === undefined ? holds(text) : status === wanted) return undefined
     if (waitedMs >= patienceMs) return text
     await clock.advance(stepMs)

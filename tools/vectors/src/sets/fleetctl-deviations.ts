@@ -279,11 +279,11 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
   'trap 26: without an endpoint, a store on this computer is asked': {
     'driver-etcd 15': {
       stderr:
-        'Error retrieving list of active machines from fleet API (the store cannot do it now)\nhttp://127.0.0.1:2379 cannot be reached\nhttp://127.0.0.1:2379 refused the connection\ncheck that the server runs and listens there\n',
+        'Error retrieving list of active machines from fleet API (the store cannot do it now)\nhttp://127.0.0.1:1 cannot be reached\nhttp://127.0.0.1:1 refused the connection\ncheck that the server runs and listens there\n',
     },
     'driver-etcd 17': {
       stderr:
-        'Error retrieving list of active machines from fleet API (the store cannot do it now)\nhttp://127.0.0.1:2379 cannot be reached\nhttp://127.0.0.1:2379 refused the connection\ncheck that the server runs and listens there\n',
+        'Error retrieving list of active machines from fleet API (the store cannot do it now)\nhttp://127.0.0.1:1 cannot be reached\nhttp://127.0.0.1:1 refused the connection\ncheck that the server runs and listens there\n',
     },
   },
   'FLEETCTL_DEBUG has no effect': {
