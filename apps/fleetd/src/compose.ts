@@ -41,6 +41,7 @@ import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
 import { createJoinPort, type JoinPortOptions } from './join-port.ts'
 import { chooseMachineId } from './machine-id.ts'
+import { isOnlyAgent } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
 import { findPublicIp } from './public-ip.ts'
 import { createRecordFile } from './record-file.ts'
@@ -168,12 +169,13 @@ export async function composeFleetd(
     directory === ''
       ? undefined
       : await (await import('./trust.ts')).openTrust({ directory, machine: id, lifetimeMs, clock, random, log })
+  const isAgent = await isOnlyAgent(config)
   // Before the store: one that waits for its other members may wait for their certificates.
   if (config.joinListen !== '') await openJoinPort(config, trust, { audit, onClose, log })
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
-  const store = await openKv(config, id, context, process, metrics, log)
+  const store = await openKv(config, id, { ...context, audit }, process, metrics, log)
   const { kv, failed } = store
 
   const fleet = await createFleet({
@@ -186,6 +188,7 @@ export async function composeFleetd(
       agentTtlSeconds: config.agentTtl / 1000,
       engineIntervalMs: config.engineReconcileInterval * 1000,
       engineDisabled: config.disableEngine,
+      isAgent,
       tokenLimit: config.tokenLimit,
       brake: brakeOf(config),
       drainOnStop: config.drainOnStop,
@@ -221,7 +224,9 @@ export async function composeFleetd(
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }
   const overlay =
-    config.overlay === 'none' ? undefined : startOverlay(config, process.programFolder, store, metrics, log, signal)
+    config.overlay === 'none'
+      ? undefined
+      : startOverlay(config, process.programFolder, { ...store, isAgent }, metrics, log, signal)
   const trusted = trust?.run(kv, createKeyspace(config.etcdKeyPrefix), signal)
   if (config.unitManager !== 'process') {
     endReturnedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
@@ -271,14 +276,18 @@ async function openJoinPort(
 async function startOverlay(
   config: FleetdConfig,
   programFolder: string,
-  { kv, addresses }: OpenedKv,
+  { kv, addresses, isAgent }: OpenedKv & { readonly isAgent: boolean },
   metrics: Metrics,
   log: Logger,
   signal: AbortSignal,
 ): Promise<void> {
   // Its code is loaded only where it is used.
   const { runOverlay } = await import('./overlay.ts')
-  return runOverlay(config, { kv, storeAddresses: addresses, programFolder, log, meter: metrics.meter }, signal)
+  return runOverlay(
+    config,
+    { kv, isAgent, storeAddresses: addresses, programFolder, log, meter: metrics.meter },
+    signal,
+  )
 }
 
 /** What a crash must not forget lies beside the units, wherever those are kept. */
@@ -332,7 +341,7 @@ async function* readLog(
 async function openKv(
   config: FleetdConfig,
   machine: string,
-  { onClose, signal }: DaemonContext,
+  { onClose, signal, audit }: DaemonContext & Pick<JoinPortOptions, 'audit'>,
   { programFolder }: ProcessInput,
   metrics: Metrics,
   log: Logger,
@@ -341,7 +350,7 @@ async function openKv(
     // Its code is loaded only where it is used.
     const { openEmbeddedStore } = await import('./embedded-store.ts')
     const listen = chooseStoreListener(config)
-    // Whoever writes there has the whole cluster, whatever roles he has for the API.
+    // People stay out: roles for the API do not hold there.
     const tls = listen?.isSecure === true ? { ...(await listenerTls(config)), onlyMachines: true } : undefined
     const access = accessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
@@ -350,7 +359,7 @@ async function openKv(
     const name = config.trustDir === '' ? hostName : machine
     const clientUrls = await publishedUrls(listen, config)
     const whole = { directory: config.storeDir, listen, clientUrls, tls, access, peers, name }
-    const settings = { ...whole, signal, programFolder, metrics, log, onClose }
+    const settings = { ...whole, prefix: config.etcdKeyPrefix, audit, signal, programFolder, metrics, log, onClose }
     return { ...(await openEmbeddedStore(settings)), addresses: () => [] }
   }
   const tls = await followTlsFiles({

@@ -280,3 +280,6 @@ export function idleOptions(config: FleetdConfig): readonly string[] {
   ]
   return given.filter((text) => text !== false)
 }
+
+/** Where flannel keeps its network, so that machines with flanneld take part in the same one. */
+export const overlayPrefix = '/coreos.com/network'

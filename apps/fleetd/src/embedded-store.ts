@@ -1,11 +1,12 @@
 /** The store in this process (`store_dir`), with etcd's v2 API beside it where that is asked for. */
 import { join } from 'node:path'
 import { type DaemonContext, type Metrics, makeFolder, systemClock } from '@cluster/daemon'
-import { FleetError, type StoreMembers } from '@cluster/fleet'
+import { type AuditEntry, FleetError, type StoreMembers } from '@cluster/fleet'
 import type { BrowserAccess, ListenAddress, TlsOptions } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
+import { createAgentGate } from './agent-gate.ts'
 import { createStoreMembers } from './store-members.ts'
 import { membershipOf, type StorePeers } from './store-peers.ts'
 
@@ -16,6 +17,10 @@ export type EmbeddedStoreSettings = {
   readonly clientUrls: readonly string[] | undefined
   readonly tls: TlsOptions | undefined
   readonly access: BrowserAccess
+  /** Of fleet's keys. */
+  readonly prefix: string
+  /** Told of what agents are refused. */
+  readonly audit: ((entry: AuditEntry) => void) | undefined
   /** Undefined: the store is in this process alone. */
   readonly peers: StorePeers | undefined
   /** The name of this machine among them. */
@@ -48,6 +53,8 @@ export async function openEmbeddedStore({
   clientUrls,
   tls,
   access,
+  prefix,
+  audit,
   peers,
   name,
   signal,
@@ -76,6 +83,7 @@ export async function openEmbeddedStore({
     serve: listen,
     tls,
     access,
+    gate: createAgentGate(prefix, audit),
     member: clientUrls === undefined ? member : { ...member, clientUrls },
     peerPort,
     signal,

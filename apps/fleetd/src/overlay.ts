@@ -6,10 +6,12 @@ import { createFlannel, type FindExternal, type SubnetFile } from '@cluster/flan
 import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openKernel, openUdpTunnel } from '@cluster/linux-net'
 import { describeError, excerpt, isClusterError, type Logger, type Meter } from '@cluster/prelude'
-import type { FleetdConfig } from './config.ts'
+import { type FleetdConfig, overlayPrefix as prefix } from './config.ts'
 
 export type OverlayOptions = {
   readonly kv: Kv
+  /** An agent waits for the configuration of the network: it may not write one. */
+  readonly isAgent?: boolean
   /** Where the store is now, if it is elsewhere: a network that would swallow it is refused. */
   readonly storeAddresses: () => readonly string[]
   /** Where the thread of the udp tunnel lies. */
@@ -19,9 +21,6 @@ export type OverlayOptions = {
 }
 
 type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'publicIp'>
-
-/** Where flannel keeps its network, so that machines with flanneld take part in the same one. */
-const prefix = '/coreos.com/network'
 
 /** Where docker and others look for the subnet, as flanneld writes it. */
 const subnetPath = '/run/flannel/subnet.env'
@@ -53,7 +52,7 @@ export async function runOverlay(config: OverlayConfig, options: OverlayOptions,
 
 async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
   const { kv, storeAddresses, programFolder, log, meter } = options
-  await writeConfigIfAbsent(config, kv, log, signal)
+  if (!options.isAgent) await writeConfigIfAbsent(config, kv, log, signal)
   await using kernel = await openKernel({ clock: systemClock })
   const flannel = createFlannel({
     kv,

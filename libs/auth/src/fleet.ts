@@ -6,8 +6,8 @@ import type { Rules } from './decide.ts'
 
 /** What a request wants. */
 export type FleetAccess =
-  /** Lists, states, reasons and logs. */
-  | { readonly action: 'read' }
+  /** Lists, states, reasons; with `logOf`, the logs on that machine. */
+  | { readonly action: 'read'; readonly logOf?: string | undefined }
   /** Start, stop and restart what the cluster has. */
   | { readonly action: 'run'; readonly unit: string }
   /** Decide what a unit does. Whoever may can run anything as root. */
@@ -46,7 +46,7 @@ export const fleetRules: Rules<FleetAccess> = {
   roleAllows: (role, access) => {
     const { kind, scope } = readRole(role)
     if (kind === undefined || fleetRoleProblem(role) !== undefined || !kind.actions.includes(access.action)) return
-    return access.action === 'read' || covers(kind, scope, access) ? `role ${role} may ${access.action}` : undefined
+    return covers(kind, scope, access) ? `role ${role} may ${access.action}` : undefined
   },
 }
 
@@ -61,8 +61,9 @@ function readRole(role: string): {
   return colon < 0 ? { kind, name } : { kind, name, scope: role.slice(colon + 1) }
 }
 
-function covers(kind: RoleKind, scope: string | undefined, access: Exclude<FleetAccess, { action: 'read' }>): boolean {
+function covers(kind: RoleKind, scope: string | undefined, access: FleetAccess): boolean {
   if (scope === undefined) return true
+  if (access.action === 'read') return kind.scope !== 'machine' || (access.logOf ?? scope) === scope
   if (access.action === 'manage') return kind.scope === 'machine' && access.machine === scope
   return kind.scope === 'units' && matches(scope, access.unit)
 }

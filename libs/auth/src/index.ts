@@ -1,6 +1,7 @@
 /**
  * Who may do what: users, roles, patterns over keys and decisions, as pure functions. Passwords are hashed and compared
- * by the caller. `etcdV2Rules` are the rules of etcd's v2 API, `fleetRules` those of fleet's.
+ * by the caller. `etcdV2Rules` are the rules of etcd's v2 API, `fleetRules` those of fleet's, and `agentRights` say
+ * what a machine may do in the store.
  * @packageDocumentation
  */
 export { type Credentials, parseAuthorization } from './credentials.ts'
@@ -9,6 +10,7 @@ export { type EtcdV2Access, etcdV2Rules, principalOf } from './etcd-v2.ts'
 export { type FleetAccess, fleetRoleProblem, fleetRules } from './fleet.ts'
 export type { KeyAccess, Patterns, Permissions } from './permission.ts'
 export { type Role, type RoleChange, type RoleRefusal, updateRole } from './role.ts'
+export { type AgentFacts, type AgentRight, agentRights, decideForAgent, type StoreRequest } from './store.ts'
 export { type User, type UserChange, type UserRefusal, updateUser } from './user.ts'
 
 // For whoever keeps users and roles as etcd does.

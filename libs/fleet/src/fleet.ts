@@ -46,6 +46,11 @@ export type FleetConfig = {
   readonly engineIntervalMs?: number | undefined
   /** This machine never leads. */
   readonly engineDisabled?: boolean | undefined
+  /**
+   * The store holds this machine to `agentRights` of `@cluster/auth`. It never leads, its API changes only its own cordon, and it
+   * shows only its own logs.
+   */
+  readonly isAgent?: boolean | undefined
   /** Entries on a page of the API, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** When units of several machines lost at once stay where they were until somebody looks; `off`: never. */
@@ -109,17 +114,18 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     prefix = defaultPrefix,
     agentTtlSeconds = 6,
     engineIntervalMs = 2000,
-    engineDisabled = false,
+    isAgent = false,
     tokenLimit = 100,
     brake = defaultBrakePolicy,
     drainOnStop = false,
   } = options.config ?? {}
+  const engineDisabled = isAgent || options.config?.engineDisabled === true
   let machine = options.machine
   const { id } = machine
   const ttlMs = agentTtlSeconds * 1000
 
   const keyspace = createKeyspace(prefix)
-  const registry = createRegistry(kv, keyspace)
+  const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
   const events = createEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const observed = createObservedCluster({
@@ -143,7 +149,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     registry,
     machine: () => {
       const { publicIp, metadata, hostName } = machine
-      return { id, publicIp, metadata, engineDisabled, version, hostName }
+      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName }
     },
     ttlSeconds: agentTtlSeconds,
     memory,
@@ -215,6 +221,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       createLogDesk({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
     certificates: options.certificates,
+    agent: isAgent ? id : undefined,
     events,
     version,
     isServing: presence.isCurrent,

@@ -5,6 +5,7 @@
  */
 
 export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/parts'
+export type { Gate } from './auth/gate.ts'
 export { identityOf, type MemberSettings } from './bootstrap.ts'
 export { type ClusterSource, type FoundRole, findRole, hasLog, type RoleOptions } from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'

@@ -43,6 +43,7 @@ import {
 import { openSnapshots } from '@cluster/wal'
 import { createAuthorizer } from './auth/authorizer.ts'
 import { createBlockingHasher } from './auth/bcrypt-hasher.ts'
+import type { Gate } from './auth/gate.ts'
 import { createPasswordChecker, type PasswordHasher } from './auth/passwords.ts'
 import { createThreadHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
@@ -89,6 +90,8 @@ export type ServerOptions = {
   readonly corsOrigins?: readonly string[] | undefined
   /** Names by which clients may call this server, beside those in its client URLs, IP addresses and localhost. */
   readonly access?: Omit<BrowserAccess, 'origins'> | undefined
+  /** Limits some clients, for example by their certificates. Default: none. */
+  readonly gate?: Gate | undefined
   readonly limits?: ExchangeLimits | undefined
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
@@ -291,6 +294,7 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
   const handler = createHandler({
     replica,
     authorizer,
+    gate: options.gate,
     members: createMembersPart({
       replica,
       authorizer,

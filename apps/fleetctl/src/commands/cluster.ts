@@ -5,8 +5,15 @@ import { isIpAddress } from '@cluster/http'
 import { createClusterAuthority, joinPem, openClusterAuthority, readJoinToken } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import { openFleetConf } from '../files/fleet-conf.ts'
-import { foldersOf, forRoot, machineIdOf, requestFor, writeCertificates } from '../machines/cluster-files.ts'
+import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
+import {
+  type ClusterFolders,
+  foldersOf,
+  forRoot,
+  machineIdOf,
+  requestFor,
+  writeCertificates,
+} from '../machines/cluster-files.ts'
 import { askToJoin, storeMembers } from '../machines/join-cluster.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
@@ -35,6 +42,10 @@ function urlsAt(address: string, firstPort: number) {
   const urlOf = (port: number): string => `https://${host}:${port}`
   return { client: urlOf(firstPort), peer: urlOf(firstPort + 1), joins: urlOf(firstPort + 2) }
 }
+
+/** Changes and refusals are written down, unless the operator has decided already. */
+const auditLogOf = (conf: FleetConf, { trust }: ClusterFolders) =>
+  conf.get('audit_log') === undefined ? { audit_log: joinPath(trust, '../audit.log') } : {}
 
 async function init(context: Context, { flags }: Invocation, address: string): Promise<number> {
   const { client, peer, joins } = urlsAt(address, flags.number('port'))
@@ -65,6 +76,7 @@ async function init(context: Context, { flags }: Invocation, address: string): P
     peers: peer,
     peer_address: peer,
     join_listen: joins,
+    ...auditLogOf(conf, folders),
   })
   context.io.stdout.write(
     'This is the first machine of a new cluster. Start it, then let others join:\n' +
@@ -107,6 +119,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
   const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
   await conf.set({
     trust_dir: folders.trust,
+    ...auditLogOf(conf, folders),
     ...(keepsStore
       ? {
           store_dir: folders.store,
@@ -119,5 +132,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
   })
   context.io.stdout.write(`This machine is in the cluster of ${token.url}.\n`)
   if (hasJoined) context.io.stdout.write('It keeps the store after: systemctl restart fleetd\n')
+  if (token.role === 'agent')
+    context.io.stdout.write('It runs units. Start and stop them on a machine that keeps the store.\n')
   return exitCodes.done
 }

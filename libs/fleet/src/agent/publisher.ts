@@ -123,6 +123,8 @@ export function createPublisher(options: PublisherOptions): Publisher {
       case 'start-heartbeat':
         // A heartbeat of a unit that is being destroyed would bring its directory back (docs/rules/fleet.md trap 42).
         if (observed.view()?.units.has(unit) !== true) return
+        // That of a unit that has moved away belongs to its new machine.
+        if ((observed.view()?.units.get(unit)?.machine ?? machine) !== machine) return
         await registry.startHeartbeat(unit, machine, stateTtlSeconds, signal)
         published.set(unit, { ...said, heartbeatAtMs: nowMs })
         return

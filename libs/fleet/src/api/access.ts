@@ -30,14 +30,22 @@ export type AuditEntry = {
 
 const admin = (name: string): Principal => ({ kind: 'user', name, roles: ['admin'] })
 
+export const agentOn = (machine: string): Principal => ({
+  kind: 'user',
+  name: `fleetd on ${machine}`,
+  roles: [`agent:${machine}`],
+})
+
+/** Why the fleetd of an agent does not do something, whoever asks. */
+export const onlyAgent = 'this machine is only an agent: run the command on a machine that keeps the store'
+
 /** Who asks, as far as the listener, a certificate and the headers tell. */
 export async function callerOf({ registry }: ApiContext, request: HttpRequest): Promise<Principal> {
   const { peer, headers, signal } = request
   if (peer.kind === 'unix') return admin('local')
   const { certificate, isSecure = false } = peer
   const { role, commonName = '' } = certificate ?? {}
-  if (role !== undefined && role.role !== 'operator')
-    return { kind: 'user', name: `fleetd on ${role.holder}`, roles: [`agent:${role.holder}`] }
+  if (role !== undefined && role.role !== 'operator') return agentOn(role.holder)
   const name = role?.holder ?? commonName
   const rules = await registry.readAccess(signal)
   if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
@@ -68,7 +76,7 @@ export function denied(caller: Principal, access: FleetAccess, rule: string): Ht
     const answer = errorAnswer(401, said)
     return { ...answer, headers: [...(answer.headers ?? []), challenge] }
   }
-  const what = 'unit' in access ? ` ${access.unit}` : ''
+  const what = 'unit' in access ? ` ${access.unit}` : 'logOf' in access ? ' this log' : ''
   return errorAnswer(
     403,
     `user ${caller.name} may not ${access.action}${what}: ask for a role with "fleetctl auth grant"`,

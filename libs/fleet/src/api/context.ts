@@ -33,4 +33,6 @@ export type ApiContext = {
   readonly certificates?: ListCertificates | undefined
   /** Absent: no fleetd keeps the store, or only this one and for ever. */
   readonly store?: StoreMembers | undefined
+  /** The ID of this machine, if it is only an agent: nobody can do more through it than it may itself. */
+  readonly agent?: string | undefined
 }

@@ -3,6 +3,7 @@ import { encodeLog } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
 import { logLinesMax } from '../log-desk.ts'
+import type { Guard } from './access.ts'
 import { errorAnswer, jsonAnswer } from './answers.ts'
 import type { ApiContext } from './context.ts'
 import { badMachineId, isMachineId } from './cordons.ts'
@@ -16,6 +17,7 @@ export async function readLog(
   { registry, logs }: ApiContext,
   request: HttpRequest,
   name: string,
+  guard: Guard,
 ): Promise<HttpResponse> {
   if (logs === undefined) return errorAnswer(404, '')
   const { query, signal } = request
@@ -32,6 +34,8 @@ export async function readLog(
   const havers = [...(stored.states.get(name)?.keys() ?? [])].sort()
   const machine = asked !== '' ? asked : (own ?? havers[0])
   if (machine === undefined) return errorAnswer(409, `no machine has ${name}`)
+  const refusal = guard({ action: 'read', logOf: machine })
+  if (refusal !== undefined) return refusal
   if ((await registry.readMachine(machine, signal)) === undefined) {
     return errorAnswer(409, `there is no machine ${machine}, or it is lost`)
   }

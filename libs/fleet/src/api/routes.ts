@@ -9,12 +9,14 @@ import { type Handler, HttpError, type HttpRequest, type HttpResponse } from '@c
 import { describeError, isClusterError } from '@cluster/prelude'
 import {
   type AuditEntry,
+  agentOn,
   callerOf,
   deleteUser,
   denied,
   type Guard,
   listAccess,
   nameOf,
+  onlyAgent,
   putUser,
   switchAccess,
 } from './access.ts'
@@ -225,7 +227,11 @@ async function answerGuarded(
   const guard: Guard = (access) => {
     const decision = decide(caller, access, fleetRules)
     rule = decision.rule
-    return decision.kind === 'allow' ? undefined : denied(caller, access, rule)
+    if (decision.kind === 'deny') return denied(caller, access, rule)
+    // The store would refuse it, maybe half way.
+    if (options.agent === undefined || decide(agentOn(options.agent), access, fleetRules).kind === 'allow') return
+    rule = onlyAgent
+    return errorAnswer(403, onlyAgent)
   }
   const allowed = async (): Promise<HttpResponse> => guard(needed) ?? (await answer(options, request, name, guard))
   const given = await allowed().catch((error: unknown) => failed(error, request, options.events))

@@ -1,6 +1,7 @@
 /** `store`: which machines keep the store together, and changes of that. An addition to fleet's API. */
 import { encodeStore, type FleetStoreMember } from '@cluster/fleet-api'
-import { type HttpRequest, type HttpResponse, readText } from '@cluster/http'
+import { type HttpRequest, type HttpResponse, hostOf, readText } from '@cluster/http'
+import { onlyAgent } from './access.ts'
 import { bareAnswer, errorAnswer, jsonAnswer } from './answers.ts'
 import type { ApiContext } from './context.ts'
 import { fieldOf, readFirstJson } from './read-json.ts'
@@ -8,14 +9,15 @@ import { fieldOf, readFirstJson } from './read-json.ts'
 const noMembers = (): HttpResponse =>
   errorAnswer(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export async function storeState({ store }: ApiContext): Promise<HttpResponse> {
+export async function storeState({ store, agent }: ApiContext): Promise<HttpResponse> {
+  if (agent !== undefined) return errorAnswer(404, onlyAgent)
   if (store === undefined) return noMembers()
   const members = await store.list()
   return jsonAnswer(encodeStore({ mayFail: spareOf(members), members }))
 }
 
 /** The body is `{"peerURL":"https://10.0.0.12:2380"}`. */
-export async function addStoreMember({ store }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+export async function addStoreMember({ store, registry }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
   if (store === undefined) return noMembers()
   const json = readFirstJson(await readText(request.body, { sizeBytesMax: 64 * 1024 }))
   const peerUrl = json.ok && typeof json.value === 'object' && json.value !== null ? fieldOf(json.value, 'peerURL') : ''
@@ -25,6 +27,12 @@ export async function addStoreMember({ store }: ApiContext, request: HttpRequest
   if (members.some(({ peerUrls }) => peerUrls.includes(peerUrl)))
     return errorAnswer(409, `${peerUrl} keeps the store already`)
   if (spareOf(members) < 0) return errorAnswer(409, withoutMajority(members))
+  const { machines } = await registry.readView(request.signal)
+  const there = [...machines.values()].filter(({ publicIp }) => publicIp === hostOf(peerUrl))
+  if (there.length > 0 && there.every(({ isAgent }) => isAgent)) {
+    const remedy = 'paste the line of "fleetctl token create --store" there, which adds it'
+    return errorAnswer(409, `${hostOf(peerUrl)} has the certificate of an agent: ${remedy}`)
+  }
   await store.add(peerUrl)
   return bareAnswer(204)
 }

@@ -52,7 +52,7 @@ export type AgentWrites = {
   readonly keepEnd: (unit: string, end: EndedRun | undefined, signal?: AbortSignal) => Promise<void>
 }
 
-export function createAgentWrites(kv: Kv, keyspace: Keyspace): AgentWrites {
+export function createAgentWrites(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): AgentWrites {
   const refresh = (
     key: Key,
     value: string,
@@ -83,14 +83,14 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace): AgentWrites {
     },
 
     async publishState(unit, state, ttlSeconds, signal) {
-      await kv.put(keyspace.legacyUnitState(unit), legacyValue(state), { ttlSeconds, signal })
+      if (hasLegacyStates) await kv.put(keyspace.legacyUnitState(unit), legacyValue(state), { ttlSeconds, signal })
       await kv.put(keyspace.unitState(unit, state.machine), encodeUnitState(state), { ttlSeconds, signal })
     },
     async refreshState(unit, state, ttlSeconds, signal) {
       const legacy = keyspace.legacyUnitState(unit)
       const own = keyspace.unitState(unit, state.machine)
       // Where another machine has written since, that stands until it expires.
-      if (!(await refresh(legacy, legacyValue(state), ttlSeconds, signal)).ok) {
+      if (hasLegacyStates && !(await refresh(legacy, legacyValue(state), ttlSeconds, signal)).ok) {
         await kv.put(legacy, legacyValue(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }
       if (!(await refresh(own, encodeUnitState(state), ttlSeconds, signal)).ok) {
@@ -98,7 +98,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace): AgentWrites {
       }
     },
     async removeState(unit, machine, signal) {
-      const legacy = await kv.get(keyspace.legacyUnitState(unit), signal)
+      const legacy = hasLegacyStates ? await kv.get(keyspace.legacyUnitState(unit), signal) : undefined
       const state = legacy === undefined ? undefined : decodeUnitState(legacy.value)
       if (legacy !== undefined && state?.ok === true && state.value.machine === machine) {
         const onlyIf = { kind: 'value', value: legacy.value } as const

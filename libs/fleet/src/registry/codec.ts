@@ -33,6 +33,8 @@ export type MachineObject = {
   readonly metadata: Readonly<Record<string, string>>
   /** Never leads. */
   readonly engineDisabled: boolean
+  /** Its certificate does not let it keep the store. Only for advice: a machine can say anything. */
+  readonly isAgent?: boolean | undefined
   readonly version: string
   /** Absent: an original daemon wrote it. */
   readonly hostName?: string | undefined
@@ -119,7 +121,15 @@ const isByte = (value: unknown): value is number =>
   typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 255
 
 /** The value of `machines/ID/object`. Metadata keys are sorted. Original readers pass the host name over. */
-export const encodeMachine = ({ id, publicIp, metadata, engineDisabled, version, hostName }: MachineObject): string =>
+export const encodeMachine = ({
+  id,
+  publicIp,
+  metadata,
+  engineDisabled,
+  isAgent,
+  version,
+  hostName,
+}: MachineObject): string =>
   renderGoJson({
     ID: id,
     PublicIP: publicIp,
@@ -127,6 +137,7 @@ export const encodeMachine = ({ id, publicIp, metadata, engineDisabled, version,
     Capabilities: { DISABLE_ENGINE: engineDisabled, GRPC: false },
     Version: version,
     HostName: hostName,
+    Agent: isAgent || undefined,
   })
 
 export function decodeMachine(value: string): Result<MachineObject, Damage> {
@@ -138,6 +149,7 @@ export function decodeMachine(value: string): Result<MachineObject, Damage> {
   return ok({
     id,
     ...(hostName === '' ? {} : { hostName }),
+    ...(fields.value.get('agent') === true ? { isAgent: true } : {}),
     publicIp: lineOr(fields.value.get('publicip')),
     metadata: textsOf(fields.value.get('metadata')),
     engineDisabled: objectOr(fields.value.get('capabilities'))['DISABLE_ENGINE'] === true,

@@ -26,8 +26,8 @@ export type Registry = {
   readonly agent: AgentWrites
 }
 
-/** The registry of one cluster, over any store. */
-export function createRegistry(kv: Kv, keyspace: Keyspace): Registry {
+/** The registry of one cluster, over any store. Legacy states are keys that all machines share, for original readers. */
+export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): Registry {
   const reader = createViewReader(keyspace)
   let lastRead: Promise<unknown> = Promise.resolve()
   return {
@@ -61,6 +61,6 @@ export function createRegistry(kv: Kv, keyspace: Keyspace): Registry {
     readAccess: async (signal) => decodeAccess((await kv.get(keyspace.access, signal))?.value),
     api: createApiWrites(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
-    agent: createAgentWrites(kv, keyspace),
+    agent: createAgentWrites(kv, keyspace, { hasLegacyStates }),
   }
 }

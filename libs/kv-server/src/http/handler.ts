@@ -7,6 +7,7 @@ import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
 import { processTimers, type Timers } from '@cluster/replica/parts'
 import { createNewToken, newTokenPath } from '../discovery/new-token.ts'
+import { type Gate, valuesIn } from '../auth/gate.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeys } from '../v2/keys.ts'
 import { respondMachines } from '../v2/machines.ts'
@@ -18,12 +19,13 @@ import { type ProcessFacts, respondDebugVars } from './debug-vars.ts'
 import { createHealth } from './health.ts'
 import { type LogLevel, respondLocalLog } from './local-log.ts'
 import { createApiMetrics, type MetricsText, respondMetrics } from './metrics.ts'
-import { respondBadRequest, respondNotFound } from './plain-answers.ts'
+import { respondBadRequest, respondMessage, respondNotFound } from './plain-answers.ts'
 import { etcdVersion, respondVersion } from './version.ts'
 
 export type HandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
+  readonly gate?: Gate | undefined
   /** Serves `/v2/members` and what is below. */
   readonly members: ApiPart
   /** Serves `/v2/auth/enable`, `/v2/auth/users`, `/v2/auth/roles` and what is below the last two. */
@@ -49,6 +51,7 @@ export type HandlerOptions = {
 export function createHandler({
   replica,
   authorizer,
+  gate,
   members,
   auth,
   name,
@@ -62,7 +65,7 @@ export function createHandler({
   timers = processTimers,
 }: HandlerOptions): ExchangeHandler {
   const metrics = createApiMetrics(meter)
-  const keys = createKeys({ replica, authorizer, timers, events: metrics })
+  const keys = createKeys({ replica, authorizer, gate, timers, events: metrics })
   const stats = createStats({ replica, name, utcOffsetMinutes })
   const health = createHealth({ replica, timers })
   const withOrigin = createCors(corsOrigins)
@@ -101,7 +104,11 @@ export function createHandler({
     // `/v2/keys` is nearly all there is: looked for first. 47 is the slash.
     if (path.startsWith('/v2/keys') && (path.length === 8 || path.charCodeAt(8) === 47)) {
       keys(exchange, path.slice(8), query)
-    } else partOf(path)(exchange, path, query)
+      return
+    }
+    const refusal = gate?.(exchange)?.({ kind: 'route', method: exchange.method, path }, valuesIn(replica.store))
+    if (refusal === undefined) partOf(path)(exchange, path, query)
+    else respondMessage(exchange, 401, refusal)
   }
 
   return (asked) => {

@@ -2,10 +2,12 @@
  * `/v2/keys`: from the request to the store and back. Speed matters here: everything that a plain GET or PUT costs is
  * in this file, so common requests take short cuts.
  */
+import { parseAuthorization } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/parts'
+import { describeRequest, type Gate, valuesIn } from '../auth/gate.ts'
 import { detached } from '../buffer-latin1.ts'
 import type { Authorizer, Permission } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
@@ -21,6 +23,7 @@ import { createWatches, type WatchRequest } from './watch.ts'
 export type KeysOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
+  readonly gate?: Gate | undefined
   readonly timers: Timers
   readonly events: KeysEvents
 }
@@ -43,7 +46,7 @@ const endsWithSlash = (key: ByteString): boolean => key.charCodeAt(key.length - 
 /** The key in the store for a path behind `/v2/keys`, which is clean but for a trailing slash. */
 const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${key.slice(0, -1)}` : `/1${key}`)
 
-export function createKeys({ replica, authorizer, timers, events }: KeysOptions): KeysHandler {
+export function createKeys({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
   const bodies = createEventBodies()
   const answers = createKeysAnswers({ replica, bodies, sliced: createSlicedAnswers({ timers }) })
   const watches = createWatches({ replica, answers, bodies, timers })
@@ -90,6 +93,14 @@ export function createKeys({ replica, authorizer, timers, events }: KeysOptions)
   const mayUse = (exchange: Exchange, path: StorePath, isWrite: boolean): boolean =>
     authorizer.holdRights(exchange, { kind: 'key', key: path.slice(2), isWrite, isRecursive: false })()
 
+  const refusalAtGate = (exchange: Exchange, path: StorePath, request: KeysRequest): string | undefined => {
+    const check = gate?.(exchange)
+    if (check === undefined) return undefined
+    if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return undefined
+    const command = request.kind === 'propose' ? request.command : undefined
+    return check(describeRequest(replica.store, path, command, replica.nowMs()), valuesIn(replica.store))
+  }
+
   const perform = (
     exchange: Exchange,
     key: ByteString,
@@ -111,6 +122,11 @@ export function createKeys({ replica, authorizer, timers, events }: KeysOptions)
     const request = requestOf(exchange, method, path, query, replica)
     if (request.kind === 'refused') {
       refuse(exchange, request)
+      return
+    }
+    const cause = refusalAtGate(exchange, path, request)
+    if (cause !== undefined) {
+      refuse(exchange, { code: 110, cause })
       return
     }
     const isWrite = method !== 'GET' && method !== 'HEAD'

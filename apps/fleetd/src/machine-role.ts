@@ -1,0 +1,24 @@
+/** Whether this machine is only an agent. Then the store lets it write only about itself (docs/security.md). */
+import { DaemonError } from '@cluster/daemon'
+import { readTlsFiles } from '@cluster/http'
+import { readCertificate, roleOf } from '@cluster/pki'
+import type { FleetdConfig } from './config.ts'
+
+/**
+ * The certificate that it shows to the store decides. Without `trust_dir`, the store may be one that knows no agents; so there
+ * `disable_engine` must be set, too.
+ *
+ * @throws DaemonError `daemon/bad-config` when an agent is told to serve; HttpError `http/tls-file`
+ */
+export async function isOnlyAgent(config: FleetdConfig): Promise<boolean> {
+  const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config
+  if (certFile === '' || keyFile === '' || (config.trustDir === '' && !config.disableEngine)) return false
+  const { cert = '' } = await readTlsFiles({ certFile, keyFile })
+  if (roleOf(readCertificate(cert))?.role !== 'agent') return false
+  const servesApi = config.apiCertfile === certFile && config.listen.some((one) => one.startsWith('https:'))
+  const setting = config.storeDir !== '' ? 'store_dir' : servesApi ? 'listen with https://' : undefined
+  if (setting === undefined) return true
+  throw new DaemonError('daemon/bad-config', `${setting} cannot be used: ${certFile} is the certificate of an agent`, {
+    hint: 'remove the setting; to keep the store, then paste the line of "fleetctl token create --store" here',
+  })
+}

@@ -1,0 +1,60 @@
+/**
+ * Limits for some clients, set by the program that has the store inside. The gate sees a request after it was parsed, as the
+ * store will perform it. So it does not matter how a client spells paths and fields.
+ */
+import type { StoreRequest } from '@cluster/auth'
+import type { Exchange } from '@cluster/http'
+import type { Command, Compare, Store, StorePath } from '@cluster/kv-store/v2'
+import type { ByteString } from '@cluster/prelude'
+
+/**
+ * Gives the check for a client; undefined: this client is not limited. The check says why a request is refused, or undefined.
+ * Keys and values are bytes, one character each. While auth is enabled, a request for keys that brings a password has the rights
+ * of its user instead.
+ */
+export type Gate = (
+  client: Pick<Exchange, 'peer' | 'method'>,
+) => ((request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined) | undefined
+
+export const valuesIn =
+  (store: Store) =>
+  (key: ByteString): ByteString | undefined =>
+    store.valueOf(`/1${key}`)
+
+/** @param command undefined: a read or a watch */
+export function describeRequest(
+  store: Store,
+  path: StorePath,
+  command: Command | undefined,
+  nowMs: number,
+): StoreRequest {
+  const key = path.slice(2)
+  if (command === undefined || command.kind === 'get') return { kind: 'read', key }
+  const isOfTree =
+    ('isDirectory' in command && command.isDirectory) || ('isRecursive' in command && command.isRecursive)
+  if (isOfTree || command.kind === 'create-in-order' || command.kind === 'sync') return { kind: 'directory', key }
+  const compare = 'compare' in command ? command.compare : undefined
+  const replaces = command.kind === 'create' ? undefined : replacedAt(store, path, compare)
+  if (command.kind === 'delete' || command.kind === 'compare-and-delete') return { kind: 'delete', key, replaces }
+  return {
+    kind: 'put',
+    key,
+    replaces,
+    value: command.kind !== 'create' && command.isRefresh ? (replaces ?? '') : command.value,
+    ttlSeconds: command.deadlineMs === undefined ? undefined : Math.round((command.deadlineMs - nowMs) / 1000),
+    isConditional: command.kind === 'create' || compare !== undefined,
+  }
+}
+
+/** A comparison that must fail replaces nothing: a client that has lost a race is told of the conflict, and is not refused. */
+function replacedAt(store: Store, path: StorePath, compare: Compare | undefined): ByteString | undefined {
+  if (compare?.value !== undefined) return compare.value
+  const value = store.valueOf(path)
+  if (compare?.index === undefined) return value
+  // This member lags behind, or the client bets on the next write of somebody else.
+  if (compare.index > store.index) return value ?? ''
+  if (value === undefined) return undefined
+  const found = store.read(path, { isRecursive: false, isSorted: false })
+  if (found.kind === 'listing') found.close()
+  return found.kind === 'file' && found.node.modifiedIndex !== compare.index ? undefined : value
+}
