@@ -59,11 +59,14 @@ export type AgentRight = {
 
 /** What a machine has said about itself is gone this long after it was shut out. */
 const ttlSecondsMax = 300
+/** A claim lasts as long as its unit may take to stop. */
+const claimSecondsMax = 3600
 /** In bytes. The longest answer with lines of a log fits. */
 const valueLengthMax = 1024 * 1024
 
 const always = (): boolean => true
-const expires = ({ ttlSeconds = 0 }: StorePut): boolean => ttlSeconds > 0 && ttlSeconds <= ttlSecondsMax
+const endsWithin = ({ ttlSeconds = 0 }: StorePut, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
+const expires = (put: StorePut): boolean => endsWithin(put, ttlSecondsMax)
 const expiring = `with a TTL of at most ${ttlSecondsMax} s`
 
 const isPlacedHere: Condition<unknown> = (_, { fleet, machine, valueAt }, unit) =>
@@ -88,9 +91,10 @@ export const agentRights: readonly AgentRight[] = [
   { key: 'FLEET/job/*/ended', put: isPlacedHere, delete: isPlacedHere, only: 'for a unit that is placed on it' },
   {
     key: 'FLEET/claims/*/ID',
-    put: (put, facts, unit) => expires(put) && (put.replaces !== undefined || isPlacedHere(put, facts, unit)),
+    put: (put, facts, unit) =>
+      endsWithin(put, claimSecondsMax) && (put.replaces !== undefined || isPlacedHere(put, facts, unit)),
     delete: always,
-    only: `for a unit that is placed on it or that it has claimed, ${expiring}`,
+    only: `for a unit that is placed on it or that it has claimed, with a TTL of at most ${claimSecondsMax} s`,
   },
   { key: 'FLEET/cordon/ID', put: always, delete: always },
   {
@@ -100,7 +104,7 @@ export const agentRights: readonly AgentRight[] = [
     only: `when it was asked for a log, ${expiring}`,
   },
   { key: 'FLEET-slices/ID/**', read: true },
-  { key: 'FLEET-trust/news/**', read: true },
+  { key: 'FLEET-trust/**', read: true },
   { key: 'FLEET-trust/news/certificate-ID', delete: always },
   { key: 'FLEET-trust/machines/ID', put: always },
   { key: 'OVERLAY/**', read: true },

@@ -23,7 +23,7 @@ export type TestMachine = {
   /** This machine's connection to the store. */
   readonly kv: ModelKv
   /** Another store from the next start on. */
-  readonly use: (store: ModelKv) => void
+  readonly use: (store: Pick<ModelKv, 'connect'>) => void
   readonly fleet: () => Fleet
   readonly log: LogLine[]
   readonly audited: AuditEntry[]

@@ -1,29 +1,12 @@
 /** A cluster made of tokens alone: whole fleetds and fleetctl, their certificates, and somebody who has none. */
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import {
-  appendFileSync,
-  closeSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs'
-import { join, resolve } from 'node:path'
+import { appendFileSync, cpSync, existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { threeFreePorts } from '../../../test-support/free-port.ts'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
-import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
-
-const programs = resolve(import.meta.dirname, '../../../apps')
-const patient = { timeoutMs: 120_000, everyMs: 100 }
-const idOf = (number: number): string => String(number).padStart(32, '0')
+import { idOf, machineIn, patient } from './token-machine.ts'
 
 let folder = ''
 beforeAll(() => {
@@ -31,54 +14,7 @@ beforeAll(() => {
 })
 afterAll(() => takeDownLocal(folder))
 
-type Run = { readonly exit: number | null; readonly stdout: string; readonly stderr: string }
-
-function machine(number: number) {
-  const home = join(folder, `node${number}`)
-  mkdirSync(home)
-  const [socket, config, logFile] = [join(home, 'fleet.sock'), join(home, 'fleet.conf'), join(home, 'fleetd.log')]
-  const environment = { PATH: process.env['PATH'], CLUSTER_DEMO: folder }
-  const fleetctl = (args: readonly string[], input = ''): Promise<Run> =>
-    new Promise((settle) => {
-      const given = [...args, '--config', config, '--dir', home]
-      const child = execFile(
-        process.execPath,
-        [join(programs, 'fleetctl/dist/fleetctl.cjs'), ...given],
-        { env: environment },
-        (_, stdout, stderr) => settle({ exit: child.exitCode, stdout, stderr }),
-      )
-      child.stdin?.end(input)
-    })
-  const machines = async (): Promise<number> => {
-    const { status, text } = await unixRequest(socket, { path: '/fleet/v1/machines' })
-    return status === 200 ? JSON.parse(text).machines.length : 0
-  }
-  return {
-    home,
-    config,
-    fleetctl,
-    log: () => readFileSync(logFile, 'utf8'),
-    certificate: () => readFileSync(join(home, 'trust/machine.crt'), 'utf8'),
-    machineId: ['--machine-id', idOf(number)],
-    start() {
-      const log = openSync(logFile, 'a')
-      const own = ['--config', config, '--machine-id', idOf(number), '--listen', `unix://${socket}`]
-      const units = ['--unit-manager', 'process', '--process-dir', join(home, 'process'), '--agent-ttl', '3s']
-      const program = join(programs, 'fleetd/dist/fleetd.cjs')
-      const child = spawn(process.execPath, [program, ...own, ...units], {
-        stdio: ['ignore', log, log],
-        env: environment,
-      })
-      closeSync(log)
-      return async () => {
-        child.kill()
-        await once(child, 'exit')
-      }
-    },
-    lists: (count: number) =>
-      until(() => machines().catch(() => 0), { ...patient, what: `${count} machines`, is: (found) => found === count }),
-  }
-}
+const machine = (number: number) => machineIn(folder, number)
 
 it('machines join by a token, get new certificates and a new authority while they run, and are shut out', async () => {
   const [first, second, third] = [machine(1), machine(2), machine(3)]

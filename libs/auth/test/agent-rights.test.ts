@@ -1,0 +1,76 @@
+import { readFileSync } from 'node:fs'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { type AgentFacts, agentRights, decideForAgent, type StoreRequest } from '../src/index.ts'
+
+const stored = new Map([
+  ...['mine', 'theirs', 'global'].map((unit) => [`/f/job/${unit}/object`, '{}'] as const),
+  ['/f/job/mine/target', 'me'],
+  ['/f/job/theirs/target', 'you'],
+  ['/f/log/me/mine', '{}'],
+  ['/f/log/you/theirs', '{}'],
+])
+const facts: AgentFacts = {
+  machine: 'me',
+  fleet: '/f',
+  overlay: '/net',
+  valueAt: (key) => stored.get(key),
+  isOwnLease: (value) => value === 'me',
+}
+
+it('docs/security.md shows the table that decides', () => {
+  const rows = agentRights.map((right) => {
+    const may = (['read', 'put', 'delete'] as const).filter((verb) => verb in right).join(', ')
+    return `| \`${right.key}\` | ${may} |${right.only === undefined ? '' : ` ${right.only}`} |\n`
+  })
+  const guide = readFileSync(new URL('../../../docs/security.md', import.meta.url), 'utf8')
+  expect(/\| Key \| May \| Only \|\n.*\n((?:.+\n)+)/.exec(guide)?.[1]).toBe(rows.join(''))
+})
+
+/** The same rules for this one cluster, spelled out. */
+function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean {
+  const is = (pattern: string): boolean => new RegExp(`^(${pattern})$`).test(request.key)
+  if (request.kind === 'read') return is('(/f|/f-slices/me|/f-trust|/net|/any)(/.*)?')
+  if (request.kind === 'directory') return false
+  if (is('/f/cordon/me|/f/job/mine/ended')) return true
+  const wasMine = request.replaces === 'me'
+  if (request.kind === 'delete') {
+    if (is('/f/job/[^/]+/job-state|/net/subnets/[^/]+')) return wasMine
+    return is('/f/machines/me/object|/f/(states|claims)/[^/]+/me|/f-trust/news/certificate-me')
+  }
+  const { value, replaces, ttlSeconds = 0, isConditional } = request
+  if (is('/f-trust/machines/me')) return true
+  if (is('/net/subnets/[^/]+')) return isConditional && value === 'me' && replaces !== 'you'
+  if (is('/f/claims/[^/]+/me')) return [300, 301].includes(ttlSeconds) && (replaces !== undefined || is('.*/mine/me'))
+  if (ttlSeconds !== 300) return false
+  if (is('/f/job/[^/]+/job-state')) return value === 'me' && (wasMine || is('/f/job/(mine|global)/.*'))
+  return is('/f/machines/me/object|/f/states/[^/]+/me|/f-answers/mine')
+}
+
+it('an agent may what a naive model allows, at the keys of the table and next to them', () => {
+  const key = fc
+    .tuple(
+      fc.constantFrom(...agentRights.map((right) => right.key.replace('FLEET', '/f').replace('OVERLAY', '/net'))),
+      fc.constantFrom('me', 'me', 'me', 'you', 'me2', 'ID'),
+      fc.constantFrom('mine', 'theirs', 'global', 'unknown', 'mine/me'),
+    )
+    .map(([pattern, machine, name]) => pattern.replace('ID', machine).replace(/\*+/, name))
+    .chain((near) => fc.constantFrom(near, near, near, `${near}/me`, `${near}x`, near.replace(/\/[^/]*$/, '')))
+  const request = fc.record({
+    kind: fc.constantFrom('read', 'put', 'put', 'put', 'delete', 'directory'),
+    key,
+    value: fc.constantFrom('me', 'you'),
+    replaces: fc.constantFrom('me', 'you', undefined),
+    ttlSeconds: fc.constantFrom(300, 300, 300, 301, 3601, 0, -1, undefined),
+    isConditional: fc.boolean(),
+  })
+  fc.assert(
+    fc.property(request, (asked) => (decideForAgent(asked, facts).kind === 'allow') === mayNaively(asked)),
+    { numRuns: 10_000 },
+  )
+})
+
+it.each(['*', '**', '$&', 'you/object', ''])('the machine ID "%s" is no pattern', (machine) => {
+  for (const key of ['/f/machines/you/object', '/f/cordon/you', '/f/cordon/ID', '/f/cordon/you/object', '/f/cordon'])
+    expect(decideForAgent({ kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind, key).toBe('deny')
+})
