@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { Keyspace, ListCertificates } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { readCertificate } from '@cluster/pki'
-import { type Clock, isClusterError } from '@cluster/prelude'
+import type { Clock } from '@cluster/prelude'
 
 export type MachineCertificatesOptions = {
   readonly kv: Kv
@@ -19,11 +19,7 @@ export const machineCertificates =
   ({ kv, keyspace, machine, certFile, lifetimeMs, clock }: MachineCertificatesOptions): ListCertificates =>
   async (signal) => {
     const prefix = `${keyspace.trust}/machines`
-    const { entries } = await kv.range(prefix, signal).catch((error: unknown) => {
-      // A machine that does not keep the store knows only its own.
-      if (isClusterError(error, 'kv/refused')) return { entries: [] }
-      throw error
-    })
+    const { entries } = await kv.range(prefix, signal)
     const texts = new Map(entries.map(({ key, value }) => [key.slice(prefix.length + 1), String(value)]))
     texts.set(machine, await readFile(certFile, 'utf8'))
     return [...texts].flatMap(([machineId, text]) => {

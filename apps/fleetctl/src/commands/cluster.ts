@@ -44,8 +44,8 @@ function urlsAt(address: string, firstPort: number) {
 }
 
 /** Changes and refusals are written down, unless the operator has decided already. */
-const auditLogOf = (conf: FleetConf, { trust }: ClusterFolders) =>
-  conf.get('audit_log') === undefined ? { audit_log: joinPath(trust, '../audit.log') } : {}
+const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
+  conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
 async function init(context: Context, { flags }: Invocation, address: string): Promise<number> {
   const { client, peer, joins } = urlsAt(address, flags.number('port'))

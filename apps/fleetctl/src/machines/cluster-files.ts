@@ -17,11 +17,20 @@ import {
 import type { Context } from '../context.ts'
 import { SettingsError } from '../print/failure.ts'
 
-export type ClusterFolders = MachineFiles & { readonly trust: string; readonly store: string }
+export type ClusterFolders = MachineFiles & {
+  readonly trust: string
+  readonly store: string
+  readonly auditLog: string
+}
 
 export function foldersOf(flags: FlagValues): ClusterFolders {
   const trust = join(flags.text('dir'), 'trust')
-  return { ...machineFilesIn(trust), trust, store: join(flags.text('dir'), 'store') }
+  return {
+    ...machineFilesIn(trust),
+    trust,
+    store: join(flags.text('dir'), 'store'),
+    auditLog: join(flags.text('dir'), 'audit.log'),
+  }
 }
 
 /** The key of this machine, made if there is none, and a request for its certificate. */
