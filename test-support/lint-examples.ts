@@ -556,6 +556,12 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
       ),
     ],
   },
+  UF130: {
+    bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm db\n[X-Fleet]\nAtMostOne=true\n`)],
+    good: [
+      file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm --name %p db\n[X-Fleet]\nAtMostOne=true\n`),
+    ],
+  },
   UF123: {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm --link db:db web\n`)],
     good: [

@@ -44,6 +44,7 @@ export { createUnitTree, type UnitTree, type UnitTreeEntry } from './systemd/uni
 
 // ---- For packages of this repository. Users need none of it, and it may change with any version. ----
 
+export { type AtMostOne, atMostOneOfText, readAtMostOne } from './fleet/at-most-one.ts'
 export {
   checkFleetUnitName,
   defaultFleetSuffix,

@@ -40,6 +40,8 @@ export const fleetKeys = {
   conflicts: ['X-Conflicts', 'Conflicts'],
   replaces: ['Replaces'],
   global: ['Global'],
+  /** Our addition: see `at-most-one.ts`. */
+  atMostOne: ['AtMostOne'],
 } as const
 
 const knownKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())

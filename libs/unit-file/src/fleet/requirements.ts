@@ -62,11 +62,19 @@ export function checkRequirements(unitName: string, options: readonly UnitOption
   )
   const findings = [
     ...clashFindings(values),
+    ...globalAtMostOne(values),
     ...unreadable.map(badQuoting),
     ...values.filter(({ text }) => !isTemplate || !/%[nNpi]/.test(text)).flatMap((value) => valueFinding(value) ?? []),
     ...unknown.map(unknownKey),
   ]
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))]
+}
+
+/** Whether a unit says `AtMostOne=true`. A global one cannot. */
+export function saysAtMostOne(unitName: string, options: readonly UnitOption[]): boolean {
+  if (!options.some(({ name }) => name === 'AtMostOne')) return false
+  const { values } = valuesIn(unitName, options)
+  return atMostOneIn(values) !== undefined && !requirementsIn(values).global
 }
 
 const isError = ({ severity }: RequirementsFinding): boolean => severity === 'error'
@@ -126,6 +134,20 @@ function clashFindings(values: readonly Value[]): readonly RequirementsFinding[]
   return [{ kind: 'refused-combination', severity: 'error', option, message: clash.message, remedy }]
 }
 
+/** The option that switches `AtMostOne=` on, if the last one does. */
+function atMostOneIn(values: readonly Value[]): UnitOption | undefined {
+  const last = valuesOf(values, fleetKeys.atMostOne).at(-1)
+  return last !== undefined && isFleetTrue(last.text) ? last.option : undefined
+}
+
+function globalAtMostOne(values: readonly Value[]): readonly RequirementsFinding[] {
+  const option = atMostOneIn(values)
+  if (option === undefined || !requirementsIn(values).global) return []
+  const message = 'Global cannot be used with AtMostOne'
+  const remedy = 'keep one of the two: a global unit runs on every machine'
+  return [{ kind: 'refused-combination', severity: 'error', option, message, remedy }]
+}
+
 const badQuoting = (option: UnitOption): RequirementsFinding => ({
   kind: 'bad-quoting',
   severity: 'error',
@@ -141,7 +163,12 @@ function valueFinding(value: Value): RequirementsFinding | undefined {
   if (isOf(fleetKeys.metadata)) return metadataFinding(value)
   if (isOf(fleetKeys.machineOf)) return peerFinding(value)
   if (isOf(fleetKeys.conflicts) || isOf(fleetKeys.replaces)) return globFinding(value)
-  if (isOf(fleetKeys.global)) return globalFinding(value)
+  if (isOf(fleetKeys.global)) return booleanFinding(value)
+  if (isOf(fleetKeys.atMostOne)) {
+    // A typing error must not switch a protection off.
+    const finding = booleanFinding(value)
+    return finding && { ...finding, severity: 'error', message: `${name}=${value.text} is neither true nor false` }
+  }
   return isOf(fleetKeys.machineId) ? machineIdFinding(value) : undefined
 }
 
@@ -210,7 +237,7 @@ function globFinding(value: Value): RequirementsFinding | undefined {
   return unlikely(value, `${option.name}=${text} matches no unit, as no name is like that`, remedy)
 }
 
-function globalFinding(value: Value): RequirementsFinding | undefined {
+function booleanFinding(value: Value): RequirementsFinding | undefined {
   const { text, option } = value
   if (isFleetTrue(text) || /^(?:|0|f|false|n|no|off)$/i.test(text)) return undefined
   return unlikely(value, `${option.name}=${text} counts as no`, `write ${option.name}=true`)

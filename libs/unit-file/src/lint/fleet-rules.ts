@@ -1,16 +1,18 @@
-/** What fleet makes of units: UF112 to UF118. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
+/** What fleet makes of units: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
+import { defaultGraceMs, graceMsOf, isStopTimeout, namedContainer } from '../fleet/at-most-one.ts'
 import { type FleetRequirements, fleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { optionOf } from '../fleet/read-options.ts'
 import { sizeProblems } from '../fleet/read-unit.ts'
-import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
+import { checkRequirements, readRequirements, saysAtMostOne } from '../fleet/requirements.ts'
 import { parseUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
+import { containerRuns, runOption } from '../values/container-run.ts'
 import { isAmong, triggerOf } from './dependency-rules.ts'
 import type { Complaint, LintContext } from './finding.ts'
-import { dependenciesOf, isOn, type LintedFile, type LintedUnit, serviceTypeOf } from './linted-unit.ts'
+import { dependenciesOf, isOn, type LintedFile, type LintedUnit, lastOf, serviceTypeOf } from './linted-unit.ts'
 import { meantWord } from './meant-word.ts'
 import { needsFirst } from './order.ts'
 import { fix, insertBelow, keyRange, replaceRange, startOfFile, valueRange } from './place.ts'
@@ -70,6 +72,52 @@ function* sizes({ main, dropIns, name }: LintedUnit): Iterable<Complaint> {
   const options = files.flatMap(({ source }) => source.blocks.flatMap((block) => optionOf(block) ?? []))
   for (const { message, remedy } of sizeProblems(name, renderOptions(options))) {
     yield { id: 'UF016', range: startOfFile, path: main.path, message, remedy }
+  }
+}
+
+function* atMostOne(unit: LintedUnit): Iterable<Complaint> {
+  const name = unit.loadedName ?? unit.name
+  const said = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
+  if (said === undefined || !saysAtMostOne(name, fleetOptionsOf(unit))) return
+  const at = ({ block, path }: Requirement, message: string, remedy: string): Complaint => ({
+    id: 'UF130',
+    range: valueRange(block),
+    path,
+    message,
+    remedy,
+  })
+  if (unit.type !== 'service') {
+    yield at(
+      said,
+      `AtMostOne= stops ${unit.name}, but no service that it starts or that uses it`,
+      'write AtMostOne=true in that service',
+    )
+    return
+  }
+  const mode = lastOf(unit, 'Service', 'KillMode')
+  if (mode?.value === 'process' || mode?.value === 'none') {
+    yield at(
+      mode,
+      `KillMode=${mode.value} leaves processes behind, in spite of AtMostOne=`,
+      'remove it, or write KillMode=mixed',
+    )
+  }
+  const timeout = unit.assignments.findLast(({ key }) => isStopTimeout(key))
+  if (timeout !== undefined && graceMsOf(timeout.value) === undefined) {
+    yield at(
+      timeout,
+      `AtMostOne= cannot wait without a limit: a machine that loses the cluster kills ${unit.name} ${defaultGraceMs / 1000} s after it began to stop`,
+      'write the time that it needs, such as TimeoutStopSec=30',
+    )
+  }
+  for (const command of unit.assignments.filter(({ key }) => key.startsWith('ExecStart'))) {
+    const outside = containerRuns(command.value).filter((run) => runOption(run, 'cgroups') !== 'split')
+    if (outside.every((run) => namedContainer(name, run) !== undefined)) continue
+    yield at(
+      command,
+      'AtMostOne= cannot kill a container whose name it does not know',
+      'give it a name without variables, such as --name %p',
+    )
   }
 }
 
@@ -277,6 +325,7 @@ export const fleetRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF016'], check: sizes },
   { kind: 'unit', ids: ['UF112'], check: requirements },
   { kind: 'unit', ids: ['UF113'], check: unpinnedPaths },
+  { kind: 'unit', ids: ['UF130'], check: atMostOne },
   { kind: 'unit', ids: ['UF118'], check: sidekicks },
   { kind: 'set', ids: ['UF114', 'UF115'], check: peers },
   { kind: 'set', ids: ['UF116'], check: unmatchedGlobs },
