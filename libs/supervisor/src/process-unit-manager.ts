@@ -23,6 +23,7 @@ import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readProcessJournal, supervisorName } from './process-journal.ts'
 import { isAlive } from './service/process-table.ts'
 import { holderOf } from './supervisor-lock.ts'
+import { bootMs } from './unit-run.ts'
 import {
   parseAnswer,
   protocolVersion,
@@ -169,6 +170,11 @@ export async function createProcessUnitManager({
     restart: (name) => order('restart', name),
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
+    permit: async (name, { stopAtMs, killAtMs }) => {
+      // In this order, a pause between the two readings shortens the permit.
+      const offsetMs = bootMs() - clock.monotonicMs()
+      await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
+    },
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
       for await (const entry of readProcessJournal({ directory, unit: name })) {

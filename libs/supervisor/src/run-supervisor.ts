@@ -111,6 +111,9 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       case 'reload-unit':
         supervisor.reloadUnit(body.name)
         return {}
+      case 'permit':
+        supervisor.permit(body.name, body.permit)
+        return {}
       case 'end':
         await supervisor.stopAll(body.timeoutMs)
         return {}

@@ -12,6 +12,7 @@ import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-r
 export type ServiceRun = UnitRun & {
   /** Somebody wants it again: earlier starts do not count against it. */
   readonly resetFailed: () => void
+  readonly killAll: () => void
   /** Runs `ExecReload=`. */
   readonly reload: () => void
 }
@@ -97,6 +98,7 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
       if (isStillWanted()) processes.send({ type: 'start', invocationId: newInvocationId() })
     },
     stop: () => processes.send({ type: 'stop' }),
+    killAll: processes.killAll,
     resetFailed: () => processes.send({ type: 'reset-failed' }),
     reload: () => processes.send({ type: 'reload' }),
     memory() {

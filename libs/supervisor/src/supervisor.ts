@@ -3,15 +3,19 @@
  * them is away. The job queue decides which units start, stop and wait for others; a run (`service-run`, `timer-run`,
  * `plain-run`) does the work for one unit. This file connects them.
  */
+import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { makeFolder, systemClock } from '@cluster/daemon/system'
 import type { Logger, Random } from '@cluster/prelude'
+import { atMostOneOfText } from '@cluster/unit-file'
 import {
   createJobQueue,
+  createPermitKeeper,
   hasEnded,
   type JobKind,
   type LoadableUnit,
   openUnitDirectory,
+  type Permit,
   requireManageable,
   type StateChange,
   SystemdError,
@@ -54,6 +58,8 @@ export type Supervisor = {
   readonly reload: () => Promise<void>
   /** Queues a job; `list` says how it ended. */
   readonly ask: (name: string, kind: JobKind) => void
+  /** Its times are those of `bootMs`. */
+  readonly permit: (name: string, permit: Permit) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
   /** Changes the values of specifiers from the next reload on, and the environment of processes from their next start on. */
@@ -106,6 +112,21 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     onFinished: (name, _result, why) => {
       if (why !== undefined) units.get(name)?.log.say(why, 4)
       announce([name])
+    },
+  })
+  const permits = createPermitKeeper({
+    clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
+    hasEnded: (name) => hasEnded(activeStateOf(name)),
+    stop: (name) => {
+      unitOf(name).log.say('Stopping: it has AtMostOne=true, and its permit to run here has ended.', 4)
+      jobs.ask(name, 'stop')
+    },
+    kill: (name, { containers }) => {
+      const { run } = unitOf(name)
+      // Its stop job may still wait for other units.
+      run.stop()
+      if ('killAll' in run) run.killAll()
+      for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
     },
   })
   forgetOtherEpoch(directory)
@@ -188,6 +209,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       problem: (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.whyOf(name),
       job: jobs.lastAsked(name),
       unmetCondition: unmet,
+      atMostOne: permits.stateOf(name),
     }
   }
 
@@ -226,6 +248,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     const { name } = unit
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
+    if (!permits.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = unmetCondition(definition.conditions)
     const broken = unmetCondition(definition.asserts)
     unit.unmetCondition = unmet ?? broken
@@ -275,6 +298,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     const unit = unitOf(name)
     unit.fileHash = file.hash
     unit.fileProblem = undefined
+    permits.define(name, atMostOneOfText(name, file.text))
     announce([name])
     return warnings
   }
@@ -305,10 +329,11 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   async function reload(): Promise<void> {
     const found = await files.list()
-    for (const { name, hash, problem } of found) {
+    for (const { name, hash, problem, atMostOne } of found) {
       const unit = unitOf(name)
       unit.fileHash = hash
       unit.fileProblem = problem
+      if (problem === undefined) permits.define(name, atMostOne)
     }
     const names = found.map(({ name }) => name)
     const read = readUnits(files.path, names, readSpecifiers(settings, directory))
@@ -329,7 +354,8 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   const graphNow = (): UnitGraph => graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
 
-  function close({ run, log: unitLog }: Unit): void {
+  function close({ name, run, log: unitLog }: Unit): void {
+    permits.define(name, undefined)
     run.close()
     unitLog.close()
   }
@@ -348,6 +374,8 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       unit.leftInactiveMs = memory.leftInactiveMs
       unit.enteredInactiveMs = memory.enteredInactiveMs
       await unit.run.adopt(memory)
+      // Its permit was lost with the last supervisor, and may have ended.
+      permits.permit(unit.name, { stopAtMs: 0, killAtMs: 0 })
     }
     for (const { run } of units.values()) if ('resume' in run) run.resume()
   }
@@ -366,6 +394,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       }
       if (units.has(name)) jobs.ask(name, kind)
     },
+    permit: permits.permit,
     reloadUnit: (name) => {
       requireManageable(name)
       const { read, run } = requireStartable(name)

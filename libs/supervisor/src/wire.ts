@@ -1,10 +1,10 @@
 /** The messages between a manager and its supervisor: one JSON object per line over a Unix socket. */
-import type { JobKind, LoadableUnit, UnitRuntime } from '@cluster/unit-manager'
+import type { JobKind, LoadableUnit, Permit, UnitRuntime } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { HostIdentity } from './host-specifiers.ts'
 
 /** Both sides must be of the same one; another number after every change of the messages, or of what they are told. */
-export const protocolVersion = 4
+export const protocolVersion = 5
 
 /** Longest line; a unit file of this size is none. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -23,6 +23,8 @@ export type RequestBody =
   | { readonly method: 'unload'; readonly name: string; readonly timeoutMs: number }
   | { readonly method: 'reload' }
   | { readonly method: JobKind | 'reload-unit'; readonly name: string }
+  /** Its times are those of `bootMs`. */
+  | { readonly method: 'permit'; readonly name: string; readonly permit: Permit }
   /** Stop everything, then end. */
   | { readonly method: 'end'; readonly timeoutMs: number }
 
@@ -66,6 +68,7 @@ const parseBody = (body: unknown): RequestBody | undefined =>
       { method: 'load', name: P.string, unit: { text: P.string, hash: P.string } },
       { method: 'unload', name: P.string, timeoutMs: P.number },
       { method: P.union('start', 'stop', 'restart', 'reload-unit'), name: P.string },
+      { method: 'permit', name: P.string, permit: { stopAtMs: P.number, killAtMs: P.number } },
       { method: 'end', timeoutMs: P.number },
       (request) => request,
     )

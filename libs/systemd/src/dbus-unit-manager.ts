@@ -5,8 +5,10 @@
  * @see org.freedesktop.systemd1(5); docs/rules/fleet.md §6.3 (Load, Start, Stop, Unload), traps 11, 15 and 47
  */
 import { realpath } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { systemClock } from '@cluster/daemon/system'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { atMostOneOfText } from '@cluster/unit-file'
 import {
   createChangeHub,
   type JobKind,
@@ -24,6 +26,7 @@ import { installAliases, installSection } from './install-section.ts'
 import { readJournal } from './journal.ts'
 import { isMadeOnDemand } from './machine-names.ts'
 import { createNameOwners } from './name-owners.ts'
+import { createPermitGuards, withPermitGuard } from './permit-guard.ts'
 import { createImagePuller } from './pull-images.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { createSystemdLink } from './systemd-link.ts'
@@ -59,6 +62,8 @@ export async function openDbusUnitManager({
   callTimeoutMs = 25_000,
 }: DbusUnitManagerOptions = {}): Promise<UnitManager> {
   const directory = await openUnitDirectory(unitsDirectory, log)
+  const guards = createPermitGuards(resolve(unitsDirectory, '..', 'permits'), clock)
+  for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
   const hub = createChangeHub()
   const pullImages = createImagePuller(log)
   /** Loaded by us, but systemd has not read its files since. */
@@ -104,7 +109,8 @@ export async function openDbusUnitManager({
     return new Map(
       files.map(({ name, hash, problem }) => {
         const seen = watch.runtimeOf(name) ?? { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
-        return [name, { ...seen, hash, ...(problem !== undefined && { problem }) }]
+        const atMostOne = guards.stateOf(name)
+        return [name, { ...seen, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) }]
       }),
     )
   }
@@ -120,7 +126,7 @@ export async function openDbusUnitManager({
     if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
     if (isNew) await requireFree(name, name)
     for (const alias of installAliases(name, unit.text)) if (alias !== name) await requireFree(alias, name)
-    await directory.write(name, unit.text)
+    await write(name, unit.text)
     if (seen === undefined) unread.add(name)
     try {
       // links of the former text go; those that both want are made again
@@ -133,6 +139,18 @@ export async function openDbusUnitManager({
     }
     pullImages(unit.text)
     hub.announce([name])
+  }
+
+  /** Writes the file of a unit, with a guard if it needs one. */
+  async function write(name: string, text: string): Promise<void> {
+    const rules = atMostOneOfText(name, text)
+    if (rules !== undefined) {
+      const template = guards.install()
+      await enable(template.name, template.path, '')
+      isStale = true
+    }
+    await directory.write(name, rules === undefined ? text : withPermitGuard(name, text))
+    guards.define(name, rules)
   }
 
   /** Whether systemd has the unit in its memory, if only because another one names it. */
@@ -151,7 +169,7 @@ export async function openDbusUnitManager({
   async function takeBack(name: string, path: string, before: string | undefined): Promise<void> {
     if (before === undefined) return forget(name)
     await disable(name)
-    await directory.write(name, before)
+    await write(name, before)
     await enable(name, path, before)
   }
 
@@ -161,6 +179,7 @@ export async function openDbusUnitManager({
     const disabled = await attempt(() => disable(name))
     if (disabled instanceof SystemdError && disabled.code !== 'systemd/refused') throw disabled
     await directory.remove(name)
+    guards.define(name, undefined)
     unread.delete(name)
     await watch.remove(name)
     hub.announce([name])
@@ -226,6 +245,7 @@ export async function openDbusUnitManager({
     if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
     // systemd may have given the unit up for being started too often; who asks for it now has a reason to
     if (seen?.activeState === 'failed') await resetFailed(name)
+    guards.clear(name)
     await queue(name, verb)
   }
 
@@ -268,6 +288,7 @@ export async function openDbusUnitManager({
     start: (name) => run(name, 'start'),
     restart: (name) => run(name, 'restart'),
     stop,
+    permit: async (name, permit) => guards.permit(name, permit),
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) said.push(entry)

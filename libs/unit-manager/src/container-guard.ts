@@ -5,7 +5,9 @@
  */
 import { type ContainerRun, containerRuns, readOptions, runOption } from '@cluster/unit-file'
 
-const heading = '\n# Added on this machine: containers end with their unit.\n'
+/** How every addition to a unit's file begins. */
+export const guardHeading = '\n# Added on this machine: '
+const heading = `${guardHeading}containers end with their unit.\n`
 
 /**
  * Containers that docker itself starts again when its machine comes back, maybe long after their unit has moved: a file for
@@ -41,7 +43,7 @@ function guardOf(run: ContainerRun): readonly string[] {
 }
 
 /** The bytes of a unit's file without what was added here. */
-export function withoutContainerGuard(file: Uint8Array): Uint8Array {
-  const at = Buffer.from(file.buffer, file.byteOffset, file.byteLength).lastIndexOf(heading)
+export function withoutGuards(file: Uint8Array): Uint8Array {
+  const at = Buffer.from(file.buffer, file.byteOffset, file.byteLength).indexOf(guardHeading)
   return at === -1 ? file : file.subarray(0, at)
 }

@@ -5,6 +5,7 @@
 import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from 'node:assert/strict'
 import { isClusterError } from '@cluster/prelude'
 import { loadableUnit } from './loadable-unit.ts'
+import { hasEnded } from './states.ts'
 import type { JobKind, LoadableUnit, UnitManager, UnitRuntime } from './unit-manager.ts'
 
 /** Opens a manager; each call within one case reaches the same machine, as a daemon does that restarts. */
@@ -106,6 +107,29 @@ export const contractCases: readonly ContractCase[] = [
         strictEqual(seen.result, 'success')
         ok(seen.mainPid !== undefined && seen.mainPid > 1)
         match(seen.invocationId ?? '', /^[0-9a-f]{32}$/)
+      }),
+  },
+  {
+    name: 'a unit with AtMostOne=true runs only while it has a permit, and is killed if it does not stop',
+    run: (open) =>
+      withUnits(open, ['contract-one@a.service'], async (units) => {
+        const name = 'contract-one@a.service'
+        const unit = loadableUnit(
+          '[Service]\nExecStart=/bin/sleep infinity\nExecStop=/bin/sleep infinity\nRestart=always\nTimeoutStopSec=10min\n[X-Fleet]\nAtMostOne=true\n',
+        )
+        const forMs = (ms: number) => ({ stopAtMs: performance.now() + ms, killAtMs: performance.now() + ms + 100 })
+        await units.load(name, unit)
+        await units.reload()
+        await units.start(name)
+        const refused = await untilDone(units, name, 'start')
+        deepStrictEqual([refused.activeState, refused.hash], ['inactive', unit.hash])
+        deepStrictEqual(refused.atMostOne, { graceMs: 600_000, wasInterrupted: true })
+        await units.permit(name, forMs(600_000))
+        await units.start(name)
+        strictEqual((await until(units, name, 'running', isRunning)).atMostOne?.wasInterrupted, false)
+        await units.permit(name, forMs(100))
+        const ended = await until(units, name, 'ended', ({ activeState }) => hasEnded(activeState))
+        strictEqual(ended.atMostOne?.wasInterrupted, true)
       }),
   },
   {

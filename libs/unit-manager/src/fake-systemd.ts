@@ -4,7 +4,9 @@
  * skipped for a condition; units go on when their manager is closed. Below `/nonexistent` there is nothing, neither a
  * program nor what a condition asks for; everything else is there. Not modelled: time (timers never fire), drop-ins.
  */
-import { anyMachine, evaluateUnit, type UnitEvaluation } from '@cluster/unit-file'
+import type { Clock } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import { anyMachine, atMostOneOfText, evaluateUnit, type UnitEvaluation } from '@cluster/unit-file'
 import { createChangeHub } from './change-hub.ts'
 import { serviceAlreadyActive, triggerNotLoaded } from './diagnose/problem-words.ts'
 import { nameTaken, SystemdError } from './errors.ts'
@@ -12,6 +14,7 @@ import { lastLinesOf } from './last-lines.ts'
 import { requireManageable, typeOf } from './manageable-name.ts'
 import { describeCondition, readDefinition, type UnitDefinition } from './rules/definition.ts'
 import { createJobQueue } from './rules/job-queue.ts'
+import { createPermitKeeper } from './rules/permit-keeper.ts'
 import { noRelations, type UnitGraph } from './rules/transaction.ts'
 import { hasEnded } from './states.ts'
 import type { LoadableUnit, UnitExit, UnitManager, UnitRuntime } from './unit-manager.ts'
@@ -82,8 +85,8 @@ type ReadFile = {
   readonly definition?: UnitDefinition | undefined
 }
 
-/** A machine with no units. */
-export function createFakeSystemd(): FakeSystemd {
+/** A machine with no units. Permits end by `clock`. */
+export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Clock } = {}): FakeSystemd {
   const units = new Map<string, FakeUnit>()
   const machineUnits = new Map<string, string>()
   const hub = createChangeHub()
@@ -115,6 +118,13 @@ export function createFakeSystemd(): FakeSystemd {
     },
   })
 
+  const permits = createPermitKeeper({
+    clock,
+    hasEnded: (name) => hasEnded(requireUnit(name).activeState),
+    stop: (name) => jobs.ask(name, 'stop'),
+    kill: (name) => end(name, requireUnit(name), { kind: 'killed', signal: 9 }),
+  })
+
   function change(name: string, unit: FakeUnit, to: Partial<FakeUnit>): void {
     const was = unit.activeState
     Object.assign(unit, to)
@@ -133,6 +143,7 @@ export function createFakeSystemd(): FakeSystemd {
   function launch(name: string, unit: FakeUnit): void {
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
+    if (!permits.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = [...definition.conditions, ...definition.asserts].find(
       ({ parameter, negate }) => parameter.startsWith('/nonexistent') !== negate,
     )
@@ -249,6 +260,7 @@ export function createFakeSystemd(): FakeSystemd {
     }
     if (units.get(name) !== unit) return
     units.delete(name)
+    permits.define(name, undefined)
     said.delete(name)
     graph = graphOf()
     jobs.forget(name)
@@ -290,6 +302,7 @@ export function createFakeSystemd(): FakeSystemd {
       exit: unit.exit,
       ...(unit.wasStopped && hasEnded(unit.activeState) && { wasStopped: true }),
       unmetCondition: unit.unmetCondition,
+      atMostOne: permits.stateOf(name),
     }
   }
 
@@ -316,6 +329,7 @@ export function createFakeSystemd(): FakeSystemd {
         const unit = units.get(name)
         if (unit !== undefined) unit.file = file
         else units.set(name, { file, read: undefined, ...neverRan })
+        permits.define(name, atMostOneOfText(name, file.text))
         hub.announce([name])
       },
       unload: async (name) => {
@@ -343,6 +357,10 @@ export function createFakeSystemd(): FakeSystemd {
         requireOpen()
         askedOf(name, 'stop')
         stop(name)
+      },
+      permit: async (name, permit) => {
+        requireOpen()
+        permits.permit(name, permit)
       },
       lastLines: async (name, invocationId) => {
         requireOpen()
@@ -415,6 +433,7 @@ export function createFakeSystemd(): FakeSystemd {
     },
     reboot: () => {
       const names = [...units.keys()]
+      for (const name of names) permits.define(name, undefined)
       units.clear()
       said.clear()
       graph = graphOf()

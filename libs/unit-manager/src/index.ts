@@ -14,12 +14,12 @@ export { createFakeSystemd, type FakeSystemd } from './fake-systemd.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
 export { type Activity, activityOf, hasEnded, isUp } from './states.ts'
-export type { JobKind, LoadableUnit, UnitExit, UnitJob, UnitManager, UnitRuntime } from './unit-manager.ts'
+export type { JobKind, LoadableUnit, Permit, UnitExit, UnitJob, UnitManager, UnitRuntime } from './unit-manager.ts'
 
 // For packages that implement the port.
 
 export { type ChangeHub, createChangeHub } from './change-hub.ts'
-export { returningContainers, withContainerGuard, withoutContainerGuard } from './container-guard.ts'
+export { guardHeading, returningContainers, withContainerGuard, withoutGuards } from './container-guard.ts'
 export { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './diagnose/problem-words.ts'
 export { nameTaken } from './errors.ts'
 export { lastLinesOf } from './last-lines.ts'
@@ -36,6 +36,7 @@ export {
 } from './rules/definition.ts'
 export { asksToEnd, spawnFailures } from './rules/exit-status.ts'
 export { createJobQueue, type StateChange } from './rules/job-queue.ts'
+export { createPermitKeeper } from './rules/permit-keeper.ts'
 export { type ExecKey, type ExitSet, execKeys, restartPolicies, type ServiceRules } from './rules/service-rules.ts'
 export { noRelations, type UnitGraph } from './rules/transaction.ts'
 export { openUnitDirectory } from './unit-directory.ts'

@@ -7,13 +7,18 @@ import { chmod, type FileHandle, lstat, open, readdir, rename, rm } from 'node:f
 import { join } from 'node:path'
 import { makeFolder } from '@cluster/daemon/system'
 import type { Logger } from '@cluster/prelude'
-import { hashStored, readOptions } from '@cluster/unit-file'
-import { withContainerGuard, withoutContainerGuard } from './container-guard.ts'
+import { type AtMostOne, hashStored, readAtMostOne, readOptions } from '@cluster/unit-file'
+import { withContainerGuard, withoutGuards } from './container-guard.ts'
 import { SystemdError } from './errors.ts'
 import { nameProblem, requireManageable } from './manageable-name.ts'
 
 /** A unit file of the folder; the hash is undefined when the file is there and cannot be read. */
-export type DirectoryUnit = { readonly name: string; readonly hash: string | undefined; readonly problem?: string }
+export type DirectoryUnit = {
+  readonly name: string
+  readonly hash: string | undefined
+  readonly problem?: string
+  readonly atMostOne?: AtMostOne | undefined
+}
 
 export type UnitDirectory = {
   readonly path: string
@@ -80,7 +85,8 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   function readUnit(name: string, bytes: Uint8Array): DirectoryUnit | undefined {
     const options = readOptions(bytes)
     // of the file as it lies there: rules of reading may differ between the writer and us
-    if (options.ok) return { name, hash: hashStored(withoutContainerGuard(bytes)) }
+    if (options.ok)
+      return { name, hash: hashStored(withoutGuards(bytes)), atMostOne: readAtMostOne(name, options.value) }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)
     return undefined
   }
@@ -139,7 +145,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
       // what took its place since then is neither followed nor waited for
       const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
       try {
-        return Buffer.from(withoutContainerGuard(await handle.readFile())).toString('utf8')
+        return Buffer.from(withoutGuards(await handle.readFile())).toString('utf8')
       } finally {
         await handle.close()
       }

@@ -65,6 +65,23 @@ export type UnitRuntime = {
   readonly wasStopped?: true | undefined
   /** The condition or assertion that kept the unit from starting, as written: `ConditionPathExists=/srv/data`. */
   readonly unmetCondition?: string | undefined
+  /** Present if its file says `AtMostOne=true`: it runs only while it has a permit. */
+  readonly atMostOne?:
+    | {
+        /** The time that it asks for between `stopAtMs` and `killAtMs`. */
+        readonly graceMs: number
+        /** Its last run was ended, or its last start refused, because it had no permit. */
+        readonly wasInterrupted: boolean
+      }
+    | undefined
+}
+
+/** Until when a unit with `AtMostOne=true` may run, on the monotonic clock that the manager was given. */
+export type Permit = {
+  /** From then on it is stopped, and nobody can start it. */
+  readonly stopAtMs: number
+  /** What is left of it then is killed. */
+  readonly killAtMs: number
 }
 
 /** A unit file as it is written to the machine. With an [Install] section it is enabled at load, as fleet does. */
@@ -123,6 +140,13 @@ export interface UnitManager extends AsyncDisposable {
    * @throws SystemdError `systemd/refused` for a unit with `RefuseManualStop=`
    */
   stop(name: string): Promise<void>
+  /**
+   * Lets a unit with `AtMostOne=true` run for a while, in place of its last permit. The machine ends the unit in time, even
+   * if the caller is dead by then. For any other unit nothing happens.
+   *
+   * @throws SystemdError `systemd/directory`, `systemd/unavailable`
+   */
+  permit(name: string, permit: Permit): Promise<void>
   /**
    * What the unit's own processes said last in one run, oldest first: at most 3 lines of 200 characters, without control
    * characters. Empty when they said nothing, or when nobody knows any more.

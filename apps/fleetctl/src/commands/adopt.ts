@@ -4,7 +4,7 @@
  */
 import { isTemplate } from '@cluster/advice'
 import { exitCodes, isInterruption } from '@cluster/cli'
-import { checkUnit, problemText, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { checkUnit, problemText, readAtMostOne, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { findUnits } from '../arguments/lookup.ts'
 import { unitArguments } from '../arguments/names.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
@@ -90,6 +90,9 @@ function candidateOf(own: OwnUnit, machineId: string): Candidate | string {
     return `${files.find(({ path }) => !path.startsWith('/etc/systemd/system/'))?.path} belongs to a package, or to another program`
   }
   const checked = checkUnit(name, [...files, { path: 'adopt', text: `[X-Fleet]\nMachineID=${machineId}\n` }])
+  if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
+    return 'AtMostOne=true needs a restart; take it over without that line, then add it with fleetctl start --replace'
+  }
   return checked.ok ? { own, options: checked.value.options } : problemText(checked.error)
 }
 

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { makeFolder, replaceFile } from '@cluster/daemon/system'
 import { ClusterError } from '@cluster/prelude'
-import { withContainerGuard, withoutContainerGuard } from '@cluster/unit-manager'
+import { withContainerGuard, withoutGuards } from '@cluster/unit-manager'
 
 export type OwnFile = { readonly path: string; readonly text: string }
 
@@ -75,7 +75,7 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
 
 /** Without what fleetd adds on a machine. */
 const readUnitFile = async (path: string): Promise<string> =>
-  Buffer.from(withoutContainerGuard(await readFile(path))).toString('utf8')
+  Buffer.from(withoutGuards(await readFile(path))).toString('utf8')
 
 /**
  * Puts fleetd's file of a unit in the place of the machine's own, which is kept elsewhere. What runs is not touched: to

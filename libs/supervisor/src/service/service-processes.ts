@@ -43,6 +43,8 @@ export type ServiceProcesses = {
   /** Uses other rules and commands from now on. */
   readonly define: (definition: ServiceDefinition) => void
   readonly send: (event: ServiceEvent) => void
+  /** SIGKILL for every process, whatever the unit says. */
+  readonly killAll: () => void
   /** Takes up what was left by a supervisor that is gone; its processes are watched by looking. */
   readonly adopt: (kept: KeptService) => void
   /** Ends timers; processes go on. */
@@ -221,6 +223,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       definition = next
     },
     send,
+    killAll: () => void kill({ type: 'kill', signal: 9, hangUp: false, everyone: true }),
     adopt: (kept) => {
       const before = state
       state = kept.state

@@ -21,7 +21,13 @@ import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
  */
 export function diagnose(unitName: string, text: string, runtime: UnitRuntime): UnitReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
-  return fileReason(subject) ?? stateReason(subject)
+  return fileReason(subject) ?? permitReason(runtime) ?? stateReason(subject)
+}
+
+function permitReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined {
+  if (atMostOne?.wasInterrupted !== true || job?.result === 'running') return undefined
+  const text = 'AtMostOne=true kept it from running: its machine had lost touch with the cluster'
+  return reason('no-permit', text, undefined, 'see why fleetd or the store was away: journalctl -u fleetd')
 }
 
 /**

@@ -31,6 +31,7 @@ export type UnitReasonKind =
   | 'given-up'
   | 'ended'
   | 'stopped'
+  | 'no-permit'
   // why a job did nothing
   | 'condition'
   | 'assertion'

@@ -1,0 +1,149 @@
+/**
+ * Makes systemd end a unit with `AtMostOne=true` when its permit ends, without any help from this process. The permit is a
+ * file. The unit is bound to a guard: a small service that starts only while the permit is valid, and ends with it.
+ *
+ * @see docs/decisions/020-at-most-one.md
+ */
+import { createHash } from 'node:crypto'
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { makeFolder } from '@cluster/daemon/system'
+import type { Clock } from '@cluster/prelude'
+import type { AtMostOne } from '@cluster/unit-file'
+import { guardHeading, type Permit, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
+
+export type PermitGuards = {
+  /** Writes the template of all guards. systemd needs a link to it. */
+  readonly install: () => { readonly name: string; readonly path: string }
+  /** What the file of a unit says now; `undefined`: it needs no permit, or is gone. */
+  readonly define: (name: string, rules: AtMostOne | undefined) => void
+  readonly permit: (name: string, permit: Permit) => void
+  /** The unit is started: what interrupted its last run is over. */
+  readonly clear: (name: string) => void
+  readonly stateOf: (name: string) => UnitRuntime['atMostOne']
+}
+
+/** The text of a unit, bound to its guard. */
+export function withPermitGuard(name: string, text: string): string {
+  const guard = `fleet-permit@${instanceOf(name)}.service`
+  return `${text}${guardHeading}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
+}
+
+/** Readable, unique, and short enough for the longest name. */
+const instanceOf = (name: string): string =>
+  `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
+
+/** All methods that write throw SystemdError `systemd/directory`. */
+export function createPermitGuards(folder: string, clock: Clock): PermitGuards {
+  const units = new Map<string, AtMostOne>()
+  const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
+
+  /** Not in the thread pool: a slow disk may fill that, and this folder is memory. */
+  function write(file: string, text: string): string {
+    const path = join(folder, file)
+    try {
+      makeFolder(folder, 0o700)
+      writeFileSync(`${path}.new`, text, { mode: 0o644 })
+      renameSync(`${path}.new`, path)
+      return path
+    } catch (cause) {
+      throw new SystemdError('systemd/directory', `cannot write ${path}`, {
+        hint: 'units with AtMostOne=true cannot run without it: check that there is space left',
+        cause,
+      })
+    }
+  }
+
+  return {
+    install() {
+      write('guard.sh', guardScript)
+      const name = 'fleet-permit@.service'
+      return { name, path: write(name, guardUnit(folder)) }
+    },
+    define(name, rules) {
+      if (rules !== undefined) units.set(name, rules)
+      else if (units.delete(name)) {
+        for (const path of [join(folder, instanceOf(name)), markOf(name)]) rmSync(path, { force: true })
+      }
+    },
+    permit(name, { stopAtMs, killAtMs }) {
+      const rules = units.get(name)
+      if (rules === undefined) return
+      // In this order, a pause between the two readings shortens the permit.
+      const offsetMs = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000 - clock.monotonicMs()
+      const times = [stopAtMs, killAtMs].map((ms) => Math.floor((ms + offsetMs) / 10))
+      const containers = rules.containers.map((container) => `${container.client}:${container.name}`)
+      write(instanceOf(name), `${[...times, name, ...containers].join(' ')}\n`)
+    },
+    clear(name) {
+      if (units.has(name)) rmSync(markOf(name), { force: true })
+    },
+    stateOf(name) {
+      const rules = units.get(name)
+      return rules && { graceMs: rules.graceMs, wasInterrupted: existsSync(markOf(name)) }
+    },
+  }
+}
+
+/** Without default dependencies it stays during a shutdown, until its unit has ended. */
+const guardUnit = (folder: string): string => `[Unit]
+Description=Permit of a unit with AtMostOne=true
+DefaultDependencies=no
+StopWhenUnneeded=yes
+StartLimitIntervalSec=0
+CollectMode=inactive-or-failed
+
+[Service]
+Slice=system.slice
+WorkingDirectory=${folder.replaceAll('%', '%%')}
+SyslogIdentifier=fleet-permit
+OOMScoreAdjust=-1000
+TimeoutStopSec=1h
+ExecStartPre=/bin/sh guard.sh admit %i
+ExecStart=/bin/sh guard.sh watch %i
+ExecStopPost=/bin/sh guard.sh finish %i
+`
+
+/** Times are hundredths of a second of /proc/uptime: nobody can set that clock, and it counts a suspend. */
+const guardScript = `permit=./$2
+read_permit() { [ -e "$permit" ] && read -r stop_at kill_at unit containers < "$permit"; }
+# Sets "left", and succeeds if the time has not come yet.
+is_before() {
+  read -r up _ < /proc/uptime
+  left=$(($1 - \${up%.*}\${up#*.}))
+  [ "$left" -gt 0 ]
+}
+manager() { systemctl \${MANAGERPID:+--user} "$@" -- "$unit"; }
+interrupt() {
+  echo "<4>$1"
+  true > "$permit.interrupted"
+  exit 1
+}
+
+case $1 in
+admit)
+  read_permit && is_before "$stop_at" || interrupt "The unit has no permit to run on this machine."
+  rm -f "$permit.interrupted"
+  ;;
+watch)
+  while read_permit; do
+    is_before "$stop_at" || interrupt "Stopping $unit: fleetd has not renewed its permit."
+    if [ "$left" -ge 100 ]; then sleep 1; else sleep "0.$((left / 10))$((left % 10))"; fi
+  done
+  ;;
+finish)
+  # systemd stops the unit now. That may take too long, or wait for other units.
+  read_permit || exit 0
+  [ "$SERVICE_RESULT" != signal ] || true > "$permit.interrupted"
+  while :; do
+    case $(manager show --value --property=SubState) in dead* | failed* | auto-restart*) break ;; esac
+    if ! is_before "$kill_at"; then
+      for one in $containers; do "\${one%:*}" kill "\${one#*:}" > /dev/null 2>&1 & done
+      manager kill --signal=KILL 2> /dev/null
+    fi
+    sleep 0.2
+  done
+  wait
+  ;;
+esac
+`
