@@ -23,7 +23,7 @@ describe('the configuration', () => {
       etcdKeyPrefix: '/_coreos.com/fleet/',
       etcdRequestTimeout: 1,
       engineReconcileInterval: 2,
-      agentTtl: 6000,
+      agentTtl: 5000,
       tokenLimit: 100,
       unitsDirectory: '/run/fleet/units/',
       drainOnStop: false,

@@ -95,7 +95,7 @@ const options = {
   }),
   agentTtl: durationOption({
     help: 'time without a heartbeat after which this machine counts as lost',
-    default: 6000,
+    default: 5000,
     min: 1000,
     max: 3_600_000,
     validate: (ms) => (ms % 1000 === 0 ? undefined : 'expected whole seconds'),

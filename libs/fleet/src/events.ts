@@ -42,6 +42,8 @@ export type FleetEvents = {
   readonly unitKeptOff: (fields: { readonly unit: string; readonly rule: string }) => void
   readonly agentFailed: (error: unknown) => void
   readonly publishFailed: (error: unknown, fields: { readonly unit: string }) => void
+  readonly claimFailed: (error: unknown, fields: { readonly unit: string }) => void
+  readonly permitEnded: (fields: { readonly unit: string }) => void
   readonly textRemoved: (fields: { readonly hash: string }) => void
   readonly leftoversRemoved: (fields: { readonly unit: string }) => void
   readonly apiFailed: (error: unknown, fields: { readonly method: string; readonly path: string }) => void
@@ -94,6 +96,14 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       beats.add()
       if (!store.failed(error)) log.warn('heartbeat failed', errorFields(error))
     },
+    claimFailed(error, fields) {
+      if (store.failed(error)) return
+      tell('claim', (all) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all), {
+        ...fields,
+        ...errorFields(error),
+      })
+    },
+    permitEnded: (fields) => log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
     storeLostData(fields) {
       log.error('the store has lost data: units that run here and that it does not know are kept', {
         ...fields,

@@ -8,6 +8,7 @@ import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAgent } from './agent/agent.ts'
+import { createClaims } from './agent/claims.ts'
 import { createVolatileRecordStore, openLocalMemory, type RecordStore } from './agent/local-record.ts'
 import { createPresence } from './agent/presence.ts'
 import { createPublisher } from './agent/publisher.ts'
@@ -40,7 +41,7 @@ export type FleetMachine = {
 
 export type FleetConfig = {
   readonly prefix?: string | undefined
-  /** How long this machine counts as alive without a sign. Whole seconds, default 6. */
+  /** How long this machine counts as alive without a sign. Whole seconds, default 5. */
   readonly agentTtlSeconds?: number | undefined
   /** How often the engine's lease is renewed; the lease lives five times as long. Default 2 s. */
   readonly engineIntervalMs?: number | undefined
@@ -112,7 +113,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const { kv, units, version, clock, random, log, meter, policy = defaultPolicy } = options
   const {
     prefix = defaultPrefix,
-    agentTtlSeconds = 6,
+    agentTtlSeconds = 5,
     engineIntervalMs = 2000,
     isAgent = false,
     tokenLimit = 100,
@@ -160,7 +161,20 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     random,
   })
   const seen = createSeenUnits(units, clock, lookAnewMs)
+  const here = { machine: id, bootId: machine.bootId }
+  const claims = createClaims({
+    here,
+    registry: registry.claims,
+    units,
+    observed,
+    permitMs: ttlMs,
+    onChange: () => agent.ring(),
+    events,
+    clock,
+    random,
+  })
   const agent = createAgent({
+    claims,
     machine: () => machine,
     standing: presence.standing,
     observed,
@@ -175,7 +189,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     random,
   })
   const publisher = createPublisher({
-    here: { machine: id, bootId: machine.bootId },
+    here,
     standing: presence.standing,
     registry: registry.agent,
     observed,
@@ -252,6 +266,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     const timer = clock.sleep(stopAllMs, limit.signal).then(() => limit.abort())
     // A unit that does not stop must not hold the machine's place in the cluster for ever.
     await Promise.race([stopAllUnits({ units, events, clock }, limit.signal), timer])
+    if (!limit.signal.aborted) claims.keep(new Map())
     limit.abort()
     await timer
   }
@@ -259,7 +274,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const farewell = async (): Promise<void> => {
     const deadline = new AbortController()
     const timer = clock.sleep(farewellMs, deadline.signal).then(() => deadline.abort())
-    const attempts = [engine.release(deadline.signal)]
+    const attempts = [engine.release(deadline.signal), claims.close(deadline.signal)]
     if (drainOnStop) attempts.push(publisher.withdraw(deadline.signal).then(() => presence.leave(deadline.signal)))
     await Promise.allSettled(attempts)
     deadline.abort()

@@ -321,6 +321,19 @@ describe('F13: what has ended stays ended', () => {
     expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 0, 0])
   })
 
+  it('nor when the machine that it has moved to reboots, nor back on its first machine', async () => {
+    const cluster = await start({ size: 2 })
+    await cluster.put('once.service', once)
+    const [first, second] = [cluster.machine(0), cluster.machine(1)]
+    for (const step of [first.powerOff, second.powerOff, second.start, first.start, second.powerOff]) {
+      await cluster.clock.advance(20_000)
+      await step()
+    }
+    await cluster.clock.advance(20_000)
+    expect(await cluster.value('job/once.service/target')).toBe(idOf(0))
+    expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 0])
+  })
+
   it('it does not run again either when it was started by an order a moment ago', async () => {
     const cluster = await start({ size: 2 })
     await cluster.put('once.service', once)

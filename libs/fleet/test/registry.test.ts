@@ -37,7 +37,7 @@ it('an empty cluster holds the engine version, a lease and its machines', async 
   expect(Object.fromEntries(entries.map(({ key, ttlSeconds }) => [key.slice(19), ttlSeconds]))).toEqual({
     'engine/version': undefined,
     'lease/engine-leader': 10,
-    [`machines/${idOf(0)}/object`]: 6,
+    [`machines/${idOf(0)}/object`]: 5,
   })
 })
 

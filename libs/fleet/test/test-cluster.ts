@@ -148,7 +148,7 @@ export function createMachine({
   index,
   metadata,
   config,
-  systemd = createFakeSystemd(),
+  systemd = createFakeSystemd({ clock }),
 }: MachineOptions): TestMachine {
   const id = idOf(index)
   const log: LogLine[] = []

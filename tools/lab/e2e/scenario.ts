@@ -13,7 +13,7 @@ import { until } from '../src/until.ts'
 export const prefix = '/_coreos.com/fleet'
 
 /** How long a machine's presence key lives without a beat: fleetd's default. */
-export const presenceTtlMs = 6000
+export const presenceTtlMs = 5000
 
 /** A power cut shows elsewhere within this: the promise of the README. */
 export const moveMsMax = 12_000

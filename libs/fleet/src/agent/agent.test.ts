@@ -47,6 +47,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     start: (name) => manager.start(name),
     restart: (name) => manager.restart(name),
     stop: (name) => manager.stop(name),
+    permit: (...given) => manager.permit(...given),
     lastLines: (...given) => manager.lastLines(...given),
     changes: (signal) => manager.changes(signal),
     [Symbol.asyncDispose]: () => manager[Symbol.asyncDispose](),
@@ -74,6 +75,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const agent = createAgent({
     machine: () => ({ id, metadata: {} }),
     standing: () => 'registered',
+    claims: { keep: () => undefined, of: () => ({ kind: 'taken' }) },
     observed,
     units,
     seen: createSeenUnits(units, clock, 10_000),

@@ -14,11 +14,13 @@ import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { remainingMs, type Wait, waitAfterFailure } from './back-off.ts'
+import type { Claims } from './claims.ts'
 import { concernsMachine } from './concerns.ts'
 import { endCopies } from './copies.ts'
 import { dueOrders } from './due-orders.ts'
 import { staysEnded } from './ended.ts'
 import { executeSteps, type ReloadTask } from './execute.ts'
+import { noteInterruptions } from './interruptions.ts'
 import type { LocalMemory } from './local-record.ts'
 import { createLostData } from './lost-data.ts'
 import { noteDone, noteFailure } from './note-step.ts'
@@ -44,6 +46,7 @@ export type AgentOptions = {
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
   readonly units: UnitManager
   readonly seen: SeenUnits
+  readonly claims: Pick<Claims, 'keep' | 'of'>
   readonly memory: LocalMemory
   readonly policy: Policy
   /** How often to look without any event. */
@@ -57,7 +60,7 @@ export type AgentOptions = {
 
 export function createAgent(options: AgentOptions): Agent {
   const { machine, standing, observed, units, seen, memory, policy, intervalMs, events, onActed } = options
-  const { clock, random } = options
+  const { claims, clock, random } = options
   const doorbell = createDoorbell(clock)
   const ownId = machine().id
   const here = { machine: ownId, bootId: memory.record().bootId }
@@ -111,15 +114,19 @@ export function createAgent(options: AgentOptions): Agent {
       : unit
 
   const round = async (signal: AbortSignal): Promise<number> => {
+    // After a restart, permits run out while this machine registers and reads the registry.
+    if (standing() === 'joining' || observed.view() === undefined) claims.keep(await seen.look())
     const view = observed.view()
     const standsAs = standing()
     // No view is not an empty view: what runs goes on running.
     if (view === undefined || standsAs === 'joining') return intervalMs
     const runtimes = await seen.look()
+    claims.keep(runtimes)
     const stock = { runtimes, view, here, remembered: memory.record(), nowMs: clock.monotonicMs(), random }
     if (takeStock(records, stock)) onActed()
     if (standsAs === 'displaced') return await act(endCopies(runtimes, view, ownId), view, new Map())
 
+    noteInterruptions(records, runtimes, view, claims.of)
     const target = machineTargetOf(view, machine(), policy)
     sayRefused(target)
     const wanted = target.units.filter(({ name }) => isTouchable(view, name)).map((unit) => asItComesHere(unit, view))
@@ -133,6 +140,7 @@ export function createAgent(options: AgentOptions): Agent {
       runtimes,
       view,
       ownId,
+      claimOf: claims.of,
       mayWait: (unit) => clock.monotonicMs() - (records.find(unit)?.aloneSinceMs ?? clock.monotonicMs()) < togetherMs,
     })
     if (noteHeld(plan)) onActed()
@@ -148,7 +156,7 @@ export function createAgent(options: AgentOptions): Agent {
     for (const unit of held.keys()) records.of(unit)
     for (const record of records.all()) {
       const reason = held.get(record.name)
-      if ((reason === undefined) !== (record.heldBy === undefined)) isNews = true
+      if (reason?.text !== record.heldBy?.text) isNews = true
       record.heldBy = reason
       // What it waits for is no failure of its own.
       if (reason !== undefined) record.wait = undefined

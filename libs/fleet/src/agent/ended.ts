@@ -1,6 +1,6 @@
 /**
  * A service that has ended by itself, done or failed, does not run again when it moves to another machine. Its end is
- * kept in the registry, beside the unit. A start, or a reboot of its machine, runs it again. Pure.
+ * kept in the registry, beside the unit. A start, or a reboot of the machine that ran it, runs it again. Pure.
  */
 import type { UnitReason } from '@cluster/fleet-api'
 import { activityOf, type UnitRuntime } from '@cluster/unit-manager'
@@ -10,11 +10,14 @@ import type { EndedRun } from '../registry/codec.ts'
 
 export type Here = { readonly machine: string; readonly bootId: string }
 
+/** In place of a boot ID: the unit came to its machine ended, so no boot of that machine runs it. */
+const ranElsewhere = ''
+
 /** Whether a unit that comes to this machine, or is found on it, is left ended although it is wanted launched. */
 export const staysEnded = (unit: RegistryUnit | undefined, { machine, bootId }: Here): boolean =>
   unit?.ended !== undefined &&
   unit.targetState === 'launched' &&
-  (unit.ended.machine !== machine || unit.ended.bootId === bootId)
+  (unit.ended.machine !== machine || unit.ended.bootId === bootId || unit.ended.bootId === ranElsewhere)
 
 export type EndInput = {
   readonly unit: RegistryUnit
@@ -38,7 +41,7 @@ export function endToKeep({
   here,
 }: EndInput): EndedRun | undefined | 'as-is' {
   if (unit.targetState !== 'launched' || !unit.name.endsWith('.service') || unit.requirements.global) return undefined
-  if (!isLaunched) return 'as-is'
+  if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
   const activity = activityOf(runtime.activeState)
   // One that has not run came here ended, or systemd has forgotten its run.
   return match({ activity, wasStopped: runtime.wasStopped === true, hasRun: hasRun(runtime), before: unit.ended })
@@ -47,7 +50,8 @@ export function endToKeep({
     .with({ activity: P.union('stopping', 'unknown') }, () => 'as-is')
     .with({ wasStopped: true }, () => undefined)
     .with({ hasRun: true }, () => ({ ...here, hash: unit.hash, reason, order }))
-    .with({ before: P.nonNullable }, ({ before }) => ({ ...before, ...here }))
+    .with({ before: { machine: here.machine, bootId: here.bootId } }, ({ before }) => before)
+    .with({ before: P.nonNullable }, ({ before }) => ({ ...before, machine: here.machine, bootId: ranElsewhere }))
     .otherwise(() => 'as-is')
 }
 

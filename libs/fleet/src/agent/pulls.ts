@@ -29,6 +29,14 @@ export function pulledBy(name: string, options: readonly UnitOption[]): readonly
   return triggered === undefined ? named : [...named, triggered]
 }
 
+const needingKeys: ReadonlySet<string> = new Set(['Requires', 'Requisite', 'BindsTo', 'PartOf'])
+
+/** The units without which this one is stopped, or fails when it triggers. */
+export function neededBy(name: string, options: readonly UnitOption[]): readonly string[] {
+  const triggered = triggeredBy(name, options)
+  return [...unitsIn(name, options, 'Unit', needingKeys), ...(triggered === undefined ? [] : [triggered])]
+}
+
 const installKeys: ReadonlySet<string> = new Set(['WantedBy', 'RequiredBy', 'UpheldBy'])
 
 /** The units that start this one along since it was enabled when it was loaded. */

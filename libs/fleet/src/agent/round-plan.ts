@@ -1,9 +1,10 @@
 /** What the agent does in one round: the planner's tasks and people's orders, without those that have to wait. Pure. */
 import type { UnitOrder, UnitReason } from '@cluster/fleet-api'
 import type { MachineTask } from '@cluster/scheduler'
-import { triggeredBy } from '@cluster/unit-file'
+import { readAtMostOne, triggeredBy } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
+import type { Claims } from './claims.ts'
 import { pulledBy, pullersOf } from './pulls.ts'
 
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
@@ -28,6 +29,7 @@ export type RoundInput = {
   readonly runtimes: ReadonlyMap<string, UnitRuntime>
   readonly view: ClusterView
   readonly ownId: string
+  readonly claimOf: Claims['of']
   /** Whether the unit may still wait a moment for what it starts and what is on its way here. */
   readonly mayWait: (unit: string) => boolean
 }
@@ -58,8 +60,9 @@ export function planRound(input: RoundInput): RoundPlan {
         })
       }
     }
-    steps = steps.filter((step) => !(isStart(step) && held.has(step.unit)))
   }
+  for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
+  steps = steps.filter((step) => !(isStart(step) && held.has(step.unit)))
   // systemd refuses a socket whose service runs without it: the service goes, and comes back behind its socket.
   for (const { unit } of steps.filter(
     (step) => isStart(step) && !(step.kind === 'start' && isUp(runtimes, step.unit)),
@@ -121,6 +124,31 @@ function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): Readon
     }
   }
   return found
+}
+
+/** Starts that would run a unit with `AtMostOne=true` which this machine has not claimed yet. */
+function* startsWithoutClaim(
+  steps: readonly Step[],
+  { wanted, view, ownId, claimOf }: RoundInput,
+): Iterable<readonly [string, UnitReason]> {
+  const starts = steps.filter(isStart)
+  if (starts.length === 0) return
+  const started = startedAlong(view, [...wanted])
+  for (const { unit } of starts) {
+    for (const name of started(unit)) {
+      const claim = claimOf(name)
+      if (claim.kind === 'held' || !wanted.has(name) || !readAtMostOne(name, view.units.get(name)?.options ?? []))
+        continue
+      const { machine } = claim
+      const what = name === unit ? 'it' : `${name}, which it starts,`
+      const holder =
+        machine === ownId
+          ? 'an earlier boot of this machine'
+          : (view.machines.get(machine ?? '')?.hostName ?? `machine ${machine}`)
+      const until = machine === undefined ? 'this machine has claimed it' : `the claim of ${holder} has ended`
+      yield [unit, { kind: 'at-most-one', text: `waits until ${until}: ${what} has AtMostOne=true` }]
+    }
+  }
 }
 
 /**

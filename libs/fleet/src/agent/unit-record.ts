@@ -30,6 +30,8 @@ export type UnitRecord = {
   refusal: { readonly wish: string; readonly sinceMs: number } | undefined
   /** Its stop takes long and goes on beside the rounds: the unit is left alone. */
   isStopping: boolean
+  /** It has a permit again after an interruption, and the units that ended with it were brought back. */
+  isResumed: boolean
 }
 
 export type Trouble = Pick<UnitReport, 'job'> & { readonly reason: UnitReason }
@@ -63,6 +65,7 @@ export function createUnitRecords(orders: Readonly<Record<string, string>>): Uni
       hasStartJob: false,
       refusal: undefined,
       isStopping: false,
+      isResumed: false,
     }
     records.set(name, record)
     return record

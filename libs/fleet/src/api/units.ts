@@ -9,7 +9,7 @@ import {
 } from '@cluster/fleet-api'
 import { type HttpRequest, type HttpResponse, readText } from '@cluster/http'
 import { brakeText, explain as explainUnit, findMachineOfCycles } from '@cluster/scheduler'
-import { byteLength, parseFleetName } from '@cluster/unit-file'
+import { byteLength, parseFleetName, readAtMostOne } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
 import type { UnitContent } from '../registry/api-writes.ts'
 import {
@@ -191,9 +191,9 @@ export async function explain(context: ApiContext, request: HttpRequest, name: s
   if (!view.units.has(name)) return noSuchUnit()
   const held = standingBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const told = explanationOf(explainUnit(clusterStateOf(view, held), name, { policy: context.policy }))
-  const brake = brakeLines(view, name)
-  const summary = [...told.summary, ...brake]
-  const lines = [...told.lines, ...brake, ...stateLines(view, name)]
+  const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
+  const summary = [...told.summary, ...remarks]
+  const lines = [...told.lines, ...remarks, ...stateLines(view, name)]
   return jsonAnswer(encodeExplanation({ ...told, summary, lines }))
 }
 
@@ -203,6 +203,12 @@ function brakeLines(view: ClusterView, name: string): readonly string[] {
   const machine = view.units.get(name)?.machine
   if (brake === undefined || machine === undefined || !brake.lostMachines.includes(machine)) return []
   return [`the brake holds: ${brakeText(brake)}`]
+}
+
+function atMostOneLines({ units }: ClusterView, name: string): readonly string[] {
+  const rules = readAtMostOne(name, units.get(name)?.options ?? [])
+  if (rules === undefined) return []
+  return [`AtMostOne=true: a machine that loses the cluster stops it, and kills it ${rules.graceMs / 1000} s later`]
 }
 
 /** What machines say that have the unit, when that is not what one would wish; each line begins with the machine. */

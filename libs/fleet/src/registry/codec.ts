@@ -205,7 +205,7 @@ export function decodeOrder(value: string): Result<StoredOrder, Damage> {
 /** Where and with which text a unit has ended by itself, so that it does not run again when it moves. Ours. */
 export type EndedRun = {
   readonly machine: string
-  /** After another boot of the machine the unit runs again, as it does with systemd alone. */
+  /** After another boot of the machine the unit runs again, as it does with systemd alone. Empty: it ran elsewhere. */
   readonly bootId: string
   /** 40 hex digits. Another text has not run yet. */
   readonly hash: string

@@ -23,6 +23,8 @@ export type KeyMeaning =
   /** The machine that the unit was on before. */
   | { readonly kind: 'came-from'; readonly unit: string }
   | { readonly kind: 'unit-state'; readonly unit: string; readonly machine: string }
+  /** The machine may be running a unit with `AtMostOne=true`. Not beside the unit: it outlives a destroy. */
+  | { readonly kind: 'claim'; readonly unit: string; readonly machine: string }
   /** One state for the unit, whoever wrote last; kept up for old readers, never read. */
   | { readonly kind: 'legacy-unit-state'; readonly unit: string }
   | { readonly kind: 'machine'; readonly machine: string }
@@ -58,6 +60,8 @@ export type Keyspace = {
   /** The states of a unit on all machines. */
   readonly unitStates: (unit: string) => Key
   readonly unitState: (unit: string, machine: string) => Key
+  readonly claims: (unit: string) => Key
+  readonly claim: (unit: string, machine: string) => Key
   readonly legacyUnitState: (unit: string) => Key
   readonly machine: (machine: string) => Key
   readonly machineMetadata: (machine: string, name: string) => Key
@@ -96,6 +100,8 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
     cameFrom: (unit) => `${job(unit)}/came-from`,
     unitStates: (unit) => `${base}/states/${unit}`,
     unitState: (unit, machine) => `${base}/states/${unit}/${machine}`,
+    claims: (unit) => `${base}/claims/${unit}`,
+    claim: (unit, machine) => `${base}/claims/${unit}/${machine}`,
     legacyUnitState: (unit) => `${base}/state/${unit}`,
     machine: (machine) => `${base}/machines/${machine}/object`,
     machineMetadata: (machine, name) => `${base}/machines/${machine}/metadata/${name}`,
@@ -126,6 +132,8 @@ function meaningOf(parts: readonly string[]): KeyMeaning {
       return second !== undefined && third === undefined
         ? { kind: 'unit-state', unit: first, machine: second }
         : unknown
+    case 'claims':
+      return second !== undefined && third === undefined ? { kind: 'claim', unit: first, machine: second } : unknown
     case 'state':
       return second === undefined ? { kind: 'legacy-unit-state', unit: first } : unknown
     case 'machines':

@@ -6,6 +6,7 @@ import type { Kv, KvEntry } from '@cluster/kv'
 import { inSlices } from '../slices.ts'
 import { type AgentWrites, createAgentWrites } from './agent-writes.ts'
 import { type ApiWrites, createApiWrites } from './api-writes.ts'
+import { type ClaimWrites, createClaimWrites } from './claim-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type AccessRules, decodeAccess, decodeJobObject } from './codec.ts'
 import { createEngineWrites, type EngineWrites } from './engine-writes.ts'
@@ -24,6 +25,7 @@ export type Registry = {
   readonly api: ApiWrites
   readonly engine: EngineWrites
   readonly agent: AgentWrites
+  readonly claims: ClaimWrites
 }
 
 /** The registry of one cluster, over any store. Legacy states are keys that all machines share, for original readers. */
@@ -62,5 +64,6 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     api: createApiWrites(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, { hasLegacyStates }),
+    claims: createClaimWrites(kv, keyspace),
   }
 }

@@ -102,6 +102,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
       }
       case 'engine-lease':
       case 'legacy-unit-state':
+      case 'claim':
       case 'access':
       case 'log-question':
       case 'unknown':

@@ -1,0 +1,144 @@
+/**
+ * Keeps a claim in the store for each unit with `AtMostOne=true` that is loaded here, and turns every renewal into a permit
+ * for the unit manager. The claim lives longer than the permit, so the unit has ended before another machine can claim it.
+ *
+ * @see docs/decisions/020-at-most-one.md
+ */
+import { type Clock, createDoorbell, type Doorbell, type Random } from '@cluster/prelude'
+import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
+import type { FleetEvents } from '../events.ts'
+import type { ObservedCluster } from '../observed-cluster.ts'
+import type { Claim, ClaimOutcome, ClaimWrites } from '../registry/claim-writes.ts'
+import type { Here } from './ended.ts'
+
+export type Claims = {
+  /** Claims what these units need, and releases the claims of units that are not among them. */
+  readonly keep: (runtimes: ReadonlyMap<string, UnitRuntime>) => void
+  /** `held`: the unit has a permit now. */
+  readonly of: (unit: string) => ClaimOutcome
+  /** Stops renewing. The claims of loaded units stay until they expire, so a restarted daemon continues them. */
+  readonly close: (signal: AbortSignal) => Promise<void>
+}
+
+export type ClaimsOptions = {
+  readonly here: Here
+  readonly registry: ClaimWrites
+  readonly units: Pick<UnitManager, 'permit'>
+  readonly observed: Pick<ObservedCluster, 'onChange'>
+  /** How long a unit runs on after the last renewal. */
+  readonly permitMs: number
+  /** `of` has another answer. */
+  readonly onChange: () => void
+  readonly events: Pick<FleetEvents, 'claimFailed' | 'permitEnded'>
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** Between the kill and the end of the claim: for a busy machine, and for clocks that run at different speeds. */
+const marginMs = 2000
+const retryMs = 500
+
+type Kept = {
+  readonly doorbell: Doorbell
+  graceMs: number
+  isLoaded: boolean
+  claim?: Claim | undefined
+  rival?: string | undefined
+  stopAtMs?: number | undefined
+}
+
+export function createClaims(options: ClaimsOptions): Claims {
+  const { here, registry, units, observed, permitMs, onChange, events, clock, random } = options
+  const all = new Map<string, Kept>()
+  const loops = new Set<Promise<void>>()
+  const [closing, givingUp] = [new AbortController(), new AbortController()]
+  const isPermitted = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
+
+  observed.onChange(({ meanings }) => {
+    for (const meaning of meanings) {
+      if (meaning.kind !== 'claim') continue
+      const kept = all.get(meaning.unit)
+      if (kept?.rival === meaning.machine) kept.doorbell.ring()
+    }
+  })
+
+  async function renew(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
+    // Counted from before the request: the store cannot have started the TTL earlier.
+    const stopAtMs = clock.monotonicMs() + permitMs
+    const { graceMs } = kept
+    const ttlSeconds = Math.ceil((permitMs + graceMs + marginMs) / 1000)
+    if (kept.claim === undefined || !(await registry.renew(kept.claim, ttlSeconds, signal))) {
+      kept.claim = undefined
+      const claim = { ...here, unit, token: random.next().toString(36).slice(2) }
+      const outcome = await registry.take(claim, ttlSeconds, signal)
+      const rival = outcome.kind === 'taken' ? outcome.machine : undefined
+      if (rival !== kept.rival) onChange()
+      kept.rival = rival
+      if (outcome.kind === 'taken') return
+      kept.claim = claim
+    }
+    if (!kept.isLoaded) return
+    await units.permit(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
+    noteEnd(unit, kept)
+    if (kept.stopAtMs === undefined) onChange()
+    kept.stopAtMs = stopAtMs
+  }
+
+  function noteEnd(unit: string, kept: Kept): void {
+    if (kept.stopAtMs === undefined || isPermitted(kept)) return
+    kept.stopAtMs = undefined
+    events.permitEnded({ unit })
+  }
+
+  async function hold(unit: string, kept: Kept): Promise<void> {
+    const { signal } = closing
+    while (kept.isLoaded && !signal.aborted) {
+      let waitMs = retryMs * (0.5 + random.next() / 2)
+      try {
+        await renew(unit, kept, signal)
+        if (kept.claim !== undefined) waitMs = permitMs / 5
+      } catch (error) {
+        if (!signal.aborted) events.claimFailed(error, { unit })
+      }
+      noteEnd(unit, kept)
+      await kept.doorbell.wait(waitMs, signal)
+    }
+    if (kept.isLoaded) return
+    // If this fails, the claim expires.
+    if (kept.claim !== undefined) await registry.release(kept.claim, givingUp.signal).catch(() => undefined)
+    // Only now may it be claimed again: two loops for one unit would take each other's key.
+    all.delete(unit)
+    onChange()
+  }
+
+  return {
+    keep(runtimes) {
+      for (const [unit, kept] of all) {
+        const rules = runtimes.get(unit)?.atMostOne
+        // It never shrinks: a renewal whose answer is lost would cut the claim shorter than the last permit.
+        if (rules !== undefined) kept.graceMs = Math.max(kept.graceMs, rules.graceMs)
+        else {
+          kept.isLoaded = false
+          kept.doorbell.ring()
+        }
+      }
+      for (const [unit, { atMostOne }] of runtimes) {
+        if (atMostOne === undefined || all.has(unit)) continue
+        const kept = { doorbell: createDoorbell(clock), graceMs: atMostOne.graceMs, isLoaded: true }
+        all.set(unit, kept)
+        const loop = hold(unit, kept).finally(() => loops.delete(loop))
+        loops.add(loop)
+      }
+    },
+    of(unit) {
+      const kept = all.get(unit)
+      if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }
+      return { kind: kept?.isLoaded === true && isPermitted(kept) ? 'held' : 'taken' }
+    },
+    async close(signal) {
+      signal.addEventListener('abort', () => givingUp.abort(), { once: true })
+      closing.abort()
+      await Promise.all(loops)
+    },
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * Claims on units with `AtMostOne=true`. A machine writes a key of its own and then looks for those of others. Of two that
+ * try at once, the later one sees the earlier one. So nobody needs the right to write another machine's key.
+ */
+import type { Kv, KvEntry } from '@cluster/kv'
+import type { Keyspace } from './keyspace.ts'
+
+export type Claim = {
+  readonly unit: string
+  readonly machine: string
+  /** Tells a restarted daemon from another machine with the same ID. */
+  readonly bootId: string
+  /** Another one for each attempt: a request that arrives late must not touch a later claim. */
+  readonly token: string
+}
+
+export type ClaimOutcome =
+  | { readonly kind: 'held' }
+  /** `machine` is absent when the attempt was disturbed, and nobody is known to hold it. */
+  | { readonly kind: 'taken'; readonly machine?: string }
+
+export type ClaimWrites = {
+  readonly take: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<ClaimOutcome>
+  /** Whether the claim still stood. */
+  readonly renew: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<boolean>
+  readonly release: (claim: Claim, signal: AbortSignal) => Promise<void>
+}
+
+const textOf = ({ bootId, token }: Claim): string => `${bootId} ${token}`
+const unchanged = (value: string) => ({ kind: 'value', value }) as const
+
+export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
+  const keyOf = ({ unit, machine }: Claim) => keyspace.claim(unit, machine)
+
+  const rivalAmong = (entries: readonly KvEntry[], own: Claim): string | undefined =>
+    entries.flatMap(({ key, value }) => {
+      const meaning = keyspace.parse(key)
+      if (meaning.kind !== 'claim') return []
+      return meaning.machine === own.machine && value.startsWith(`${own.bootId} `) ? [] : [meaning.machine]
+    })[0]
+
+  const release: ClaimWrites['release'] = async (claim, signal) => {
+    await kv.delete(keyOf(claim), { onlyIf: unchanged(textOf(claim)), signal })
+  }
+
+  return {
+    release,
+    async take(claim, ttlSeconds, signal) {
+      const before = await kv.range(keyspace.claims(claim.unit), signal)
+      const holder = rivalAmong(before.entries, claim)
+      if (holder !== undefined) return { kind: 'taken', machine: holder }
+      const own = before.entries.find(({ key }) => key === keyOf(claim))
+      const onlyIf = own === undefined ? ({ kind: 'absent' } as const) : unchanged(own.value)
+      const written = await kv.put(keyOf(claim), textOf(claim), { onlyIf, ttlSeconds, signal })
+      if (!written.ok) return { kind: 'taken' }
+      const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
+      // An answer without our write is from a member that is behind.
+      if (!entries.some(({ value }) => value === textOf(claim))) return { kind: 'taken' }
+      const rival = rivalAmong(entries, claim)
+      if (rival === undefined) return { kind: 'held' }
+      // A key that stood before may still protect a running unit.
+      if (own === undefined) await release(claim, signal)
+      return { kind: 'taken', machine: rival }
+    },
+    async renew(claim, ttlSeconds, signal) {
+      const value = textOf(claim)
+      return (await kv.put(keyOf(claim), value, { isRefresh: true, onlyIf: unchanged(value), ttlSeconds, signal })).ok
+    },
+  }
+}

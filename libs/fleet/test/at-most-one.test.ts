@@ -1,0 +1,172 @@
+/** A unit with AtMostOne=true never runs twice, and runs again as soon as that is safe. */
+import { seededRandom } from '@cluster/prelude'
+import { expect, it } from 'vitest'
+import { createKeyspace, createRegistry } from '../src/index.ts'
+import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+
+const db = 'db.service'
+const only = service('AtMostOne=true')
+const patient = only.replace('[Service]', '[Service]\nTimeoutStopSec=30')
+
+/** A cluster whose first machine runs the unit. No machine can stop it without a kill. */
+async function running(text = only, size = 3): Promise<TestCluster> {
+  const cluster = await startCluster({ size, config: { brake: 'off' } })
+  await cluster.put(db, text)
+  await cluster.clock.advance(10_000)
+  expect(cluster.runsOn(db)).toEqual([0])
+  for (const { systemd } of cluster.machines) systemd.slowStop(db)
+  return cluster
+}
+
+/** Lets time pass, and gives the places of the unit one after the other: `0`, `` (nowhere), `0,1` (twice). */
+async function places(cluster: TestCluster, forMs: number): Promise<readonly string[]> {
+  const seen = [cluster.runsOn(db).join()]
+  for (let ms = 0; ms < forMs; ms += 100) {
+    await cluster.clock.advance(100)
+    if (seen.at(-1) !== cluster.runsOn(db).join()) seen.push(cluster.runsOn(db).join())
+  }
+  return seen
+}
+
+it('without it, the unit of a machine that is cut off runs twice', async () => {
+  await using cluster = await running(service())
+  cluster.machine(0).kv.setUnavailable(true)
+  expect(await places(cluster, 10_000)).toEqual(['0', '0,1'])
+})
+
+it.each<[string, (cluster: TestCluster) => unknown]>([
+  ['is cut off', (cluster) => cluster.machine(0).kv.setUnavailable(true)],
+  ['loses its fleetd', (cluster) => cluster.machine(0).kill()],
+  ['stops its fleetd', (cluster) => cluster.machine(0).stop()],
+  [
+    'is cut off, and somebody deletes its key',
+    async (cluster) => {
+      cluster.machine(0).kv.setUnavailable(true)
+      await cluster.store.delete(createKeyspace().machine(idOf(0)))
+    },
+  ],
+])('a machine that %s ends the unit before another one starts it', async (_what, fault) => {
+  await using cluster = await running()
+  await fault(cluster)
+  expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
+})
+
+it('the unit gets its TimeoutStopSec=, and why says what the next machine waits for', async () => {
+  await using cluster = await running(patient)
+  cluster.machine(0).kv.setUnavailable(true)
+  expect(await places(cluster, 30_000)).toEqual(['0'])
+  const { text } = await cluster.ask('GET', `/fleet/v1/units/${db}/why`, undefined, cluster.machine(1))
+  expect(text).toContain(`waits until the claim of machine ${idOf(0)} has ended`)
+  expect(text).toContain('kills it 30 s later')
+  expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
+})
+
+it('a destroy and a new start wait for the old copy', async () => {
+  await using cluster = await running()
+  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, {})
+  await cluster.ask('DELETE', `/fleet/v1/units/${db}`)
+  await cluster.put(db, only)
+  cluster.machine(0).kv.setUnavailable(true)
+  expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
+})
+
+it('a drain waits for a slow stop without a kill, and then for nothing else', async () => {
+  await using cluster = await running()
+  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, { drain: true })
+  expect(await places(cluster, 30_000)).toEqual(['0'])
+  cluster.machine(0).systemd.finishStop(db)
+  expect(await places(cluster, 100)).toEqual(['', '1'])
+})
+
+it('a restart of fleetd and a short outage of the store leave it alone', async () => {
+  await using cluster = await running()
+  const machine = cluster.machine(0)
+  const before = machine.systemd.runtimeOf(db)
+  await machine.kill()
+  await cluster.clock.advance(2000)
+  await machine.start()
+  await cluster.clock.advance(10_000)
+  cluster.store.freeze()
+  await cluster.clock.advance(2000)
+  cluster.store.thaw()
+  await cluster.clock.advance(20_000)
+  expect(machine.systemd.runtimeOf(db)).toEqual(before)
+})
+
+it('a long outage stops it and what is bound to it; both come back, and other units never notice', async () => {
+  await using cluster = await running(only, 1)
+  const { systemd } = cluster.machine(0)
+  await cluster.put('app.service', `[Unit]\nBindsTo=${db}\nAfter=${db}\n${service()}`)
+  await cluster.put('web.service', service())
+  await cluster.put('done.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nAtMostOne=true')
+  await cluster.clock.advance(1000)
+  cluster.store.freeze()
+  await cluster.clock.advance(20_000)
+  systemd.activate(db)
+  expect(systemd.upNames()).toEqual(['web.service'])
+  cluster.store.thaw()
+  await cluster.clock.advance(10_000)
+  expect(systemd.upNames()).toEqual(['app.service', db, 'web.service'])
+  expect(systemd.calls().filter((call) => call === 'start done.service')).toHaveLength(1)
+})
+
+it('a new text switches it on and off', async () => {
+  await using cluster = await startCluster({ size: 1 })
+  for (const text of [service(), only, service()]) {
+    await cluster.put(db, text)
+    await cluster.clock.advance(20_000)
+    expect(cluster.runsOn(db)).toEqual([0])
+    expect((await cluster.keys()).includes(`claims/${db}/${idOf(0)}`)).toBe(text === only)
+  }
+})
+
+it.each([['AtMostOne=ture'], ['AtMostOne=true', 'Global=true']])('%s %s is refused', async (...lines) => {
+  await using cluster = await startCluster({ size: 1 })
+  expect(await cluster.put(db, service(...lines))).toMatchObject({
+    status: 400,
+    text: expect.stringContaining('AtMostOne'),
+  })
+})
+
+it.each([
+  ['two machines', 'b'],
+  ['two machines with one ID', 'a'],
+])('%s that claim at once do not both win', async (_who, second) => {
+  await using cluster = await startCluster({ size: 0 })
+  const { claims } = createRegistry(cluster.store, createKeyspace())
+  const { signal } = new AbortController()
+  const outcomes = await Promise.all(
+    ['a', second].map((machine, boot) => claims.take({ unit: db, machine, bootId: `${boot}`, token: 't' }, 9, signal)),
+  )
+  expect(outcomes.map(({ kind }) => kind)).toContain('taken')
+})
+
+const seeds = Array.from({ length: Number(process.env['CLUSTER_AT_MOST_ONE_SEEDS'] ?? 5) }, (_, seed) => seed + 1)
+
+it.each(seeds)('random faults never make two, and leave one (seed %i)', async (seed) => {
+  await using cluster = await running()
+  const random = seededRandom(seed)
+  const below = (limit: number): number => Math.floor(random.next() * limit)
+  const { store } = cluster
+  const pass = async (ms: number): Promise<void> => expect((await places(cluster, ms)).join(' ')).not.toContain(',')
+  for (let round = 0; round < 12; round++) {
+    const machine = cluster.machine(cluster.runsOn(db)[0] ?? below(3))
+    const cordon = createKeyspace().cordon(machine.id)
+    const faults: readonly (readonly [begin: () => unknown, end: () => unknown])[] = [
+      [() => machine.kv.setUnavailable(true), () => machine.kv.setUnavailable(false)],
+      [() => machine.kv.setSlow(below(1500)), () => machine.kv.setSlow(0)],
+      [() => store.freeze(), () => store.thaw()],
+      [machine.kill, machine.start],
+      [machine.powerOff, machine.start],
+      [() => store.put(cordon, '{"drain":true}'), () => store.delete(cordon)],
+    ]
+    const [begin, end] = faults[below(faults.length)] ?? []
+    await begin?.()
+    await pass(below(12_000))
+    await end?.()
+    await pass(below(4000))
+  }
+  for (const { systemd } of cluster.machines) systemd.finishStop(db)
+  await pass(30_000)
+  expect(cluster.runsOn(db)).toHaveLength(1)
+})
