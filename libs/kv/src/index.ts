@@ -20,6 +20,7 @@ export type {
   WatchOptions,
 } from './kv.ts'
 export { createManualClock, type ManualClock } from './manual-clock.ts'
+export { createMirror } from './mirror.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './model-kv.ts'
 export { toRevision } from './revision.ts'
 export { createStoreLog, type StoreLog } from './store-log.ts'

@@ -59,11 +59,14 @@ class Store {
   revision = toRevision(0)
   readonly #historyMax: number
   readonly #entries = new Map<Key, Stored>()
-  readonly #directories = new Set<Key>()
+  /** With the keys at any depth below each. */
+  readonly #directories = new Map<Key, Set<Key>>()
   readonly #history: KvEvent[] = []
   readonly #overdueWrites: (() => void)[] = []
   #forgotten = 0
   #closed = false
+  /** Nothing expires before this. */
+  #nextExpiryMs = Number.POSITIVE_INFINITY
   #alarm: { readonly deadlineMs: number; readonly abort: AbortController } | undefined
 
   constructor({ clock = systemClock, historyMax = 1000, requestTimeoutMs = 1000 }: ModelKvOptions) {
@@ -74,7 +77,8 @@ class Store {
 
   range(prefix: Key): KvSnapshot {
     this.#expire()
-    const entries = [...this.#entries.values()].filter(({ entry }) => isBelow(prefix, entry.key))
+    const keys = prefix === '/' ? this.#entries.keys() : (this.#directories.get(prefix) ?? [])
+    const entries = [...keys].flatMap((key) => this.#entries.get(key) ?? [])
     return { revision: this.revision, entries: entries.map((stored) => this.#shown(stored)).sort(compareEntries) }
   }
 
@@ -94,35 +98,37 @@ class Store {
       throw new KvError('kv/invalid-key', `key ${key} names a directory`)
     }
     if (!preconditionHolds(onlyIf, found)) return conflict(key, found)
-    for (const directory of directoriesOf(key)) this.#directories.add(directory)
+    for (const directory of directoriesOf(key)) {
+      this.#directories.set(directory, (this.#directories.get(directory) ?? new Set<Key>()).add(key))
+    }
     const put: WithoutRevision<KvEvent> = { type: 'put', key, value: wellFormed(value), ...onlyTtl(ttlSeconds) }
     const revision = isRefresh === true ? this.#next() : this.#record(put)
     const deadlineMs = ttlSeconds === undefined ? undefined : this.clock.monotonicMs() + ttlSeconds * 1000
     const createdRevision = onlyIf === undefined ? undefined : (found?.createdRevision ?? found?.revision)
     const created = createdRevision === undefined ? {} : { createdRevision }
     this.#entries.set(key, { entry: { key, value: put.value, revision, ...created }, deadlineMs })
-    this.#setAlarm()
+    if (deadlineMs !== undefined && deadlineMs < this.#nextExpiryMs) this.#setAlarm(deadlineMs)
     return ok(revision)
   }
 
   delete(key: Key, { onlyIf }: DeleteOptions): Result<Revision, Conflict> {
     const found = this.get(key)
     if (found === undefined || !preconditionHolds(onlyIf, found)) return conflict(key, found)
-    this.#entries.delete(key)
+    this.#remove(key)
     return ok(this.#record({ type: 'delete', key, expired: false }))
   }
 
   deletePrefix(prefix: Key): Revision {
     this.#expire()
     if (prefix === '/') {
-      const tops = new Set([...this.#directories, ...this.#entries.keys()].map((key) => topOf(key)))
+      const tops = new Set([...this.#directories.keys(), ...this.#entries.keys()].map((key) => topOf(key)))
       for (const top of tops) this.deletePrefix(top)
-    } else if (this.#entries.delete(prefix)) {
+    } else if (this.#remove(prefix)) {
       this.#record({ type: 'delete', key: prefix, expired: false })
     } else if (this.#directories.has(prefix)) {
-      for (const keys of [this.#directories, this.#entries]) {
-        for (const key of keys.keys()) if (key === prefix || isBelow(prefix, key)) keys.delete(key)
-      }
+      for (const key of this.#directories.get(prefix) ?? []) this.#remove(key)
+      for (const key of this.#directories.keys())
+        if (key === prefix || isBelow(prefix, key)) this.#directories.delete(key)
       this.#record({ type: 'delete-prefix', key: prefix, expired: false })
     }
     return this.revision
@@ -171,6 +177,11 @@ class Store {
     this.#alarm?.abort.abort()
   }
 
+  #remove(key: Key): boolean {
+    for (const directory of directoriesOf(key)) this.#directories.get(directory)?.delete(key)
+    return this.#entries.delete(key)
+  }
+
   #shown({ entry, deadlineMs }: Stored): KvEntry {
     if (deadlineMs === undefined) return entry
     return { ...entry, ttlSeconds: Math.ceil((deadlineMs - this.clock.monotonicMs()) / 1000) }
@@ -190,22 +201,24 @@ class Store {
   }
 
   #expire(): void {
-    if (this.frozen) return
     const nowMs = this.clock.monotonicMs()
-    const overdue = [...this.#entries.values()].flatMap(({ entry, deadlineMs }) =>
-      deadlineMs !== undefined && deadlineMs <= nowMs ? [{ key: entry.key, deadlineMs }] : [],
-    )
+    if (this.frozen || nowMs < this.#nextExpiryMs) return
+    const overdue: { readonly key: Key; readonly deadlineMs: number }[] = []
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const { entry, deadlineMs = Number.POSITIVE_INFINITY } of this.#entries.values()) {
+      if (deadlineMs <= nowMs) overdue.push({ key: entry.key, deadlineMs })
+      else nextMs = Math.min(nextMs, deadlineMs)
+    }
     for (const { key } of overdue.sort((left, right) => left.deadlineMs - right.deadlineMs)) {
-      this.#entries.delete(key)
+      this.#remove(key)
       this.#record({ type: 'delete', key, expired: true })
     }
-    this.#setAlarm()
+    this.#setAlarm(nextMs)
   }
 
   /** One sleeper, for the next deadline. */
-  #setAlarm(): void {
-    let deadlineMs = Number.POSITIVE_INFINITY
-    for (const stored of this.#entries.values()) deadlineMs = Math.min(deadlineMs, stored.deadlineMs ?? deadlineMs)
+  #setAlarm(deadlineMs: number): void {
+    this.#nextExpiryMs = deadlineMs
     if (this.#closed || this.#alarm?.deadlineMs === deadlineMs) return
     this.#alarm?.abort.abort()
     this.#alarm = undefined
@@ -215,6 +228,8 @@ class Store {
     void this.clock.sleep(deadlineMs - this.clock.monotonicMs(), alarm.abort.signal).then(() => {
       if (this.#alarm !== alarm) return
       this.#alarm = undefined
+      // A timer may fire a moment early: then the look sets the next one.
+      this.#nextExpiryMs = Number.NEGATIVE_INFINITY
       this.#expire()
     })
   }
