@@ -189,6 +189,7 @@ export async function composeFleetd(
       engineIntervalMs: config.engineReconcileInterval * 1000,
       engineDisabled: config.disableEngine,
       isAgent,
+      agentView: config.agentView,
       tokenLimit: config.tokenLimit,
       brake: brakeOf(config),
       drainOnStop: config.drainOnStop,

@@ -102,6 +102,11 @@ const options = {
   }),
   tokenLimit: numberOption({ help: 'entries per page of the API', default: 100, min: 1, max: 65_535, integer: true }),
   disableEngine: booleanOption({ help: 'this machine never places units', default: false }),
+  agentView: choiceOption({
+    help: 'what this machine follows: cluster, or slice (only its own units; it never places units; for large clusters)',
+    choices: ['cluster', 'slice'],
+    default: 'cluster',
+  }),
   disableWatches: booleanOption({ help: 'no effect; kept so that old files work', default: false }),
   enableGrpc: booleanOption({ help: 'no effect; kept so that old files work', default: false }),
   unitManager: choiceOption({

@@ -19,6 +19,7 @@ import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/routes.ts'
 import { createEngine } from './engine/engine.ts'
+import { runNotices } from './engine/notices.ts'
 import { createEvents } from './events.ts'
 import { createLogDesk, type ReadLog } from './log-desk.ts'
 import { createObservedCluster } from './observed-cluster.ts'
@@ -52,6 +53,8 @@ export type FleetConfig = {
    * shows only its own logs.
    */
   readonly isAgent?: boolean | undefined
+  /** `slice`: this machine follows only its own units, never leads, and offers no watch. Default `cluster`. */
+  readonly agentView?: 'cluster' | 'slice' | undefined
   /** Entries on a page of the API, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** When units of several machines lost at once stay where they were until somebody looks; `off`: never. */
@@ -120,7 +123,8 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     brake = defaultBrakePolicy,
     drainOnStop = false,
   } = options.config ?? {}
-  const engineDisabled = isAgent || options.config?.engineDisabled === true
+  const seesSlice = options.config?.agentView === 'slice' || undefined
+  const engineDisabled = isAgent || seesSlice || options.config?.engineDisabled === true
   let machine = options.machine
   const { id } = machine
   const ttlMs = agentTtlSeconds * 1000
@@ -129,6 +133,16 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
   const events = createEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
+  const seen = createSeenUnits(units, clock, lookAnewMs)
+  /** Waits for systemd: a slice without a unit that runs here would say that it was destroyed. */
+  const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
+    for (;;) {
+      const runtimes = await seen.look().catch(events.agentFailed)
+      if (runtimes) return runtimes.keys()
+      await clock.sleep(1000, signal)
+      signal.throwIfAborted()
+    }
+  }
   const observed = createObservedCluster({
     kv,
     keyspace,
@@ -140,6 +154,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     log,
     losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
     looseAfterMs: ttlMs,
+    loadedUnits: seesSlice && loadedUnits,
   })
   const memory = await openLocalMemory(
     options.records ?? createVolatileRecordStore(),
@@ -150,7 +165,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     registry,
     machine: () => {
       const { publicIp, metadata, hostName } = machine
-      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName }
+      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice }
     },
     ttlSeconds: agentTtlSeconds,
     memory,
@@ -160,7 +175,6 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     clock,
     random,
   })
-  const seen = createSeenUnits(units, clock, lookAnewMs)
   const here = { machine: id, bootId: machine.bootId }
   const claims = createClaims({
     here,
@@ -213,6 +227,9 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     random,
   })
 
+  const notify = (signal: AbortSignal): Promise<void> =>
+    runNotices({ machine: id, registry: registry.engine, observed, events, clock, random }, signal)
+
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   observed.onChange(() => {
     pageView = undefined
@@ -229,7 +246,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     tokenLimit,
     policy,
     nowMs: clock.nowMs,
-    feed: createChangeFeed(observed, clock),
+    feed: seesSlice ? undefined : createChangeFeed(observed, clock),
     logs:
       options.readLog &&
       createLogDesk({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
@@ -314,7 +331,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         part(afterRegistration(async () => agent.ring())),
         part(afterRegistration(publisher.run)),
         part(afterRegistration(watchUnits)),
-        ...(engineDisabled ? [] : [part(afterRegistration(engine.run))]),
+        ...(engineDisabled ? [] : [part(afterRegistration(engine.run)), part(afterRegistration(notify))]),
       ])
       if (drainOnStop) await takeUnitsAlong()
       leaving.abort()

@@ -7,6 +7,7 @@ import { type Clock, createTally, type Logger, type Random, type Tally } from '@
 import { createMachineLosses, type MachineLosses } from './engine/machine-losses.ts'
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
+import { followSlice } from './registry/follow-slice.ts'
 import type { KeyMeaning, Keyspace } from './registry/keyspace.ts'
 import { createViewReader, type Touched } from './registry/view-reader.ts'
 import { atOnce, inSlices } from './slices.ts'
@@ -46,6 +47,8 @@ export type ObservedClusterOptions = {
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
   /** How long a write of ours may stay unseen before the follower is started anew. */
   readonly looseAfterMs: number
+  /** If given, the view has only this machine's slice: these units, and those that the leader names. */
+  readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
 }
 
 /** More changes than these are read in slices. */
@@ -62,6 +65,7 @@ export function createObservedCluster({
   log,
   losses: lossTimes,
   looseAfterMs,
+  loadedUnits,
 }: ObservedClusterOptions): ObservedCluster {
   const reader = createViewReader(keyspace)
   const losses = createMachineLosses(lossTimes)
@@ -156,7 +160,11 @@ export function createObservedCluster({
     const dog = watchDog()
     try {
       const options = { signal: both, clock, random, log, backOff: { firstMs: 100, longestMs: 1000 }, needsExpiry }
-      for await (const update of follow(kv, keyspace.prefix, options)) await handle(update)
+      const updates =
+        loadedUnits === undefined
+          ? follow(kv, keyspace.prefix, options)
+          : followSlice(kv, keyspace, { ...options, machine, loadedUnits: () => loadedUnits(both) })
+      for await (const update of updates) await handle(update)
     } finally {
       session.abort()
       await dog
@@ -170,11 +178,12 @@ export function createObservedCluster({
       listeners.push(listener)
     },
     wrote(revision) {
-      if (followedTo !== undefined && followedTo >= revision) return
+      if (loadedUnits !== undefined || (followedTo !== undefined && followedTo >= revision)) return
       // The oldest write counts: in a burst there is always one on its way, however quickly each comes back.
       unseen ??= { revision, sinceMs: clock.monotonicMs() }
     },
-    heardAtMs: () => heardAtMs,
+    // A slice is silent while nothing changes, and hears no write of this machine. It has a safety net of its own.
+    heardAtMs: () => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
     async run(signal) {
       while (!signal.aborted) await followOnce(signal)
       followedTo = undefined

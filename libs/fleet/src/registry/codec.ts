@@ -8,6 +8,7 @@ import { encodeReport, type UnitOrder, type UnitReason, type UnitReport } from '
 import { renderGoJson } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
+import { checkUnitName } from '@cluster/unit-file'
 import {
   countOr,
   type Damage,
@@ -38,6 +39,8 @@ export type MachineObject = {
   readonly version: string
   /** Absent: an original daemon wrote it. */
   readonly hostName?: string | undefined
+  /** It follows only its own part of the registry, and needs notices from the leader. */
+  readonly seesSlice?: true | undefined
 }
 
 /** What systemd says of a unit on one machine. */
@@ -129,6 +132,7 @@ export const encodeMachine = ({
   isAgent,
   version,
   hostName,
+  seesSlice,
 }: MachineObject): string =>
   renderGoJson({
     ID: id,
@@ -138,6 +142,7 @@ export const encodeMachine = ({
     Version: version,
     HostName: hostName,
     Agent: isAgent || undefined,
+    SeesSlice: seesSlice,
   })
 
 export function decodeMachine(value: string): Result<MachineObject, Damage> {
@@ -150,6 +155,7 @@ export function decodeMachine(value: string): Result<MachineObject, Damage> {
     id,
     ...(hostName === '' ? {} : { hostName }),
     ...(fields.value.get('agent') === true ? { isAgent: true } : {}),
+    ...(fields.value.get('seesslice') === true && { seesSlice: true }),
     publicIp: lineOr(fields.value.get('publicip')),
     metadata: textsOf(fields.value.get('metadata')),
     engineDisabled: objectOr(fields.value.get('capabilities'))['DISABLE_ENGINE'] === true,
@@ -312,4 +318,22 @@ export function decodeBrakeRelease(value: string): Result<BrakeRelease, Damage> 
   if (!fields.ok) return fields
   const machines = linesOr(fields.value.get('machines'))
   return machines === undefined ? err({ message: '"machines" is not a list of texts' }) : ok({ machines })
+}
+
+/** What a machine that sees only its slice has to read, and from which revision on a reading is current. Ours. */
+export type Notice = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
+
+/** The value of `PREFIX-slices/ID/notice`. */
+export const encodeNotice = ({ machine, units }: Notice): string =>
+  JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
+
+/** `undefined` for one that cannot be read: it is as good as none. */
+export function decodeNotice(value: string): Notice | undefined {
+  const fields = readFields(value, registryLimits.unitLengthMax)
+  if (!fields.ok) return undefined
+  const units = Object.entries(objectOr(fields.value.get('units'))).filter(([name]) => checkUnitName(name).ok)
+  return {
+    machine: countOr(fields.value.get('machine')),
+    units: new Map(units.map(([name, at]) => [name, countOr(at)])),
+  }
 }

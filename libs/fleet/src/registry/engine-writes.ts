@@ -2,7 +2,7 @@
  * What the leading engine writes: where units are placed, its lease, what the brake holds, and the removal of unused
  * keys. Every write has a condition, so two engines do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
-import type { Conflict, Kv, Revision } from '@cluster/kv'
+import type { Conflict, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import { releaseTtlSeconds } from './api-writes.ts'
 import type { KeyAt, RegistryLease } from './cluster-view.ts'
@@ -42,6 +42,16 @@ export type EngineWrites = {
     before: BrakeRelease,
     machines: readonly string[],
     signal?: AbortSignal,
+  ) => Promise<Result<Revision, Conflict>>
+
+  /** The stored notices by machine. */
+  readonly readNotices: (signal: AbortSignal) => Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>>
+  /** Replaces the notice of a machine, if it is still of the revision `before`; `undefined` stands for none. */
+  readonly swapNotice: (
+    machine: string,
+    before: Revision | undefined,
+    after: string | undefined,
+    signal: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
 
   /** Removes a text, provided nobody wrote it again since `revision`. */
@@ -92,6 +102,22 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {
       if (machines.length === 0) return kv.delete(keyspace.brakeRelease, { onlyIf, signal })
       const value = encodeBrakeRelease({ machines })
       return kv.put(keyspace.brakeRelease, value, { onlyIf, ttlSeconds: releaseTtlSeconds, signal })
+    },
+
+    async readNotices(signal) {
+      const { entries } = await kv.range(keyspace.slices, signal)
+      return new Map(
+        entries.flatMap(({ key, value, revision }) => {
+          const machine = key.split('/').at(-2) ?? ''
+          return key === keyspace.notice(machine) ? [[machine, { value, revision }] as const] : []
+        }),
+      )
+    },
+    swapNotice(machine, before, after, signal) {
+      const onlyIf =
+        before === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision: before } as const)
+      const key = keyspace.notice(machine)
+      return after === undefined ? kv.delete(key, { onlyIf, signal }) : kv.put(key, after, { onlyIf, signal })
     },
 
     removeText: (hash, revision, signal) =>

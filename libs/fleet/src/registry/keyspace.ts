@@ -76,6 +76,12 @@ export type Keyspace = {
   readonly logAnswer: (id: string) => Key
   /** Not under the prefix either: what machines need to know of certificates. */
   readonly trust: Key
+  /** Everything of one machine: its key and metadata, and the questions for its logs. */
+  readonly ofMachine: (machine: string) => readonly Key[]
+  /** Not under the prefix: what the leader tells machines that see only their slice. */
+  readonly slices: Key
+  readonly slice: (machine: string) => Key
+  readonly notice: (machine: string) => Key
   readonly parse: (key: Key) => KeyMeaning
 }
 
@@ -114,6 +120,10 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
     logQuestion: (machine, id) => `${base}/log/${machine}/${id}`,
     logAnswer: (id) => `${base}-answers/${id}`,
     trust: `${prefix}-trust`,
+    ofMachine: (machine) => [`${base}/machines/${machine}`, `${base}/log/${machine}`],
+    slices: `${prefix}-slices`,
+    slice: (machine) => `${prefix}-slices/${machine}`,
+    notice: (machine) => `${prefix}-slices/${machine}/notice`,
     parse: (key) => (key.startsWith(`${base}/`) ? meaningOf(key.slice(base.length + 1).split('/')) : unknown),
   }
 }

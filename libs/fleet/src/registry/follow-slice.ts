@@ -1,0 +1,132 @@
+/**
+ * Follows the part of the registry that one machine needs. The leader's notice only says where to look: every value comes
+ * from the registry itself, and the units that the machine has are always read. So a late or wrong notice stops no unit.
+ *
+ * @see docs/decisions/021-machines-that-see-their-slice.md
+ */
+import {
+  createMirror,
+  type FollowOptions,
+  type FollowUpdate,
+  type FollowView,
+  follow,
+  isKvError,
+  type Key,
+  type Kv,
+  type KvEntry,
+  KvError,
+  type KvSnapshot,
+  toRevision,
+} from '@cluster/kv'
+import type { Clock, Random } from '@cluster/prelude'
+import { decodeJobObject, decodeNotice } from './codec.ts'
+import type { Keyspace } from './keyspace.ts'
+
+export type SliceOptions = FollowOptions & {
+  readonly machine: string
+  /** Names of the units that the machine has. */
+  readonly loadedUnits: () => Promise<Iterable<string>>
+  readonly signal: AbortSignal
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** A safety net for a watch that has come loose, and for a change that was undone before the leader saw it. */
+const readAllEveryMs = 600_000
+const retryMs = 1000
+
+/** As `follow`. Each unit is read by itself, so a view is not of one revision. */
+export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOptions): AsyncGenerator<FollowUpdate> {
+  const { machine, signal, clock, random } = options
+  const slice = createSliceReader(kv, keyspace, options)
+  const jittered = (ms: number): number => ms * (0.5 + random.next() / 2)
+  let isAway = false
+  let resync = true
+  while (!signal.aborted) {
+    const session = new AbortController()
+    const both = AbortSignal.any([signal, session.signal])
+    const timer = clock.sleep(jittered(readAllEveryMs), both).then(() => session.abort())
+    try {
+      for await (const update of follow(kv, keyspace.slice(machine), { ...options, signal: both })) {
+        if (update.kind === 'unavailable') throw update.error
+        const view = await slice.read(update)
+        yield { ...view, resync: resync || view.resync }
+        isAway = false
+        resync = false
+        // It registers in a moment, and the leader may not notice that it was gone.
+        if (!view.entries.has(keyspace.machine(machine))) break
+      }
+      if (session.signal.aborted) slice.forget()
+    } catch (error) {
+      if (signal.aborted) return
+      if (!isKvError(error)) throw error
+      if (!isAway) yield { kind: 'unavailable', sinceMonotonicMs: clock.monotonicMs(), error }
+      isAway = true
+      resync = true
+    } finally {
+      session.abort()
+      await timer
+    }
+    await clock.sleep(jittered(retryMs), signal)
+  }
+}
+
+function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, signal }: SliceOptions) {
+  const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
+  const units = new Map<string, KvSnapshot>()
+  let own: readonly KvSnapshot[] = []
+  let noticed: readonly string[] = []
+
+  async function readUnit(name: string): Promise<KvSnapshot> {
+    const job = await kv.range(keyspace.job(name), signal)
+    const stored = (key: Key): string | undefined => job.entries.find((entry) => entry.key === key)?.value
+    const object = decodeJobObject(stored(keyspace.jobObject(name)) ?? '')
+    const target = stored(keyspace.target(name))
+    // A global unit has no target, and a state on every machine.
+    const states =
+      target === undefined
+        ? [await kv.get(keyspace.unitState(name, machine), signal)]
+        : (await kv.range(keyspace.unitStates(name), signal)).entries
+    const entries: (KvEntry | undefined)[] = [...job.entries, ...states]
+    for (const state of states) {
+      const meaning = state && keyspace.parse(state.key)
+      if (meaning?.kind !== 'unit-state' || meaning.machine === machine) continue
+      entries.push(await kv.get(keyspace.machine(meaning.machine), signal))
+    }
+    if (object.ok) entries.push(await kv.get(keyspace.unitText(object.value.hash), signal))
+    return { revision: job.revision, entries: entries.filter((entry) => entry !== undefined) }
+  }
+
+  return {
+    forget: () => units.clear(),
+    /** Reads what is older than the notice asks for, one unit after the other: a thousand machines may do so at once. */
+    async read(update: FollowView): Promise<FollowView> {
+      const isRewound = update.resync && update.revision < mirror.revision()
+      if (isRewound) units.clear()
+      const notice = decodeNotice(update.entries.get(keyspace.notice(machine))?.value ?? '')
+      const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
+        part !== undefined && part.revision >= from
+      const names = new Set([...(notice?.units.keys() ?? []), ...noticed, ...(await loadedUnits())])
+      const due = [...names].filter((name) => !isCurrent(units.get(name), notice?.units.get(name)))
+      for (const name of due) {
+        const part = await readUnit(name)
+        if (part.revision < update.revision)
+          throw new KvError('kv/compacted', 'the store went back to an older revision while it was read')
+        units.set(name, part)
+      }
+      if (update.resync || !own.every((part) => isCurrent(part, notice?.machine))) {
+        own = await Promise.all(keyspace.ofMachine(machine).map((prefix) => kv.range(prefix, signal)))
+      }
+      for (const name of units.keys()) if (!names.has(name)) units.delete(name)
+      noticed = [...(notice?.units.keys() ?? [])]
+
+      const parts = [...units.values(), ...own]
+      const revision = toRevision(Math.max(update.revision, ...parts.map((part) => part.revision)))
+      const change = mirror.applySnapshot({ revision, entries: parts.flatMap(({ entries }) => entries) })
+      // The machine does not hear its own writes. So what it wrote may have come and gone between two readings.
+      const written = due.flatMap((name) => [keyspace.unitState(name, machine), keyspace.ended(name)])
+      const changedKeys = new Set([...change.changedKeys, ...written])
+      return { ...change, kind: 'view', entries: mirror.entries, changedKeys, resync: isRewound }
+    },
+  }
+}

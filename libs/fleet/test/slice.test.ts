@@ -1,0 +1,113 @@
+/** Machines that see only their slice do what the others do. The first machine leads, and gets no scheduled units. */
+import { createModelKv } from '@cluster/kv'
+import { expect, it, vi } from 'vitest'
+import { createKeyspace } from '../src/index.ts'
+import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+
+const keyspace = createKeyspace()
+
+/** `a.service` runs on machine 1. */
+async function start(text = service()): Promise<TestCluster> {
+  const cluster = await startCluster({ config: { agentView: 'slice' } })
+  await cluster.machine(0).stop()
+  await cluster.machine(0).start({ agentView: 'cluster' })
+  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, {})
+  await cluster.clock.advance(10_000)
+  await cluster.put('a.service', text)
+  await cluster.clock.advance(100)
+  expect(cluster.runsOn('a.service')).toEqual([1])
+  return cluster
+}
+
+it('a restart, a new text, a stop and a destroy reach the machine, and no other machine reads anything', async () => {
+  await using cluster = await start()
+  const reads = vi.spyOn(cluster.machine(2).kv, 'range')
+  const { systemd } = cluster.machine(1)
+  const path = '/fleet/v1/units/a.service'
+  for (const [call, act] of [
+    ['restart', () => cluster.ask('PUT', `${path}/order`, { kind: 'restart' })],
+    ['load', () => cluster.put('a.service', `${service()}\nNice=1`)],
+    ['stop', () => cluster.ask('PUT', path, { desiredState: 'loaded' })],
+    ['unload', () => cluster.ask('DELETE', path)],
+  ] as const) {
+    const before = systemd.calls().length
+    await act()
+    await cluster.clock.advance(100)
+    expect(systemd.calls().slice(before)).toContain(`${call} a.service`)
+  }
+  await cluster.clock.advance(60_000)
+  expect(reads).not.toHaveBeenCalled()
+})
+
+it('global units follow metadata, and the API of such a machine answers for the whole cluster', async () => {
+  await using cluster = await start()
+  await cluster.put('g.service', service('Global=true', 'MachineMetadata=disk=ssd'))
+  await cluster.clock.advance(100)
+  await cluster.store.put(keyspace.machineMetadata(idOf(2), 'disk'), 'ssd')
+  await cluster.clock.advance(100)
+  expect(cluster.runsOn('g.service')).toEqual([2])
+  const ask = (path: string) => cluster.ask('GET', `/fleet/v1/${path}`, undefined, cluster.machine(2))
+  expect((await ask('state')).text).toContain('a.service')
+  expect((await ask('units/a.service/log')).text).toContain('line 0')
+  expect((await ask('watch')).status).toBe(404)
+})
+
+it.each(['has ended', 'is lost'])('a unit that moves waits until its old copy %s', async (how) => {
+  await using cluster = await start()
+  const old = cluster.machine(1)
+  old.systemd.slowStop('a.service')
+  await cluster.ask('PUT', `/fleet/v1/cordons/${old.id}`, { drain: true })
+  await cluster.clock.advance(10_000)
+  expect(cluster.runsOn('a.service')).toEqual([1])
+  await (how === 'is lost' ? old.powerOff() : old.systemd.finishStop('a.service'))
+  await cluster.clock.advance(6000)
+  expect(cluster.runsOn('a.service')).toEqual([2])
+})
+
+it.each([
+  [service(), [1, 2]],
+  [service('AtMostOne=true'), [2]],
+])('a machine that was cut off gives up its unit (%#)', async (text, meanwhile) => {
+  await using cluster = await start(text)
+  cluster.machine(1).kv.setUnavailable(true)
+  await cluster.clock.advance(10_000)
+  expect(cluster.runsOn('a.service')).toEqual(meanwhile)
+  cluster.machine(1).kv.setUnavailable(false)
+  await cluster.clock.advance(5000)
+  expect(cluster.machine(1).systemd.textOf('a.service')).toBeUndefined()
+})
+
+it.each(['{"units":{}}', '{"units":{"../..":1}}', 'nonsense'])(
+  'the notice %s stops nothing, even without a leader',
+  async (notice) => {
+    await using cluster = await start()
+    const machine = cluster.machine(1)
+    const calls = machine.systemd.calls()
+    await cluster.machine(0).powerOff()
+    await cluster.store.put(keyspace.notice(machine.id), notice)
+    await cluster.clock.advance(1000)
+    await machine.kill()
+    await machine.start()
+    await cluster.clock.advance(20_000)
+    expect(machine.systemd.calls()).toEqual(calls)
+  },
+)
+
+it('without any notice a change arrives within ten minutes', async () => {
+  await using cluster = await start()
+  await cluster.machine(0).powerOff()
+  await cluster.store.put(keyspace.targetState('a.service'), 'loaded')
+  await cluster.clock.advance(602_000)
+  expect(cluster.runsOn('a.service')).toEqual([])
+})
+
+it('a store that has lost everything stops nothing', async () => {
+  await using cluster = await start()
+  await using empty = createModelKv({ clock: cluster.clock })
+  const machine = cluster.machine(1)
+  await machine.stop()
+  machine.use(empty)
+  await machine.start()
+  await cluster.clock.advance(20_000)
+  expect(machine.systemd.upNames()).toEqual(['a.service'])
+})
