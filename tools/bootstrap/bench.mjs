@@ -1,5 +1,5 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
-import { build, ensurePackages, handOver, hasProgram, Refusal, runMain } from './prepare.mjs'
+import { asksForEtcd, build, ensurePackages, handOver, hasProgram, prepareLab, Refusal, runMain } from './prepare.mjs'
 
 await runMain(async () => {
   const args = process.argv.slice(2)
@@ -7,6 +7,7 @@ await runMain(async () => {
   if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
   }
+  if (args.includes('reaction')) await prepareLab({ withEtcd: asksForEtcd(args) })
   await build([
     '@cluster/bench',
     '@cluster/kvd',

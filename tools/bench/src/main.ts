@@ -9,6 +9,8 @@ import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
 import { benchKv, kvParts } from './kv/kv.ts'
 import { benchOverlay, overlayParts } from './overlay/overlay.ts'
+import { benchReaction, reactionParts } from './reaction/reaction.ts'
+import { benchScale, scaleParts } from './scale/scale.ts'
 import { benchScheduler, schedulerParts } from './scheduler/scheduler.ts'
 import { benchStart } from './start/start.ts'
 import { benchUnits } from './units/units.ts'
@@ -35,6 +37,12 @@ agents     what idle machines of a large cluster ask of the store and of systemd
   --machines N    machines in the cluster (1000)
   --units N       units in the cluster (10000)
   --seconds N     how long to count (5; use 60 for exact figures)
+scale      a large cluster of whole daemons: start, idle, a lost machine, a power cut of all
+  --only PART     virtual (time), real (time, on kvd), whole (virtual, a tenth of the size, without slices)
+  --machines N, --units N   as above
+reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
+  --only PART     ${reactionParts.join(', ')}; CLUSTER_LAB_STORE chooses the store
+  --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerParts.join(', ')}
   --rounds N      as above
@@ -88,6 +96,17 @@ const benches: Readonly<Record<string, Bench>> = {
     parts: agentParts,
     run: (only, { machines, units, seconds }, context) =>
       benchAgents({ parts: chosen(agentParts, only), machines, units, seconds }, context),
+  },
+  scale: {
+    title: 'scale: a large cluster of whole daemons',
+    parts: scaleParts,
+    run: (only, { machines, units }, context) =>
+      benchScale({ parts: chosen(scaleParts, only), machines, units }, context),
+  },
+  reaction: {
+    title: 'reaction: starts and failovers on systemd machines',
+    parts: reactionParts,
+    run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionParts, only), rounds }, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',

@@ -31,7 +31,7 @@ export type AgentsOptions = {
 const wholeDaemons = 5
 const writesAtOnce = 64
 /** As often as fleetd beats and refreshes. The TTLs are longer: it takes minutes until all machines have arrived. */
-const [ttlSeconds, beatMs] = [1200, 2000]
+const [ttlSeconds, beatMs] = [1200, 5000 / 3]
 const [stateTtlSeconds, stateRefreshMs] = [1201, 96_000]
 
 type Counts = { reads: number; heard: number; lists: number }

@@ -1,0 +1,15 @@
+/** A group of machines in a process of its own. Each message says how many lose their power; the answer is a census. */
+import { systemClock } from '@cluster/daemon/system'
+import { connectEtcd2 } from '@cluster/kv-client'
+import { bootGroup } from './machines.ts'
+
+const [endpoint = '', plan = ''] = process.argv.slice(2)
+// A thousand machines share this event loop, so answers wait in it for longer than fleetd's default of one second.
+const connect = () => connectEtcd2({ endpoints: [endpoint], requestTimeoutMs: 10_000, probeMs: 2500 })
+const group = bootGroup(JSON.parse(plan), connect, systemClock)
+
+process.on('message', async (count: number) => {
+  if (count > 0) await group.powerOff(count)
+  process.send?.(await group.census())
+})
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))

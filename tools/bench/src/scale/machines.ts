@@ -1,0 +1,101 @@
+/** Many whole fleetd in one process, each with its own connection to the store. Only their systemd is a fake. */
+import { createFleet, type Fleet } from '@cluster/fleet'
+import type { Kv } from '@cluster/kv'
+import { type Clock, type Meter, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createFakeSystemd } from '@cluster/unit-manager'
+
+export type GroupPlan = {
+  /** The machines have the numbers from `first` on. */
+  readonly first: number
+  readonly count: number
+  readonly agentView: 'cluster' | 'slice'
+  readonly bootId: string
+  /** They boot one after the other within this time. */
+  readonly withinMs: number
+}
+
+/** What a group has done since it was switched on. */
+export type Work = { placements: number; starts: number; reads: number; writes: number; events: number }
+
+export type Census = Work & {
+  readonly registered: number
+  /** A name for each copy that runs. */
+  readonly running: readonly string[]
+}
+
+export type Group = {
+  readonly census: () => Promise<Census>
+  /** The last `count` machines lose their power. */
+  readonly powerOff: (count: number) => Promise<void>
+}
+
+export function bootGroup(
+  { first, count, agentView, bootId, withinMs }: GroupPlan,
+  connect: () => Kv,
+  clock: Clock,
+): Group {
+  const work: Work = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
+  const meter: Meter = {
+    ...silentMeter,
+    counter: (name) => ({
+      add(labels) {
+        if (name === 'fleet_engine_task_count_total' && labels?.['type'] === 'schedule') work.placements += 1
+        if (name === 'fleet_agent_task_count_total' && labels?.['type'] === 'start') work.starts += 1
+      },
+    }),
+  }
+  const machines = Array.from({ length: count }, (_, at) => {
+    const power = new AbortController()
+    const systemd = createFakeSystemd({ clock })
+    let fleet: Fleet | undefined
+    const run = async (): Promise<void> => {
+      await clock.sleep((withinMs * at) / count, power.signal)
+      const id = (first + at).toString(16).padStart(8, '0').repeat(4)
+      fleet = await createFleet({
+        kv: counted(connect(), work),
+        units: systemd.open(),
+        machine: { id, bootId, publicIp: '', metadata: {} },
+        version: '1.0.0',
+        config: { agentView },
+        clock,
+        random: seededRandom(first + at + 1),
+        log: silentLogger,
+        meter,
+      })
+      await fleet.run(power.signal)
+    }
+    return { power, systemd, isRegistered: () => fleet?.isServing() === true, ended: run() }
+  })
+  return {
+    census: async () => ({
+      ...work,
+      registered: machines.filter(({ isRegistered }) => isRegistered()).length,
+      running: machines.flatMap(({ systemd }) => systemd.upNames()),
+    }),
+    async powerOff(some) {
+      const dying = machines.splice(-some)
+      for (const { power } of dying) power.abort()
+      await Promise.all(dying.map(({ ended }) => ended))
+    },
+  }
+}
+
+function counted(kv: Kv, work: Work): Kv {
+  const count = <Answer>(kind: 'reads' | 'writes', answer: Answer): Answer => {
+    work[kind] += 1
+    return answer
+  }
+  return {
+    range: (...given) => count('reads', kv.range(...given)),
+    get: (...given) => count('reads', kv.get(...given)),
+    put: (...given) => count('writes', kv.put(...given)),
+    delete: (...given) => count('writes', kv.delete(...given)),
+    deletePrefix: (...given) => count('writes', kv.deletePrefix(...given)),
+    async *watch(...given) {
+      for await (const events of kv.watch(...given)) {
+        work.events += events.length
+        yield events
+      }
+    },
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Claim: 1,000 machines with 10,000 units work on one store, and come back after a power cut of all. Three machines can
+ * lead and see the whole cluster. The others see their slice, except in the part `whole`.
+ */
+import { createKeyspace, createRegistry } from '@cluster/fleet'
+import { loadableUnit } from '@cluster/unit-manager'
+import type { BenchContext } from '../bench.ts'
+import { processFigures } from '../process-figures.ts'
+import { table } from '../table.ts'
+import type { Census, Group, Work } from './machines.ts'
+import { openRealSite, openVirtualSite, type Site } from './sites.ts'
+
+export const scaleParts = ['virtual', 'real', 'whole'] as const
+
+export type ScaleOptions = {
+  readonly parts: readonly (typeof scaleParts)[number][]
+  readonly machines: number
+  readonly units: number
+}
+
+export type Phase = Work & {
+  readonly name: string
+  /** `undefined`: it did not come to its end. */
+  readonly seconds: number | undefined
+  /** Processor time and memory of each process. */
+  readonly costs: ReadonlyMap<string, string>
+}
+
+const engines = 3
+const bootWithinMs = 30_000
+const idleMs = 20_000
+const giveUpMs = 300_000
+const counts = ['placements', 'starts', 'reads', 'writes', 'events'] as const
+
+export async function benchScale({ parts, ...size }: ScaleOptions, context: BenchContext): Promise<string> {
+  const reports: string[] = []
+  for (const part of parts) {
+    await using site = part === 'real' ? await openRealSite(context) : openVirtualSite()
+    // A thousand copies of the whole registry do not fit into one process.
+    const share = part === 'whole' ? 0.1 : 1
+    const [machines, units] = [Math.max(engines + 2, Math.ceil(size.machines * share)), Math.ceil(size.units * share)]
+    const rows: (readonly string[])[] = []
+    for await (const phase of playScale(site, { machines, units, agentView: part === 'whole' ? 'cluster' : 'slice' })) {
+      const time = phase.seconds === undefined ? `NOT DONE after ${giveUpMs / 1000} s` : `${phase.seconds.toFixed(1)} s`
+      const row = [phase.name, time, ...counts.map((count) => `${phase[count]}`), ...phase.costs.values()]
+      context.say(`${part}: ${row.join(' | ')}`)
+      rows.push(row)
+    }
+    const heads = ['', 'time', ...counts, ...site.processes().keys()]
+    reports.push(
+      `**${part}: ${machines} machines, ${units} units; for processes: processor time, memory**\n\n${table(heads, rows)}`,
+    )
+  }
+  return reports.join('\n\n')
+}
+
+/** The life of a cluster. A phase ends when every machine is registered and every unit runs exactly once. */
+export async function* playScale(
+  site: Site,
+  { machines, units, agentView }: Omit<ScaleOptions, 'parts'> & { readonly agentView: 'cluster' | 'slice' },
+): AsyncGenerator<Phase> {
+  let groups: readonly Group[] = []
+  const boot = async (bootId: string): Promise<void> => {
+    const count = machines - engines
+    groups = [
+      site.boot(`${engines} engines`, { first: 0, count: engines, agentView: 'cluster', bootId, withinMs: 0 }),
+      site.boot(`${count} agents`, { first: engines, count, agentView, bootId, withinMs: bootWithinMs }),
+    ]
+  }
+  const census = (): Promise<readonly Census[]> => Promise.all(groups.map((group) => group.census()))
+
+  async function phase(name: string, wanted: Omit<ScaleOptions, 'parts'>, act: () => Promise<unknown>): Promise<Phase> {
+    const before = await census()
+    const used = new Map(Array.from(site.processes().values(), (pid) => [pid, processFigures(pid).cpuSeconds]))
+    const startMs = site.nowMs()
+    const isDone = (all: readonly Census[]): boolean => {
+      const running = all.flatMap((group) => group.running)
+      return (
+        sum(all, 'registered') === wanted.machines &&
+        running.length === wanted.units &&
+        new Set(running).size === wanted.units
+      )
+    }
+    await act()
+    let after = await census()
+    for (; !isDone(after) && site.nowMs() - startMs < giveUpMs; after = await census()) await site.pass(500)
+    const work: Work = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
+    for (const count of counts) work[count] = sum(after, count) - sum(before, count)
+    const costs = Array.from(site.processes(), ([what, pid]) => {
+      const { cpuSeconds, rssBytes } = processFigures(pid)
+      return [what, `${(cpuSeconds - (used.get(pid) ?? 0)).toFixed(1)} s, ${Math.round(rssBytes / 1e6)} MB`] as const
+    })
+    return {
+      ...work,
+      name,
+      seconds: isDone(after) ? (site.nowMs() - startMs) / 1000 : undefined,
+      costs: new Map(costs),
+    }
+  }
+
+  const within = `within ${bootWithinMs / 1000} s`
+  yield await phase(`machines boot ${within}`, { machines, units: 0 }, () => boot('first'))
+  yield await phase('all units are started', { machines, units }, async () => {
+    const { api } = createRegistry(site.kv, createKeyspace())
+    for (let at = 0; at < units; at++) {
+      const content = loadableUnit(`[Service]\nExecStart=/usr/bin/app${at % 100}\n`)
+      await api.createUnit({ name: `app${at % 100}@${at}.service`, ...content }, 'launched')
+    }
+  })
+  // The last states are still on their way.
+  await site.pass(5000)
+  yield await phase('nothing changes', { machines, units }, () => site.pass(idleMs))
+  yield await phase('one machine is lost', { machines: machines - 1, units }, async () => groups.at(-1)?.powerOff(1))
+  await site.cutPower()
+  groups = []
+  yield await phase(`power cut of all; they boot ${within}`, { machines, units }, () => boot('second'))
+}
+
+const sum = (all: readonly Census[], count: keyof Work | 'registered'): number =>
+  all.reduce((total, group) => total + group[count], 0)

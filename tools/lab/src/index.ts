@@ -1,0 +1,8 @@
+/** A lab of systemd machines, for other tools of this repository. */
+export { bringUpCluster, fleetSocket, waitForFleet } from './cluster.ts'
+export { type Lab, takeDown } from './lab.ts'
+export { monotonicMs } from './machine.ts'
+export { labNames } from './names.ts'
+export { programs } from './repository.ts'
+export { activeAfterMs, runningPlace } from './unit-on-machine.ts'
+export { unixRequest } from './unix-http.ts'
