@@ -44,8 +44,8 @@ describe('the configuration', () => {
   })
 
   it('notices a lost member of the store as quickly with the long TTL of fleet 1.0', async () => {
-    expect(probeMsOf(await read([]))).toBe(2500)
-    expect(probeMsOf(await read(['--agent-ttl=30s']))).toBe(2500)
+    expect(probeMsOf(await read([]))).toBe(2167)
+    expect(probeMsOf(await read(['--agent-ttl=30s']))).toBe(2167)
     expect(probeMsOf(await read(['--agent-ttl=3s']))).toBe(1500)
   })
 

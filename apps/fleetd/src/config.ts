@@ -249,7 +249,8 @@ export function checkConfig({
  * How often to check whether the server of a quiet watch lives. The heartbeat does that too, three times per TTL, so our own
  * check comes a little later. With a long TTL it does not wait for the heartbeat: until then, fleetd would hear of no unit.
  */
-export const probeMsOf = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number => Math.min(agentTtl, 6000) / 3 + 500
+export const probeMsOf = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
+  Math.round(Math.min(agentTtl, 5000) / 3) + 500
 
 /** When the engine holds back what a mass loss would move. A share of a third is exactly that. */
 export function brakeOf({
