@@ -15,6 +15,9 @@ class ToolsFirst extends BaseSequencer {
 const isPure = (folder: string): boolean =>
   /"layer:(pure|prelude)"/.test(readFileSync(`${repository}/${folder}/package.json`, 'utf8'))
 
+/** With extra authorities, each start of Node takes three times as long. Only the gates download something. */
+const offline = { NODE_EXTRA_CA_CERTS: '' }
+
 /** The tests of all packages in one run, so that they share its start and its worker processes. */
 export default defineConfig({
   root: repository,
@@ -25,7 +28,7 @@ export default defineConfig({
     projects: packages.map((folder) => ({
       extends: `${repository}/vitest.config.ts`,
       root: `${repository}/${folder}`,
-      test: { name: folder, isolate: !isPure(folder) },
+      test: { name: folder, isolate: !isPure(folder), env: folder === 'tools/gates' ? {} : offline },
     })),
   },
 })

@@ -14,6 +14,8 @@ export default defineConfig({
   test: {
     name: `overlay on ${store}`,
     include: ['e2e-overlay/**/*.e2e.test.ts'],
+    // With extra authorities, each start of Node takes three times as long.
+    env: { NODE_EXTRA_CA_CERTS: '' },
     maxWorkers: 4,
     chaiConfig: { truncateThreshold: 2000 },
     testTimeout: 240_000,

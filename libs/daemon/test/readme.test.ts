@@ -11,7 +11,8 @@ function runExample(argv: readonly string[], environment: Readonly<Record<string
   return new Promise<{ code: number | null; out: string; error: string }>((resolve, reject) => {
     const child = spawn(
       process.execPath,
-      ['--conditions=@cluster/source', `--import=${typescriptLoader}`, example, ...argv],
+      // The loader uses what Node 20 has; newer releases warn of that.
+      ['--no-deprecation', '--conditions=@cluster/source', `--import=${typescriptLoader}`, example, ...argv],
       { env: { PATH: process.env['PATH'], ...environment } },
     )
     let out = ''

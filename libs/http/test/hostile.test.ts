@@ -61,7 +61,9 @@ it.each([
   await once(raw, 'connect')
   const socket = tls === undefined ? raw : connectTls({ socket: raw, rejectUnauthorized: false })
   for (const one of [raw, socket]) one.on('error', () => undefined)
-  if (tls !== undefined) await once(socket, 'secureConnect')
+  // A server that cannot send its session tickets may not read the request at all.
+  if (tls !== undefined) await once(socket.resume(), 'session')
+  await new Promise((resolve) => setImmediate(resolve))
   // Request and reset are there before the server reads.
   socket.write(get('/'))
   raw.resetAndDestroy()
