@@ -88,7 +88,6 @@ function makeDirectory(disk: Disk, directory: string): void {
         cause,
       })
     }
-    disk.syncDirectory(dirname(directory))
   } else if (found.kind !== 'directory') {
     throw notALog(directory, 'it is no directory')
   }
@@ -97,6 +96,7 @@ function makeDirectory(disk: Disk, directory: string): void {
 function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   const { disk, directory } = deps
   refuseForeign(disk, directory)
+  flushParent(disk, directory)
   const building = newLogDirectory(directory)
   if (disk.stat(building) === undefined) disk.mkdir(building)
   else for (const name of disk.list(building)) disk.unlink(join(building, name))
@@ -142,6 +142,16 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   return { log, recovered: { identity, isFresh: true, hardState, snapshot: undefined, entries: [], warnings } }
 }
 
+/** Also if the directory was there: whoever made it may have died before its name was durable. */
+function flushParent(disk: Disk, directory: string): void {
+  try {
+    disk.syncDirectory(dirname(directory))
+  } catch (error) {
+    // A service may not read the parent, or sees a read-only one. Then somebody else has made the directory.
+    if (!['EACCES', 'EPERM', 'EINVAL', 'EROFS'].includes(errnoOf(error) ?? '')) throw error
+  }
+}
+
 /** A new log is only made where nothing else is. */
 function refuseForeign(disk: Disk, directory: string): void {
   const foreign = disk
@@ -179,7 +189,9 @@ function recoverLog(deps: LogDependencies): Opened {
     throw new WalError('wal/corrupt', what, { hint: corruptHint })
   }
 
-  // From here on things are changed.
+  // From here on things are changed. A process that died just after a rename has left a name that is not durable.
+  disk.syncDirectory(directory)
+  disk.syncDirectory(folder)
   warnings.push(...setAsideSnapshots(disk, directory, findings))
   const file = disk.open(last.path, 'write')
   try {

@@ -1,5 +1,5 @@
 /** The traps in names of tests are those of docs/rules/raft.md. */
-import { createMemoryDisk, inspectLog, openLog } from '@cluster/wal'
+import { createMemoryDisk, inspectLog, nothingSurvives, openLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import {
   contentOf,
@@ -531,4 +531,24 @@ describe('inspecting', () => {
   it('refuses a directory without a log', () => {
     expect(() => inspectLog(createMemoryDisk(['/data']), directory)).toThrow(code('wal/not-a-log'))
   })
+})
+
+it('§8.4 a name that a killed process has not flushed is durable before the next one acknowledges anything', () => {
+  for (let last = 1, isKilled = true; isKilled; last += 1) {
+    const disk = createMemoryDisk()
+    let count = 0
+    disk.onOperation = ({ kind }) => (kind === 'sync-directory' && ++count === last ? { kind: 'power-cut' } : undefined)
+    try {
+      const { log } = open(disk)
+      while (segmentsOf(disk).length < 2) log.append({ entries: [entry(log.lastIndex + 1, 1, 'x')] })
+      isKilled = false
+    } catch (error) {
+      expect(error).toEqual(code('wal/broken'))
+    }
+    const next = disk.fork()
+    const { log } = open(next)
+    log.append({ entries: [entry(log.lastIndex + 1, 1, 'x')] })
+    log.sync()
+    expect([last, open(next.crash(nothingSurvives)).log.lastIndex]).toEqual([last, log.lastIndex])
+  }
 })
