@@ -1,8 +1,9 @@
 /** The traps in names of tests are those of docs/rules/raft.md. */
 import { emptyConfiguration } from '@cluster/raft'
 import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
-import { nothingSurvives } from '@cluster/wal'
+import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
+import { createAuthRecords } from '../src/auth/records.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
@@ -245,6 +246,74 @@ describe('three members', () => {
     await settle(second?.close(20) ?? Promise.resolve())
     expect((await settle(propose(joined, set('with its vote', 'x')))).kind).toBe('applied')
     await settle(Promise.all([leader, third, joined].map((member) => member?.close(20))))
+  })
+
+  it('go on when a leader that has just started needs the vote of one that needs a snapshot', async () => {
+    const { settle, start } = createCluster({ recentMax: 10 })
+    const [a, b, c] = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    await settle(c.close(20))
+    // So many that the log knows them as committed.
+    await settle(Promise.all(Array.from({ length: 1100 }, (_, key) => propose(a, set(`${key}`, 'x')))))
+    await settle(Promise.all([a.close(20), b.close(20)]))
+    const again = await settle(Promise.all([start('a1'), start('c3')]))
+    expect(again[1].store.childrenOf('/1')?.length).toBe(1100)
+    await settle(Promise.all(again.map((member) => member.close(20))))
+  })
+
+  it('take in a new member that loses its power between its first snapshot and its first entry', async () => {
+    const { disks, network, settle, start, until } = createCluster()
+    const members = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    await settle(Promise.all(members.map((member) => member.snapshot())))
+    await settle(members[0].changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'] }))
+    let crashed: MemoryDisk | undefined
+    network.passes = ({ type, from }) => {
+      if (type === 'append-accepted' && from === 'd4') crashed ??= disks.get('d4')?.crash(nothingSurvives)
+      return crashed === undefined || from !== 'd4'
+    }
+    void start('d4')
+    disks.set('d4', await until(() => crashed))
+    const starting = start('d4')
+    network.passes = () => true
+    const joined = await settle(starting)
+    expect(joined.members).toContain('d4')
+    await settle(Promise.all([joined, ...members].map((member) => member.close(20))))
+  })
+
+  it('trap 3, trap 4, §10.3: have the same rights after a snapshot of the leader, and after a restart', async () => {
+    const { network, settle, start, until } = createCluster({ recentMax: 10 })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const away = await until(() => members.find((member) => member !== leader))
+    const grant = (role: string) => {
+      const value = JSON.stringify({ user: 'ann', password: 'x', roles: [role] })
+      return settle(
+        propose(leader, {
+          kind: 'set',
+          path: '/2/users/ann',
+          value,
+          isDirectory: false,
+          deadlineMs: undefined,
+          isRefresh: false,
+        }),
+      )
+    }
+    const records = createAuthRecords(away.store)
+    await grant('root')
+    await until(() => records.userOf('ann'))
+    const { memberId } = away.status
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    for (let at = 1; at <= 50; at += 1) await grant(`role-${at}`)
+    network.passes = () => true
+    await until(() => away.store.index === leader.store.index)
+    expect(records.userOf('ann')?.roles).toEqual(['role-50'])
+    await grant('guest')
+    await settle(away.close(20))
+    const again = await settle(start(memberId))
+    expect([again.store.index, createAuthRecords(again.store).userOf('ann')?.roles]).toEqual([
+      leader.store.index,
+      ['guest'],
+    ])
+    await settle(Promise.all([again, ...members].map((member) => member.close(20))))
   })
 
   it('lose two for good: the third goes on alone when it is told to, and stays alone', async () => {

@@ -129,6 +129,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** Membership changes that somebody waits for, by ticket. */
   readonly #changes = new Map<string, (failure: ProposalFailure | undefined) => void>()
   #lastTicket = 0
+  /** The entry that added the latest member. With an older snapshot, that member would take its own data for foreign. */
+  #addedAt = 0
   #forgotten: readonly MemberId[] = []
   /** What consensus was told of the members last. */
   #toldMembers: string | undefined
@@ -179,7 +181,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     })
     this.#exchange = new SnapshotExchange({
       snapshots: options.snapshots,
-      snapshotWith: (index) => this.#snapshotWith(index),
+      snapshotWith: (index) => this.#snapshotWith(Math.max(index, this.#addedAt)),
       log,
       sendPart: (part) => this.#tell(recordKind.snapshotPart, encodeSnapshotPart(part)),
       askFor: (request) => this.#tell(recordKind.snapshotRequest, encodeText(request)),
@@ -453,6 +455,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const after = changeConfiguration(this.#configuration, change)
     if (after.ok) {
       this.#configuration = after.value
+      if (asked?.change.kind === 'add') this.#addedAt = index
       if (asked !== undefined) this.#options.roster.change(asked.change, index)
       this.#tellMembers()
     }
@@ -613,8 +616,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   #afterApply(): void {
-    if (this.#state === 'starting') return
-    this.#expiry?.look()
+    // A leader that does not serve yet must make snapshots too: its majority may need one.
+    if (!this.#isRecovered) return
+    if (this.#state !== 'starting') this.#expiry?.look()
     const bytes = this.#appliedBytes + this.#proposals.takeWrittenBytes()
     this.#appliedBytes = 0
     this.#snapshotter?.applied({ index: this.#appliedIndex, term: this.#appliedTerm }, bytes)

@@ -168,7 +168,9 @@ export function createSnapshotter(last: SnapshotPosition, options: SnapshotterOp
     },
     take: async () => {
       await working
-      if (!isClosed && applied.index > newest.index) await start()
+      // Another caller has begun the next one meanwhile.
+      if (working !== undefined) await working
+      else if (!isClosed && applied.index > newest.index) await start()
     },
     close: async () => {
       isClosed = true

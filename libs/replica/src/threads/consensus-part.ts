@@ -6,6 +6,7 @@
 import { assert, type Random } from '@cluster/prelude'
 import {
   type ConfigurationChange,
+  decodeChange,
   type Entry,
   type HardState,
   type InstallSnapshot,
@@ -163,6 +164,8 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   /** The oldest own proposal at the last look. */
   let oldestBefore = 0
   let others: readonly MemberId[] = []
+  /** All that are members, or were removed. */
+  const usedIds = new Set<MemberId>()
   /** No other member: nobody to hear from, and no time that matters. */
   let isAlone = false
   /** The entry that gives a new member its vote. */
@@ -245,7 +248,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     settledTerm = start.snapshot?.term ?? 0
     appliedIndex = start.snapshot?.index ?? 0
     nextTickMs = monotonicMs() + tickMs
-    peers.know(news, statusOf(raft))
+    know(raft, news)
     lookAtMembers(raft)
     // Nobody else could lead.
     if (isAlone) raft.campaign()
@@ -257,8 +260,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters }
   }
 
+  const know = (current: Raft, news: MembersNews): void => {
+    for (const member of news.removed) usedIds.add(member)
+    peers.know(news, statusOf(current))
+  }
+
   const lookAtMembers = (current: Raft): void => {
     const { configuration } = current.status
+    for (const member of membersOf(configuration)) usedIds.add(member)
     others = membersOf(configuration).filter((member) => member !== current.id)
     isAlone = configuration.voters.includes(current.id) && others.length === 0
     // Alone, no tick would come to do it.
@@ -326,6 +335,12 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         // The message only names it. While parts come in it is a copy; later, the leader knows nothing of the fetch any more.
         const isFetching = fetching !== undefined && ticks - fetching.sinceTick < ticksPerAnswer
         if (!isFetching && message.term >= current.role.term) fetch(message)
+        return
+      }
+      case 'forward-proposal': {
+        // An addition that comes twice would take the vote from a member, or bring a removed one back.
+        const changes = message.kind === 'configuration' ? decodeChange(message.data).changes : []
+        if (!changes.some(({ kind, member }) => kind === 'add-learner' && usedIds.has(member))) current.step(message)
         return
       }
       case 'excluded':
@@ -427,7 +442,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       }
       default:
         assert(kind === recordKind.members, `a record of kind ${kind} from the store`)
-        peers.know(decodeText<MembersNews>(proposals.content()), statusOf(current))
+        know(current, decodeText<MembersNews>(proposals.content()))
         // After the next start, this member must know from the beginning who belongs to the cluster and has taken part.
         writeHardState()
     }

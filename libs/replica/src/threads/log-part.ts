@@ -146,21 +146,29 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     }
   }
 
-  const writeBatch = (): boolean => {
+  /** False: there was no room. Nothing was written, and it is tried again. */
+  const findsRoom = (write: () => void): boolean => {
     try {
-      log.append(hardState === undefined ? { entries } : { entries, hardState })
+      write()
+      isOutOfSpace = false
     } catch (error) {
       if (!isClusterError(error, 'wal/no-space')) throw error
       isOutOfSpace = true
       checkRoom()
-      return false
     }
+    return !isOutOfSpace
+  }
+
+  const release = ({ snapshot, keepAfterIndex }: Release): boolean =>
+    findsRoom(() => log.release(snapshot, keepAfterIndex))
+
+  const writeBatch = (): boolean => {
+    if (!findsRoom(() => log.append(hardState === undefined ? { entries } : { entries, hardState }))) return false
     // The log has copied it; durable is another matter.
     appends.reader.release(appends.reader.position)
     const startMs = monotonicMs()
     log.sync()
     writeFlush(flushes, figures, { seconds: (monotonicMs() - startMs) / 1000, entries: entries.length })
-    isOutOfSpace = false
     // Before anybody hears of this batch: a health check that went through the log knows of the room, too.
     checkRoom()
     reportDurable(batchCount)
@@ -215,7 +223,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     appends.reader.release(appends.reader.position)
     if (after !== undefined) {
       if (after.kind === 'close') close()
-      else log.release(after.release.snapshot, after.release.keepAfterIndex)
+      else if (!release(after.release)) return false
       reportDurable(1)
       after = undefined
       return true
