@@ -3,5 +3,7 @@
  * simulations.
  * @packageDocumentation
  */
+
+export { bootstrap } from './bootstrap.ts'
 export type { Replica, Settled } from './replica/replica.ts'
 export { type RunningReplica, type StoreReplicaOptions, startStoreReplica } from './replica/store-replica.ts'

@@ -28,15 +28,18 @@ export class Disk {
     this.#written.push(persist)
   }
 
-  /** The oldest write is safe now. */
-  flushed(): void {
-    const persist = this.#written.shift()
-    if (persist !== undefined) this.#store(persist)
+  /** This write, and all before it, are safe now. */
+  flushed(persist: Persist): void {
+    this.#keep(this.#written.indexOf(persist) + 1)
   }
 
   crash(random: Random): void {
-    for (let left = Math.floor(random.next() * (this.#written.length + 1)); left > 0; left -= 1) this.flushed()
+    this.#keep(Math.floor(random.next() * (this.#written.length + 1)))
     this.#written = []
+  }
+
+  #keep(count: number): void {
+    for (const persist of this.#written.splice(0, count)) this.#store(persist)
   }
 
   #store({ snapshot, entries, hardState }: Persist): void {

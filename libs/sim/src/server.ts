@@ -297,7 +297,7 @@ export class Server {
   #flushed(raft: Raft, batch: readonly Ready[]): void {
     this.#isFlushing = false
     for (const { persist, number, sendAfterSync } of batch) {
-      this.#disk.flushed()
+      if (persist.sync) this.#disk.flushed(persist)
       if (persist.snapshot !== undefined) this.#install(persist.snapshot)
       raft.persisted(number)
       for (const message of sendAfterSync) this.#send(message)

@@ -147,6 +147,10 @@ class Life {
   #changeMembers(): void {
     const { world } = this
     const { random } = world
+    if (world.chance(0.25)) {
+      this.#removeLeader()
+      return
+    }
     const changes = Array.from({ length: 1 + Math.floor(random.next() * 3) }, () => ({
       kind: world.pick(['add-voter', 'add-voter', 'add-learner', 'remove'] as const),
       member: world.pick(everybody),
@@ -161,6 +165,19 @@ class Life {
       }
     })
     if (this.#leader !== undefined) this.#failSoon(this.#leader)
+  }
+
+  /** The leader removes itself. Perhaps it alone hears that this is committed, and has the longest log. */
+  #removeLeader(): void {
+    const { world } = this
+    const leader = this.#leader
+    if (leader === undefined) return
+    leader.tell((raft) => raft.proposeChange({ changes: [{ kind: 'remove', member: leader.id }] }))
+    if (world.chance(0.5)) return
+    world.timeline.after(0.1, () => {
+      world.mute(leader.id, everybody, world.downMs())
+      this.#operate(leader)
+    })
   }
 
   /** Everything is repaired: commands must take effect again, and all voters must come to the same state. */

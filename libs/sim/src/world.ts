@@ -36,6 +36,10 @@ export class World {
     this.say(`${isSent ? '' : '(lost) '}${from} → ${to} ${type} ${shown.join(', ')}`)
   }
 
+  chance(part: number): boolean {
+    return this.random.next() < part
+  }
+
   pick<Item>(items: readonly Item[]): Item {
     return items[Math.floor(this.random.next() * items.length)] ?? broken('the simulation is sound', 'an empty choice')
   }
@@ -96,6 +100,17 @@ export class World {
   cutOff(id: string, machines: readonly string[], durationMs: number): void {
     this.say(`${id} is cut off`)
     const pairs = machines.flatMap((other) => [`${id} ${other}`, `${other} ${id}`])
+    this.#cutFor(id, pairs, durationMs)
+  }
+
+  /** It hears everybody, and nobody hears it. */
+  mute(id: string, machines: readonly string[], durationMs: number): void {
+    this.say(`nothing gets from ${id} to anybody`)
+    const pairs = machines.map((other) => `${id} ${other}`)
+    this.#cutFor(id, pairs, durationMs)
+  }
+
+  #cutFor(id: string, pairs: readonly string[], durationMs: number): void {
     for (const pair of pairs) this.#cuts.add(pair)
     this.timeline.after(durationMs, () => {
       this.say(`${id} is back in the network`)

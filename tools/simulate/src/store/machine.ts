@@ -1,34 +1,29 @@
 /**
  * A machine with one member of the store on it: the real replica, consensus and log of `kvd`, in one thread, over a disk in
- * memory. It can lose its power at every operation of the disk, and stand still.
+ * memory. It can lose its power or its process at every operation of the disk, be restarted, and stand still.
  */
 
-import { type RunningReplica, startStoreReplica } from '@cluster/kv-server/one-thread'
-import { type Logger, seededRandom, silentMeter } from '@cluster/prelude'
+import { bootstrap, type RunningReplica, startStoreReplica } from '@cluster/kv-server/one-thread'
+import { isClusterError, type Logger, seededRandom, silentMeter } from '@cluster/prelude'
 import {
   createLocalPipeline,
-  decodePeerMessage,
   encodePeerMessage,
   fullSnapshotLimits,
-  type Part,
+  type MemberStatus,
   type PeerMessage,
   type Peers,
+  type Pipeline,
   type Timers,
 } from '@cluster/replica/parts'
-import type { World } from '@cluster/sim'
-import {
-  allSurvives,
-  createMemoryDisk,
-  nothingSurvives,
-  openLog,
-  openSnapshots,
-  type Survival,
-  toAsyncDisk,
-} from '@cluster/wal'
+import { broken, type World } from '@cluster/sim'
+import { openSnapshots } from '@cluster/wal'
+import type { LogJudge } from './log-judge.ts'
+import { directory, MachineDisk } from './machine-disk.ts'
 
 export type MachineOptions = {
   readonly id: string
   readonly world: World
+  readonly logJudge: LogJudge
   /** The data of entry 1; null: it joins a cluster that runs. */
   readonly founding: Uint8Array | null
   readonly send: (message: PeerMessage, bytes: Uint8Array) => void
@@ -37,18 +32,20 @@ export type MachineOptions = {
   /** It serves clients from now on. */
   readonly onServing: (machine: Machine) => void
   /** The member has ended by itself, and not for a reason that is part of the game. */
-  readonly onFailure: (error: Error) => void
+  readonly onFailure: (error: unknown) => void
+  /** Runs a check, so that the code under test cannot swallow what it throws. */
+  readonly check: (run: () => void) => void
 }
 
-const directory = '/data/store'
-const sectorBytes = 512
 /** A turn of the event loop takes some time, or time would stand still. */
 const turnMs = 0.02
+
+export const peerUrlsOf = (id: string): readonly string[] => [`http://${id}:2380`]
 
 export class Machine {
   readonly id: string
   readonly #options: MachineOptions
-  #disk = createMemoryDisk(['/data'])
+  readonly disk: MachineDisk
   /** Plans of an earlier process find another number, and do nothing. */
   #life = 0
   #isUp = false
@@ -60,19 +57,28 @@ export class Machine {
   /** Its clocks run so much too fast, and its wall clock is so much ahead. */
   readonly #rate: number
   wallAheadMs = 0
+  /** The thread of its store lags behind consensus. */
+  readonly #hasSlowStore: boolean
   /** `answeredAt` when it started. */
   answeredBefore = 0
+  /** It has ended for good, because it was removed. */
+  isRemoved = false
+  /** What its peer port knows. */
+  known: { readonly removed: readonly string[]; readonly status: () => MemberStatus } | undefined
+  /** It has written itself into the list of members. */
+  isRegistered = false
+  /** How far the cluster's time is ahead of the world's, by the leader's last message. */
+  #heardAheadMs: number | undefined
 
   constructor(options: MachineOptions) {
     this.id = options.id
     this.#options = options
     const { random, weather } = options.world
     this.#rate = 1 + (random.next() * 2 - 1) * Math.min(weather.skew, 0.005)
-    this.start()
-  }
-
-  get isUp(): boolean {
-    return this.#isUp
+    this.#hasSlowStore = weather.applyMs > 0
+    const crash = (when: string): void => this.crash(options.world.downMs(), when)
+    this.disk = new MachineDisk({ ...options, crash, audit: () => this.#audit() })
+    this.#start()
   }
 
   /** Undefined: it serves nobody. */
@@ -94,79 +100,94 @@ export class Machine {
     }
   }
 
-  start(): void {
-    if (this.#isUp) return
-    const { world, founding, onServing } = this.#options
-    const { random, timeline, weather } = world
-    this.#isUp = true
-    this.answeredBefore = this.#options.answeredAt()
-    const disk = this.#disk
+  #start(): void {
+    const { world, answeredAt, onFailure } = this.#options
     const life = this.#life
-    const cutsPower = random.next() < weather.tornWrites ? 1 + Math.floor(random.next() * 400) : undefined
-    disk.onOperation = ({ number }) => {
-      if (number !== cutsPower || world.weather.tornWrites === 0) return undefined
-      if (life === this.#life) this.crash(world.downMs(), ' while it writes')
-      return { kind: 'power-cut' }
+    this.#isUp = true
+    this.answeredBefore = answeredAt()
+    const ended = (error: unknown): void => {
+      // The power may be cut while the log is opened.
+      if (life !== this.#life) return
+      this.isRemoved = isClusterError(error, 'kv-server/removed')
+      const isDisk = isClusterError(error, 'wal/no-space')
+        ? this.disk.hasFailed || (this.disk.isFull && this.known === undefined)
+        : this.disk.hasFailed && isClusterError(error, 'wal/broken')
+      if (this.isRemoved || isDisk) this.#endProcess(`ends: ${error}`, 200 + world.downMs())
+      else onFailure(error)
     }
+    this.#serve(life, ended).catch(ended)
+  }
+
+  async #serve(life: number, onFatal: (error: Error) => void): Promise<void> {
+    const { id, world, onServing } = this.#options
+    const { random, timeline, weather } = world
     const monotonicMs = (): number => 1_000 + timeline.nowMs * this.#rate
     // Machines set their clocks when they start. What happens to them later must not matter.
     this.wallAheadMs = random.next() * 100 + timeline.nowMs - monotonicMs()
-    const clock = { monotonicMs, nowMs: () => 1.8e12 + this.wallAheadMs + monotonicMs() }
-    const timers: Timers = {
-      after: (ms, callback) => this.#after(life, ms, callback),
-      nextTurn: (callback) => {
-        this.#after(life, 0, callback)
-      },
-    }
-    const origin = Math.floor(random.next() * 2 ** 32)
-    const failed = (error: Error): void => {
-      if (life === this.#life) this.#options.onFailure(error)
-    }
+    const after: Timers['after'] = (ms, callback) => this.#after(life, ms, callback)
+    const replica = await startStoreReplica({
+      pipeline: this.#openPipeline(life, monotonicMs),
+      snapshots: openSnapshots({ disk: this.disk.forSnapshots(after), directory, keep: 2 }),
+      clock: { monotonicMs, nowMs: () => 1.8e12 + this.wallAheadMs + monotonicMs() },
+      timers: { after, nextTurn: (callback) => void after(0, callback) },
+      log: this.#log,
+      meter: silentMeter,
+      directory,
+      snapshotLimits: fullSnapshotLimits({ entryCount: weather.snapshotEvery, entriesKept: weather.entriesKept }),
+      storeOptions: { partBytesMax: 16_384 },
+      entryBytesMax: 8192,
+      proposalTimeoutMs: 7000,
+      onFatal,
+    })
+    if (life !== this.#life) return
+    this.#replica = replica
+    onServing(this)
     try {
-      const opened = openLog({
-        disk,
-        directory,
-        identity: { clusterId: 'c1', memberId: this.id, extra: '' },
-        segmentSizeBytes: 16 * 1024,
-        randomBytes: (count) => Uint8Array.from({ length: count }, () => Math.floor(random.next() * 256)),
-        monotonicMs,
+      await bootstrap(replica, {
+        name: id,
+        peerUrls: peerUrlsOf(id),
+        clientUrls: [],
+        clusterToken: '',
+        clusterVersion: '2.3.0',
       })
-      const pipeline = createLocalPipeline({
-        opened,
-        origin,
-        monotonicMs,
-        peers: this.#joinNetwork(life),
-        founding,
-        random: seededRandom(origin),
-        recentMax: weather.snapshotEvery,
-        schedule: (callback, afterMs) => this.#after(life, afterMs, callback),
-        sizes: { proposalsBytes: 65_536, appendsBytes: 65_536, committedBytes: 16_384 },
-        atDisk: (log) => this.#slow(log),
-      })
-      const starting = startStoreReplica({
-        pipeline,
-        snapshots: openSnapshots({ disk: toAsyncDisk(disk), directory, keep: 2 }),
-        clock,
-        timers,
-        log: this.#log,
-        meter: silentMeter,
-        directory,
-        snapshotLimits: fullSnapshotLimits({ entryCount: weather.snapshotEvery, entriesKept: weather.entriesKept }),
-        entryBytesMax: 8192,
-        proposalTimeoutMs: 7000,
-        onFatal: failed,
-      })
-      starting
-        .then((replica) => {
-          if (life !== this.#life) return
-          this.#replica = replica
-          onServing(this)
-        })
-        .catch(failed)
+      this.isRegistered = true
     } catch (error) {
-      // The power may be cut while the log is opened.
-      failed(error instanceof Error ? error : new Error(String(error)))
+      // Its writes may time out, like those of any client.
+      if (!isClusterError(error, 'kv-server/start-failed')) throw error
     }
+  }
+
+  #openPipeline(life: number, monotonicMs: () => number): Pipeline {
+    const { id, world, founding, logJudge, check } = this.#options
+    const opened = this.disk.openLog(monotonicMs)
+    const append = opened.log.append.bind(opened.log)
+    opened.log.append = (batch) => {
+      check(() => logJudge.appended(id, batch.entries))
+      append(batch)
+    }
+    const origin = Math.floor(world.random.next() * 2 ** 32)
+    const pipeline = createLocalPipeline({
+      opened,
+      origin,
+      monotonicMs,
+      peers: this.#joinNetwork(life),
+      founding,
+      random: seededRandom(origin),
+      recentMax: world.weather.snapshotEvery,
+      schedule: (callback, afterMs) => this.#after(life, afterMs, callback),
+      sizes: { proposalsBytes: 65_536, appendsBytes: 65_536, committedBytes: 16_384 },
+      atDisk: (log) => this.disk.slow(log),
+    })
+    if (!this.#hasSlowStore) return pipeline
+    const { whenWork } = pipeline
+    const late = (work: () => void): void =>
+      whenWork(() => this.#after(life, world.weather.applyMs * world.random.next(), work))
+    return Object.assign(pipeline, { whenWork: late })
+  }
+
+  #audit(): void {
+    const { id, logJudge, check } = this.#options
+    check(() => logJudge.wouldFind(id, this.disk.afterPowerCut(), this.#replica?.appliedIndex ?? 0))
   }
 
   /** What the member says goes into the transcript. */
@@ -179,81 +200,93 @@ export class Machine {
     return { debug: () => undefined, info: say, warn: say, error: say }
   }
 
-  /** A disk takes its time before something is durable. */
-  #slow(log: Part): Part {
-    const { timeline, random } = this.#options.world
-    let readyAtMs: number | undefined
-    return {
-      step: () => {
-        if (log.hasWork()) {
-          const { flushMs, hangs } = this.#options.world.weather
-          readyAtMs ??= timeline.nowMs + (random.next() < hangs ? 3_000 : flushMs * 2 * random.next())
-          if (timeline.nowMs < readyAtMs) return false
-        }
-        readyAtMs = undefined
-        return log.step()
-      },
-      hasWork: () => log.hasWork(),
-      sleepMs: () => (readyAtMs === undefined ? log.sleepMs() : Math.max(0, readyAtMs - timeline.nowMs)),
-      get isOver() {
-        return log.isOver
-      },
-    }
-  }
-
   #joinNetwork(life: number): Peers {
     const inbox: PeerMessage[] = []
     this.#inbox = inbox
     return {
       send: (message) => {
-        if (life === this.#life) this.#options.send(message, joined(encodePeerMessage(message)))
+        if (life !== this.#life) return
+        const { world, send } = this.#options
+        send(message, Buffer.concat(encodePeerMessage(message)))
+        const isVote = message.type === 'vote' || message.type === 'request-vote'
+        if (isVote || (message.type === 'append-accepted' && world.chance(0.01))) this.#audit()
       },
       take: () => inbox.shift(),
       hasMessage: () => inbox.length > 0,
       onMessage: (callback) => {
         this.#onMessage = callback
       },
-      know: () => undefined,
+      know: ({ removed }, status) => {
+        this.known = { removed, status }
+      },
     }
   }
 
-  receive(bytes: Uint8Array): void {
+  receive(message: PeerMessage): void {
     if (!this.#isUp) return
+    if (message.type === 'clock') this.#checkTime(message)
     const take = (): void => {
-      this.#inbox.push(decodePeerMessage(bytes))
+      this.#inbox.push(message)
       this.#onMessage()
     }
     if (this.#missed === undefined) take()
     else this.#missed.push(take)
   }
 
-  /** The power is gone. What was not flushed is there, or not, or in part. */
+  /** However late this message is, the one before it still counts. */
+  #checkTime({ from, timeMs }: { readonly from: string; readonly timeMs: number }): void {
+    const { timeline } = this.#options.world
+    const { replica } = this
+    const beforeMs = this.#heardAheadMs
+    const heardMs = timeMs - timeline.nowMs
+    this.#heardAheadMs = undefined
+    if (this.#hasSlowStore || replica?.status.leaderId !== from) return
+    this.#heardAheadMs = heardMs
+    this.#after(this.#life, 1, () => {
+      if (replica.status.leaderId !== from) this.#heardAheadMs = undefined
+      if (beforeMs === undefined || this.#heardAheadMs !== heardMs) return
+      const behindMs = timeline.nowMs + beforeMs - replica.nowMs()
+      if (behindMs > 400)
+        broken('one late message does not set the time back', `${this.id} is ${behindMs.toFixed(0)} ms behind`)
+    })
+  }
+
+  /** The power is gone, or only the process. */
   crash(downMs: number, when = ''): void {
     if (!this.#isUp) return
+    const isPower = this.#options.world.chance(0.7)
+    if (isPower) this.disk.losePower()
+    this.#endProcess(`${isPower ? 'loses its power' : 'is killed'}${when}`, downMs)
+  }
+
+  /** An operator restarts it: a leader hands over first. */
+  restart(): void {
+    const { world, onFailure } = this.#options
+    const { replica } = this
+    if (replica === undefined) return
+    world.say(`${this.id} is told to stop`)
+    const life = this.#life
+    this.#replica = undefined
+    // That grace is real time, which does not pass in a life.
+    replica.close(0).then(() => this.#after(life, 0, () => this.#endProcess('has stopped', world.downMs())), onFailure)
+    this.#after(life, 1_500, () => this.#endProcess('is killed', 0))
+  }
+
+  #endProcess(how: string, downMs: number): void {
     const { world } = this.#options
-    const luck = world.random.next()
-    world.say(`${this.id} loses its power${when}`)
+    world.say(`${this.id} ${how}`)
     this.#life += 1
     this.#isUp = false
     this.#missed = undefined
     this.#replica = undefined
-    this.#disk = this.#disk.crash(luck < 0.3 ? allSurvives : luck < 0.6 ? nothingSurvives : this.#torn)
+    this.#heardAheadMs = undefined
+    this.known = undefined
+    this.disk.loseProcess()
+    if (this.isRemoved) return
     world.timeline.after(downMs, () => {
-      if (!this.#isUp) world.say(`${this.id} starts`)
-      this.start()
+      world.say(`${this.id} starts`)
+      this.#start()
     })
-  }
-
-  /** Sectors of one write reach the disk in any order. */
-  get #torn(): Survival {
-    const { random } = this.#options.world
-    return {
-      ofWrite: ({ lengthBytes }) =>
-        Array.from({ length: Math.ceil(lengthBytes / sectorBytes) }, (_, at) => at * sectorBytes)
-          .filter(() => random.next() < 0.5)
-          .map((from) => [from, Math.min(from + sectorBytes, lengthBytes)] as const),
-      ofName: () => random.next() < 0.5,
-    }
   }
 
   /** The machine stands still, and does not know it. */
@@ -262,6 +295,7 @@ export class Machine {
     const { world } = this.#options
     world.say(`${this.id} stands still for ${durationMs.toFixed(0)} ms`)
     this.#missed = []
+    this.#heardAheadMs = undefined
     const life = this.#life
     world.timeline.after(durationMs, () => {
       if (life !== this.#life) return
@@ -271,14 +305,4 @@ export class Machine {
       for (const run of missed) run()
     })
   }
-}
-
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0))
-  let at = 0
-  for (const piece of pieces) {
-    bytes.set(piece, at)
-    at += piece.length
-  }
-  return bytes
 }

@@ -3,15 +3,18 @@
  * watch. Twenty seconds of storm, ten of calm; the seed decides everything.
  */
 
-import type { Command } from '@cluster/kv-store/v2'
-import { encodeFounders, type PeerMessage } from '@cluster/replica/parts'
+import { decodePeerMessage, encodeFounders, type PeerMessage } from '@cluster/replica/parts'
 import { broken, promiseOf, recoveryMs, type SimOptions, type SimOutcome, stormMs, World } from '@cluster/sim'
-import { Machine } from './machine.ts'
+import { Clients } from './clients.ts'
+import { LogJudge } from './log-judge.ts'
+import { Machine, peerUrlsOf } from './machine.ts'
 import { StoreJudge } from './store-judge.ts'
 import { Watch } from './watch.ts'
 
-const ids = ['a1', 'b2', 'c3']
-const keys = ['k1', 'k2', 'k3', 'k4']
+/** Founders first; the others may be added. */
+const ids = ['a1', 'b2', 'c3', 'd4', 'e5']
+/** The end of a life, without clients. */
+const settleMs = 2_000
 
 export async function simulateStore(seed: number, options: SimOptions = {}): Promise<SimOutcome> {
   const life = new StoreLife(seed, options)
@@ -22,53 +25,99 @@ export async function simulateStore(seed: number, options: SimOptions = {}): Pro
   } catch (error) {
     promise = promiseOf(error)
   }
-  const { world, judge } = life
+  const { world, judge, logJudge } = life
   const { timeline, transcript } = world
-  return { broken: promise, atMs: timeline.nowMs, entries: judge.changes, terms: 0, transcript }
+  return {
+    broken: promise,
+    atMs: timeline.nowMs,
+    entries: judge.changes,
+    terms: logJudge.terms,
+    transcript: [...transcript],
+  }
 }
 
 class StoreLife {
   readonly world: World
   readonly judge: StoreJudge
+  readonly logJudge = new LogJudge()
   readonly #isDetailed: boolean
-  readonly #machines: ReadonlyMap<string, Machine>
+  readonly #machines = new Map<string, Machine>()
+  readonly #clients: Clients
   readonly #watches: Watch[] = []
-  #failure: Error | undefined
-  #nextValue = 1
+  /** The members that an operator wanted to remove. */
+  readonly #unwanted: string[] = []
+  #failure: unknown
 
   constructor(seed: number, { isDetailed = false }: SimOptions) {
     this.world = new World(seed)
     this.judge = new StoreJudge(() => this.world.timeline.nowMs)
+    this.#clients = new Clients(this.world, this.judge, this.#check)
     this.#isDetailed = isDetailed
-    const founding = encodeFounders(ids.map((id) => ({ id, peerUrls: [`http://${id}:2380`] })))
-    const around = {
-      world: this.world,
+    const founders = ids.slice(0, this.world.weather.founders)
+    const founding = encodeFounders(founders.map((id) => ({ id, peerUrls: peerUrlsOf(id) })))
+    for (const id of founders) this.#install(id, founding)
+  }
+
+  #install(id: string, founding: Uint8Array | null): void {
+    const machine = new Machine({
+      id,
       founding,
-      send: (message: PeerMessage, bytes: Uint8Array) => this.#send(message, bytes),
+      world: this.world,
+      logJudge: this.logJudge,
+      send: (message, bytes) => this.#send(message, bytes),
       answeredAt: () => this.judge.endedAt,
-      onServing: (machine: Machine) => this.#serve(machine),
-      onFailure: (error: Error) => {
+      onServing: (serving) => this.#serve(serving),
+      onFailure: (error) => {
         this.#failure ??= error
       },
+      check: this.#check,
+    })
+    this.#machines.set(id, machine)
+  }
+
+  readonly #check = (run: () => void): void => {
+    try {
+      run()
+    } catch (error) {
+      this.#failure ??= error
     }
-    this.#machines = new Map(ids.map((id) => [id, new Machine({ id, ...around })]))
   }
 
   async #runUntil(endMs: number): Promise<void> {
     const { timeline } = this.world
     for (let run = timeline.next(endMs); run !== undefined; run = timeline.next(endMs)) {
       run()
-      // What awaits something goes on by one step, so that anything else may happen between two.
-      await undefined
+      // All promises go on until they wait for the world again. No real timer gets a turn.
+      await new Promise((resolve) => process.nextTick(resolve))
       if (this.#failure !== undefined) throw this.#failure
     }
   }
 
   #send(message: PeerMessage, bytes: Uint8Array): void {
-    if (message.type === 'request-vote') this.judge.voted(message.from, message.from, message.term)
-    if (message.type === 'vote' && message.isGranted) this.judge.voted(message.from, message.to, message.term)
-    const isSent = this.world.carry(message, () => this.#machines.get(message.to)?.receive(bytes))
-    if (this.#isDetailed) this.world.sayMessage(message, isSent)
+    const { world, logJudge } = this
+    const { from, to } = message
+    const { terms } = logJudge
+    this.#check(() => logJudge.sent(message))
+    if (logJudge.terms > terms) this.#elected(from)
+    const isSent = world.carry(message, () => {
+      const receiver = this.#machines.get(to)
+      // As the peer port answers.
+      if (receiver?.known?.removed.includes(from))
+        this.#machines.get(from)?.receive({ type: 'excluded', from: to, to: from, why: 'removed' })
+      else receiver?.receive(decodePeerMessage(bytes))
+    })
+    if (this.#isDetailed) world.sayMessage(message, isSent)
+  }
+
+  /** Some leaders fail before they have done much. */
+  #elected(id: string): void {
+    const { world } = this
+    world.say(`${id} leads`)
+    if (!world.chance(world.weather.leadersFail / 2)) return
+    world.timeline.after(500 * world.random.next() ** 3, () => {
+      if (world.chance(0.5)) this.#machines.get(id)?.crash(world.downMs())
+      else world.mute(id, ids, 2_500)
+    })
   }
 
   #serve(machine: Machine): void {
@@ -83,13 +132,21 @@ class StoreLife {
 
   async storm(): Promise<void> {
     const { world } = this
-    const { crashEveryMs, pauseEveryMs, cutEveryMs } = world.weather
+    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.weather
     const anyMachine = (): Machine => world.pick([...this.#machines.values()])
-    world.often(40, () => this.#operate(anyMachine()))
+    // In some lives the store is often idle: then no later write makes up for a lost message.
+    world.often(world.pick([60, 60, 600]), () => {
+      const machine = anyMachine()
+      for (let left = world.chance(0.1) ? 6 : 1; left > 0; left -= 1)
+        this.#clients.operate(machine, world.chance(0.3) ? 4_000 : undefined)
+    })
+    world.often(changeEveryMs, () => this.#changeMembers(anyMachine()))
+    world.often(2 * transferEveryMs, () => anyMachine().restart())
+    if (world.chance(0.3)) world.often(3_000, () => this.#fillDisk(anyMachine()))
     world.often(400, () => this.#compare())
     world.often(crashEveryMs, () => anyMachine().crash(world.downMs()))
     world.often(pauseEveryMs, () => anyMachine().pause(world.random.next() * 3_000))
-    world.often(cutEveryMs, () => world.cut(ids))
+    world.often(cutEveryMs, () => world.cut([...this.#machines.keys()]))
     world.often(5_000, () => {
       anyMachine().wallAheadMs += (world.random.next() * 2 - 1) * 3_600_000
     })
@@ -98,55 +155,74 @@ class StoreLife {
 
   #compare(): void {
     for (const { id, replica } of this.#machines.values()) {
-      if (replica !== undefined) this.judge.compare(id, replica.appliedIndex, replica.store)
+      if (replica !== undefined) this.judge.compare(id, replica)
     }
   }
 
-  /** A client does something at this member. */
-  #operate({ id, replica }: Machine, onDone: () => void = () => undefined): void {
-    if (replica === undefined) return
-    const { random } = this.world
-    const path = `/1/${this.world.pick(keys)}`
-    const ttlMs = random.next() < 0.3 ? 6_000 * random.next() : undefined
-    const deadlineMs = ttlMs === undefined ? undefined : replica.nowMs() + ttlMs
-    const command = this.#draw(path, deadlineMs, replica.store.valueOf(path))
-    // A member that has just started hears the leader's time, perhaps late; the next message is a second later.
-    if (ttlMs !== undefined && 'value' in command) this.judge.promised(command.value, ttlMs - 1_500)
-    const began = this.judge.endedAt
-    const what = `${command.kind} of ${path} at ${id}`
-    replica.propose(command, (settled) => {
-      if (settled.kind === 'failed') return
-      this.judge.ended(what, path, began, settled.outcome)
-      onDone()
+  #fillDisk({ id, disk }: Machine): void {
+    const { world } = this
+    world.say(`the disk of ${id} is full`)
+    disk.isFull = true
+    world.timeline.after(Math.min(6_000 * world.random.next(), stormMs - world.timeline.nowMs), () => {
+      world.say(`the disk of ${id} has room again`)
+      disk.isFull = false
     })
   }
 
-  #draw(path: string, deadlineMs: number | undefined, value: string | undefined): Command {
-    const luck = this.world.random.next()
-    const written = { path, value: `v${this.#nextValue++}`, deadlineMs }
-    if (luck < 0.4) return { kind: 'set', isDirectory: false, isRefresh: false, ...written }
-    if (luck < 0.6) return { kind: 'get', path, isRecursive: false, isSorted: false }
-    if (luck < 0.7) return { kind: 'create-in-order', isDirectory: false, ...written, path: '/1/queue' }
-    if (luck < 0.8) return { kind: 'delete', path, isDirectory: false, isRecursive: false }
-    return { kind: 'compare-and-swap', isRefresh: false, ...written, compare: { value, index: undefined } }
+  /** An operator adds a member, or removes one of at least three voters. A change may time out, and still be made. */
+  #changeMembers({ id: at, replica, known, isRegistered }: Machine): void {
+    if (replica === undefined || known === undefined || !isRegistered) return
+    const { world } = this
+    const fresh = ids[this.#machines.size]
+    if (fresh !== undefined && world.chance(0.5)) {
+      world.say(`${at} is asked to add ${fresh}`)
+      replica.changeMembers({ kind: 'add', id: fresh, peerUrls: peerUrlsOf(fresh) }).catch(() => undefined)
+      this.#install(fresh, null)
+      return
+    }
+    const { voters } = known.status()
+    const unfinished = this.#unwanted.find((id) => !known.removed.includes(id))
+    if (unfinished === undefined && voters.length < 3) return
+    const id = unfinished ?? world.pick(voters)
+    world.say(`${at} is asked to remove ${id}`)
+    this.#unwanted.push(id)
+    replica.changeMembers({ kind: 'remove', id }).catch(() => undefined)
   }
 
-  /** Everything is repaired: each member must answer again, and all must come to the same state. */
+  /** The members, as the one knows them that has applied most. */
+  get #members(): readonly Machine[] {
+    const all = [...this.#machines.values()]
+    const [latest] = all
+      .flatMap(({ replica }) => replica ?? [])
+      .sort((one, other) => other.appliedIndex - one.appliedIndex)
+    return all.filter(({ id }) => latest?.members.includes(id) ?? true)
+  }
+
+  /** Everything is repaired: each member must take writes again, and all must come to the same state. */
   async recover(): Promise<void> {
     const { timeline } = this.world
     this.world.endStorm()
-    const answered = new Set<string>()
-    for (let left = recoveryMs; left > 0; left -= 500) {
-      if (left > 1_000) {
-        for (const machine of this.#machines.values()) this.#operate(machine, () => answered.add(machine.id))
-      }
-      await this.#runUntil(timeline.nowMs + 500)
+    const written = new Set<Machine>()
+    const lacking = (): Machine[] => this.#members.filter((machine) => !written.has(machine))
+    // A restart, split votes and a snapshot may follow each other: then it takes longer.
+    const endMs = (): number => stormMs + (lacking().length > 0 ? 2 * recoveryMs : recoveryMs - settleMs)
+    while (timeline.nowMs < endMs()) {
+      for (const machine of lacking()) this.#clients.operate(machine, undefined, () => written.add(machine))
+      await this.#runUntil(timeline.nowMs + 250)
     }
-    for (const id of ids) if (!answered.has(id)) broken('a cluster that is whole works', `${id} answered nobody`)
+    for (const { id } of lacking()) broken('a cluster that is whole works', `${id} took no write`)
+    const target = Math.max(...this.#members.map(({ replica }) => replica?.appliedIndex ?? 0))
+    await this.#runUntil(timeline.nowMs + settleMs)
+    for (const { id, replica, known } of this.#members) {
+      if (replica === undefined || replica.appliedIndex < target)
+        broken('all members catch up', `${id} is at ${replica?.appliedIndex}, not at ${target}`)
+      if (!known?.status().voters.includes(id)) broken('a new member gets its vote', `${id} has none`)
+      const lateMs = replica.nowMs() - (replica.store.nextDeadlineMs ?? Number.POSITIVE_INFINITY)
+      if (lateMs > 1_500) broken('keys end in time', `one at ${id} is ${lateMs.toFixed(0)} ms late`)
+    }
     this.#compare()
-    const indexes = new Set([...this.#machines.values()].map(({ replica }) => replica?.appliedIndex))
-    if (indexes.size !== 1) broken('all members catch up', `they are at ${[...indexes].join(' and ')}`)
+    this.#clients.end()
     for (const watch of this.#watches) watch.end()
-    this.judge.checkReads()
+    this.judge.checkHistory()
   }
 }

@@ -1,10 +1,13 @@
 /** What clients of a replicated store may rely on, whichever members they ask. Ends the life when something else happens. */
-import type { Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
+import type { Replica } from '@cluster/kv-server/one-thread'
+import type { Command, Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
 import { broken } from '@cluster/sim'
+
+type KeyCommand = Exclude<Command, { kind: 'sync' }>
 
 /** What all members must say of a change. */
 const textOf = ({ action, path, index, node, previous, timeMs }: StoreEvent): string =>
-  `${action} ${path} at ${index}: ${nodeText(previous)} → ${nodeText(node)}, ${timeMs.toFixed(0)}`
+  `${action} ${path} at ${index}: ${nodeText(previous)} becomes ${nodeText(node)}, ${timeMs.toFixed(0)}`
 
 const nodeText = (node: StoreNode | undefined): string =>
   node === undefined
@@ -16,15 +19,14 @@ export class StoreJudge {
   readonly #events = new Map<number, { readonly event: StoreEvent; readonly text: string }>()
   readonly #written = new Map<string, number>()
   readonly #states = new Map<number, { readonly id: string; readonly text: string }>()
-  /** What is read must be what stood there then; all of that is known in the end. */
-  readonly #reads: {
+  /** An answer must fit what stood there then; all of that is known in the end. */
+  readonly #answers: {
     readonly what: string
-    readonly path: string
+    readonly command: KeyCommand
     readonly index: number
-    readonly value: string | undefined
+    readonly answer: string
   }[] = []
-  /** Who got the vote of `voter term`. */
-  readonly #votes = new Map<string, string>()
+  readonly #refused: string[] = []
   /** Until when a value must be there if nobody replaces it, in virtual time. */
   readonly #promised = new Map<string, number>()
   /** The store's index after the latest operation that has ended: no later one may see less. */
@@ -49,12 +51,9 @@ export class StoreJudge {
     this.#promised.set(value, this.#nowMs() + ttlMs)
   }
 
-  voted(voter: string, candidate: string, term: number): void {
-    const known = this.#votes.get(`${voter} ${term}`) ?? candidate
-    if (known !== candidate) {
-      broken('a member votes once a term', `${voter} votes for ${known} and ${candidate} in term ${term}`)
-    }
-    this.#votes.set(`${voter} ${term}`, candidate)
+  /** A client was told that this value was not written. */
+  refused(value: string): void {
+    this.#refused.push(value)
   }
 
   /** A member that serves again has everything that was answered before it started. */
@@ -64,15 +63,18 @@ export class StoreJudge {
   }
 
   /** Linearizability: an operation takes effect between its call and its answer. */
-  ended(what: string, path: string, began: number, outcome: Outcome): void {
+  ended(what: string, command: KeyCommand, began: number, outcome: Outcome): void {
     const index = outcome.kind === 'changed' ? outcome.event.index : outcome.index
     const isSeen = outcome.kind === 'changed' ? index > began : index >= began
     if (!isSeen) broken('operations see what ended before them', `${what} saw the store at ${index}, not at ${began}`)
     this.#endedAt = Math.max(this.#endedAt, index)
     if (outcome.kind === 'changed') this.heard(what, outcome.event)
-    else if (outcome.kind === 'file') this.#reads.push({ what, path, index, value: outcome.node.value })
-    else if (outcome.kind === 'refused' && outcome.code === 100)
-      this.#reads.push({ what, path, index, value: undefined })
+    this.#answers.push({
+      what,
+      command,
+      index: outcome.kind === 'changed' ? index - 1 : index,
+      answer: answerOf(outcome),
+    })
   }
 
   heard(who: string, event: StoreEvent): void {
@@ -95,8 +97,8 @@ export class StoreJudge {
   }
 
   /** Members that have applied the same entries have the same state. */
-  compare(id: string, appliedIndex: number, store: Store): void {
-    const text = stateOf(store)
+  compare(id: string, { appliedIndex, appliedTerm, members, store }: Replica): void {
+    const text = `term ${appliedTerm}, members ${members} (listed: ${store.childrenOf('/0/members')}), ${stateOf(store)}`
     const known = this.#states.get(appliedIndex)
     if (known === undefined) this.#states.set(appliedIndex, { id, text })
     else if (known.text !== text) {
@@ -117,15 +119,39 @@ export class StoreJudge {
     }
   }
 
-  /** Everything is known now: whether reads gave what was there. */
-  checkReads(): void {
-    const changes = [...this.#events.values()].sort((one, other) => one.event.index - other.event.index)
-    for (const { what, path, index, value } of this.#reads) {
-      const last = changes.findLast(({ event }) => event.index <= index && event.path === path)
-      const expected = last?.event.node?.value
-      if (expected !== value) broken('reads give what is there', `${what} at ${index} gave ${value}, not ${expected}`)
+  /** Everything is known now: whether the changes follow each other, and each answer fits its place among them. */
+  checkHistory(): void {
+    const changes = [...this.#events.values()].map(({ event }) => event).sort((one, other) => one.index - other.index)
+    const valueAt = (path: string, index: number): string | undefined =>
+      changes.findLast((event) => event.index <= index && event.path === path)?.node?.value
+    for (const event of changes) {
+      const before = valueAt(event.path, event.index - 1)
+      if (event.previous?.value !== before)
+        broken('nothing that was written is lost', `${textOf(event)}, after ${before}`)
     }
+    for (const { what, command, index, answer } of this.#answers) {
+      const expected = rightAnswer(command, valueAt(command.path, index))
+      if (answer !== expected)
+        broken('answers fit what is there', `${what} at ${index} gave ${answer}, not ${expected}`)
+    }
+    for (const value of this.#refused) if (this.#written.has(value)) broken('a refused write has no effect', value)
   }
+}
+
+function answerOf(outcome: Outcome): string {
+  if (outcome.kind === 'changed') return `now ${outcome.event.node?.value ?? 'nothing'}`
+  if (outcome.kind === 'refused') return `error ${outcome.code}`
+  return outcome.kind === 'file' ? `read ${outcome.node.value}` : outcome.kind
+}
+
+/** The model of one key. */
+function rightAnswer(command: KeyCommand, value: string | undefined): string {
+  const changed = `now ${'value' in command ? command.value : 'nothing'}`
+  if (command.kind === 'set' || command.kind === 'create-in-order') return changed
+  if (command.kind === 'create') return value === undefined ? changed : 'error 105'
+  if (value === undefined) return 'error 100'
+  if ('compare' in command && (command.compare.value ?? value) !== value) return 'error 101'
+  return command.kind === 'get' ? `read ${value}` : changed
 }
 
 /** Keys with their values, indexes and deadlines. */

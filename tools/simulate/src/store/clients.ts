@@ -1,0 +1,71 @@
+/** Clients of the store: they write and read a few keys, and tell the judge what they were answered. */
+import type { RunningReplica } from '@cluster/kv-server/one-thread'
+import type { Command } from '@cluster/kv-store/v2'
+import { broken, type World } from '@cluster/sim'
+import type { Machine } from './machine.ts'
+import type { StoreJudge } from './store-judge.ts'
+
+const keys = ['k1', 'k2', 'k3', 'k4']
+
+export class Clients {
+  readonly #world: World
+  readonly #judge: StoreJudge
+  readonly #check: (run: () => void) => void
+  readonly #waiting = new Set<{ readonly what: string; readonly machine: Machine; readonly replica: RunningReplica }>()
+  #nextValue = 1
+
+  /** @param check as in `MachineOptions` */
+  constructor(world: World, judge: StoreJudge, check: (run: () => void) => void) {
+    this.#world = world
+    this.#judge = judge
+    this.#check = check
+  }
+
+  /** A client does something at this member. What it writes lives for up to `ttlMsMax`; undefined: for ever. */
+  operate(machine: Machine, ttlMsMax: number | undefined, onWritten: () => void = () => undefined): void {
+    const { id, replica } = machine
+    if (replica === undefined) return
+    const judge = this.#judge
+    const ttlMs = ttlMsMax === undefined ? undefined : ttlMsMax * this.#world.random.next()
+    const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
+    // A member that has just started hears the leader's time, perhaps late; the next message is a second later.
+    if (ttlMs !== undefined && 'value' in command) judge.promised(command.value, ttlMs - 1_500)
+    const began = judge.endedAt
+    const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
+    this.#waiting.add(call)
+    replica.propose(command, (settled) =>
+      this.#check(() => {
+        if (!this.#waiting.delete(call)) broken('every call gets one answer', `${call.what} got two`)
+        if (settled.kind === 'applied') judge.ended(call.what, command, began, settled.outcome)
+        if (!('value' in command)) return
+        if (settled.kind === 'applied') onWritten()
+        else if (settled.failure === 'no-space') judge.refused(command.value)
+      }),
+    )
+  }
+
+  #draw({ store }: RunningReplica, deadlineMs: number | undefined): Exclude<Command, { kind: 'sync' }> {
+    const world = this.#world
+    const path = `/1/${world.pick(keys)}`
+    // Some take several sectors, so that a write can tear within them.
+    const value = `v${this.#nextValue++}`.padEnd(world.chance(0.06) ? 1_500 * world.random.next() : 0, '.')
+    const written = { path, value, deadlineMs, isRefresh: false }
+    const compare = { value: store.valueOf(path), index: undefined }
+    const luck = world.random.next()
+    if (luck < 0.3) return { kind: 'set', isDirectory: false, ...written }
+    if (luck < 0.35) return { kind: 'create', isDirectory: false, ...written }
+    if (luck < 0.4) return { kind: 'update', ...written }
+    if (luck < 0.6) return { kind: 'get', path, isRecursive: false, isSorted: false }
+    if (luck < 0.7) return { kind: 'create-in-order', isDirectory: false, ...written, path: '/1/queue' }
+    if (luck < 0.75) return { kind: 'delete', path, isDirectory: false, isRecursive: false }
+    if (luck < 0.8) return { kind: 'compare-and-delete', path, compare }
+    return { kind: 'compare-and-swap', ...written, compare }
+  }
+
+  /** Nobody waits any more, but at processes that have ended. */
+  end(): void {
+    for (const { what, machine, replica } of this.#waiting) {
+      if (machine.replica === replica) broken('every call gets one answer', `${what} got none`)
+    }
+  }
+}
