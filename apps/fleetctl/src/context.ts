@@ -49,6 +49,8 @@ export type Context = {
    * @throws the interruption, when the person interrupts instead
    */
   readonly ask: (question: string) => Promise<string>
+  /** The same, and a terminal does not show what is typed. */
+  readonly askPassword: (question: string) => Promise<string>
   /** Fires when the person interrupts. */
   readonly signal: AbortSignal
   /** @throws FleetApiError, SettingsError for settings that no client can be made of */

@@ -53,6 +53,7 @@ const globalFlags: Flags = {
   'key-file': text('FILE', 'Private key for --cert-file'),
   'known-hosts-file': text('FILE', 'Keep the SSH keys of machines here', '~/.fleetctl/known_hosts'),
   'no-color': toggle('Print no colours'),
+  'password-file': text('FILE', 'Read the password of --user from this file, and do not ask for it'),
   'process-dir': text('DIR,...', 'Read logs here if fleetd runs units without systemd', '/run/fleet/process'),
   'request-timeout': seconds('With --driver=etcd: give up a request to the store after this time', 3),
   'ssh-timeout': seconds('Give up an SSH connection after this time', 10),
@@ -60,6 +61,7 @@ const globalFlags: Flags = {
   'strict-host-key-checking': { kind: 'boolean', default: true, summary: 'Refuse machines with unknown SSH keys' },
   'token-file': text('FILE', 'Show the token in this file, as "auth token" gives it; for https:// without --cert-file'),
   tunnel: text('HOST[:PORT]', 'Reach the cluster through this machine, by SSH'),
+  user: text('NAME', 'Log in to fleetd with the password of this user; for https://'),
 }
 
 const blockAttempts = count('Wait for at most N times 2 seconds (0 = no limit)')
@@ -776,20 +778,21 @@ const commands: readonly Command<Context>[] = [
       name: 'auth',
       summary: 'Show and change who may do what',
       usage:
-        'auth [list] | on | off | grant USER ROLE... | revoke USER [ROLE...] | token USER | can-i USER VERB [UNIT|MACHINE]',
+        'auth [list] | on | off | grant USER ROLE... | revoke USER [ROLE...] | token|password USER | can-i USER VERB [UNIT|MACHINE]',
       description:
         'Roles: viewer (sees everything), operator (also starts and stops units), deployer (also submits and removes\n' +
         'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only.\n' +
-        'USER is the common name of a client certificate, or has a token. Roles hold as soon as "auth on" is given.\n' +
+        'USER is the common name of a client certificate, or has a token or a password. Roles hold after "auth on".\n' +
         'Whoever can use the unix socket of a fleetd may do everything.',
       examples: [
         example("auth grant deploy 'operator:web@*'", 'May start and stop these units'),
         example('auth token deploy > deploy.token', 'For --token-file, or for curl with "Authorization: Bearer"'),
+        example('auth password ann', 'Asks for a new password, for --user or for curl -u'),
         example('auth can-i deploy stop db.service', 'Explains the decision'),
         example('auth on', 'From now on, the roles hold'),
       ],
       flags: { output },
-      words: ['can-i', 'grant', 'list', 'off', 'on', 'revoke', 'token'],
+      words: ['can-i', 'grant', 'list', 'off', 'on', 'password', 'revoke', 'token'],
       otherNames: ['access', 'rbac', 'roles', 'users'],
     },
     () => import('./commands/auth.ts'),

@@ -1,7 +1,7 @@
 /** fleetctl: the real surroundings, signals, the exit code. */
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
-import { type FlagValues, ioOf, runCommandLine } from '@cluster/cli'
+import { type FlagValues, ioOf, readPassword, runCommandLine } from '@cluster/cli'
 import { systemClock } from '@cluster/daemon/system'
 import type { Context } from './context.ts'
 import type { LocalFiles } from './files/local-files.ts'
@@ -69,6 +69,7 @@ const surroundings = (settings: FlagValues): Context => ({
   },
   runProgram: async (argv, signal) => (await computer()).runProgram(argv, signal),
   ask,
+  askPassword: (question) => (process.stdin.isTTY ? readPassword(question, io.stderr, process.stdin) : ask('')),
   signal: interruption.signal,
   openFleet,
 })

@@ -12,7 +12,7 @@ import { withMachineCells } from './print/machine-cell.ts'
  * @throws SettingsError, FleetApiError `fleet-api/invalid-endpoint`
  */
 export async function openFleet(
-  context: Pick<Context, 'io' | 'clock' | 'settings' | 'host' | 'signal'>,
+  context: Pick<Context, 'io' | 'clock' | 'settings' | 'host' | 'signal' | 'askPassword'>,
 ): Promise<FleetClient & AsyncDisposable> {
   const { settings } = context
   checkSettings(settings)
@@ -27,7 +27,7 @@ export async function openFleet(
     told.add(text)
   }
   if (others.length > 0) log(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
-  const options = { onWarning, tls, token: token?.trim() }
+  const options = { onWarning, tls, token: token?.trim(), login: await readLogin(context, first) }
   if (settings.text('tunnel') === '') return connectFleet({ endpoint: first, ...options })
   const tunnel = await (await import('./machines/tunnel.ts')).openTunnel(context, parseEndpoint(first))
   const shownAs = `${first} through ${settings.text('tunnel')}`
@@ -39,6 +39,20 @@ export async function openFleet(
       await tunnel[Symbol.asyncDispose]()
     },
   }
+}
+
+async function readLogin({ settings, askPassword }: Parameters<typeof openFleet>[0], endpoint: string) {
+  const [user, text] = [settings.text('user'), await readSetting(settings, 'password-file')]
+  if (user === '' && text === undefined) return undefined
+  if (user === '' || user.includes(':'))
+    throw new SettingsError('fleetctl/invalid-settings', '--user needs a name, without a password', {
+      hint: 'the password is asked for, or read from --password-file',
+    })
+  if (!endpoint.startsWith('https:'))
+    throw new SettingsError('fleetctl/invalid-settings', 'a password is sent only over https://', {
+      hint: 'name such an --endpoint, or leave out --user',
+    })
+  return { user, password: text?.replace(/\r?\n$/, '') ?? (await askPassword(`Password of ${user}: `)) }
 }
 
 /** Without a fleetd of its own to ask, a computer may have a store. */

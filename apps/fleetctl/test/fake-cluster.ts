@@ -211,7 +211,13 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
     setRoles: (name, roles, signal) =>
       request(`PUT access ${name} ${roles.join(' ')}`, signal, () => {
         const others = cluster.access.users.filter((user) => user.name !== name)
-        const users = roles.length === 0 ? others : [...others, { name, roles, hasToken: false }]
+        const users = roles.length === 0 ? others : [...others, { name, roles, hasToken: false, hasPassword: false }]
+        cluster.access = { ...cluster.access, users }
+        return 'done'
+      }),
+    setPassword: (name, _password, signal) =>
+      request(`PUT access ${name} password`, signal, () => {
+        const users = cluster.access.users.map((user) => (user.name === name ? { ...user, hasPassword: true } : user))
         cluster.access = { ...cluster.access, users }
         return 'done'
       }),
@@ -219,7 +225,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       request(`PUT access ${name} token`, signal, () => {
         const others = cluster.access.users.filter((user) => user.name !== name)
         const { roles = [] } = cluster.access.users.find((user) => user.name === name) ?? {}
-        cluster.access = { ...cluster.access, users: [...others, { name, roles, hasToken: true }] }
+        cluster.access = { ...cluster.access, users: [...others, { name, roles, hasToken: true, hasPassword: false }] }
         return { token: `${name}-0123456789` }
       }),
     brake: (signal) => request('GET brake', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.brake)),

@@ -148,6 +148,7 @@ export async function fleetctlWith(
       world.programs.push([...program])
       return await world.runProgram(program, signal)
     },
+    askPassword: async () => stdin,
     ask: async (question) => {
       io.stderr.write(question)
       if (stdin === 'interrupt') {

@@ -81,6 +81,7 @@ async function run(...argv: string[]) {
       async *readProcessLog() {},
     },
     runProgram: async () => 0,
+    askPassword: async () => '',
     ask: async () => '',
     signal: stop.signal,
     openFleet,

@@ -1,6 +1,6 @@
 /** Who changed what through the API, and who was refused: one JSON object a line, in a file that can be rotated at any time. */
 import { appendFileSync } from 'node:fs'
-import type { AuditEntry } from '@cluster/fleet'
+import { type AuditEntry, isRefusal } from '@cluster/fleet'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /** Of one user, or of all strangers together. Whoever is refused could else fill the disk. */
@@ -33,7 +33,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
   }
   return (entry) => {
     const { user, status } = entry
-    if (status !== 401 && status !== 403) return write(entry)
+    if (!isRefusal(status)) return write(entry)
     const count = countRefusal(user)
     if (count <= refusalsPerMinuteMax) write({ ...entry, path: excerpt(entry.path) })
     else if (count === refusalsPerMinuteMax + 1) write({ user, status, leftOut: 'all further refusals of this minute' })

@@ -107,7 +107,7 @@ function parseListener(
   const isSecure = scheme === 'https'
   if (isSecure && apiCertfile === '')
     throw invalid('there is no certificate for it', 'set api_certfile and api_keyfile')
-  // On the network, everybody has to say who he is: to the API by a certificate or a token, to the store by a certificate.
+  // On the network, everybody has to say who he is: to the API by a certificate or a secret, to the store by a certificate.
   const isGuarded = isSecure && (['listen', 'join_listen'].includes(option) || apiCafile !== '')
   if (!insecureAllowNetwork && !isGuarded) checkListener(address.value)
   return isSecure ? { ...address.value, isSecure } : address.value
@@ -219,7 +219,9 @@ export async function composeFleetd(
     for (const warning of await tlsWarnings(files, dialledNames(listeners), clock.nowMs())) log.warn(warning)
   }
   for (const { isSecure, ...listen } of listeners) {
-    const tls = isSecure === true ? await listenerTls(config) : undefined
+    // The authority in trust_dir makes no certificates for people: they come with a token or a password.
+    const admitsGuests = given.apiCafile === ''
+    const tls = isSecure === true ? { ...(await listenerTls(config)), admitsGuests } : undefined
     const listener = await serve(fleet.api, { listen, tls, access: accessOf(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })

@@ -7,6 +7,7 @@
 export { type Credentials, parseAuthorization } from './credentials.ts'
 export { type Decision, decide, type Principal, type Rules } from './decide.ts'
 export { type EtcdV2Access, etcdV2Rules, principalOf } from './etcd-v2.ts'
+export { createFailedLogins, type FailedLogins, sourceOf } from './failed-logins.ts'
 export { type FleetAccess, fleetRoleProblem, fleetRules } from './fleet.ts'
 export type { KeyAccess, Patterns, Permissions } from './permission.ts'
 export { type Role, type RoleChange, type RoleRefusal, updateRole } from './role.ts'

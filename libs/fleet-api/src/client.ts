@@ -116,8 +116,10 @@ export type FleetClient = {
   readonly accessRules: (signal?: AbortSignal) => Promise<FleetAccessRules | 'unsupported'>
   /** Whether these rules hold. */
   readonly switchAccess: (isOn: boolean, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Gives a user these roles in the place of those he has; none: removes him, and his token. */
+  /** Gives a user these roles in the place of those he has; none: removes him, with token and password. */
   readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done' | 'unsupported'>
+  /** Gives a user a password in the place of the one that he had. */
+  readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
   /** A new token for a user; the one that he had is no longer valid. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string } | 'unsupported'>
 }
@@ -289,6 +291,8 @@ export function createFleetClient(
           ? { method: 'DELETE', path: userPath(user), signal }
           : { method: 'PUT', path: userPath(user), body: renderGoJson({ roles }), signal },
       ),
+    setPassword: (user, password, signal) =>
+      oursDone({ method: 'PUT', path: userPath(user), body: renderGoJson({ password }), signal }),
     async newToken(user, signal) {
       const sent: FleetRequest = { method: 'PUT', path: userPath(user), body: renderGoJson({ token: true }), signal }
       const answer = await ours(sent, [200])

@@ -315,12 +315,19 @@ export const decodeEngine = (value: unknown): Result<FleetEngine, BadAnswer> => 
 const accessSchema = v.pipe(
   v.object({
     on: v.boolean(),
-    users: v.array(v.object({ name: v.string(), roles: v.array(v.string()), token: v.boolean() })),
+    users: v.array(
+      v.object({
+        name: v.string(),
+        roles: v.array(v.string()),
+        token: v.boolean(),
+        password: v.optional(v.boolean(), false),
+      }),
+    ),
   }),
   v.transform(
     ({ on, users }): FleetAccessRules => ({
       isOn: on,
-      users: users.map(({ token, ...user }) => ({ ...user, hasToken: token })),
+      users: users.map(({ token, password, ...user }) => ({ ...user, hasToken: token, hasPassword: password })),
     }),
   ),
 )
@@ -479,7 +486,12 @@ export const encodeCordons = (cordons: readonly FleetCordon[]): JsonValue => ({
 
 export const encodeAccessRules = ({ isOn, users }: FleetAccessRules): JsonValue => ({
   on: isOn,
-  users: users.map(({ name, roles, hasToken }) => ({ name, roles, token: hasToken })),
+  users: users.map(({ name, roles, hasToken, hasPassword }) => ({
+    name,
+    roles,
+    token: hasToken,
+    password: hasPassword,
+  })),
 })
 
 export const encodeBrake = (brake: FleetBrake): JsonValue =>

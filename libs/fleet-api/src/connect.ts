@@ -16,6 +16,8 @@ export type ConnectFleetOptions = FleetClientOptions & {
   readonly tls?: TlsOptions | undefined
   /** Shown to the daemon as a bearer token. Over plain HTTP it is not sent. */
   readonly token?: string | undefined
+  /** Shown in the place of a token, and also only over HTTPS. */
+  readonly login?: { readonly user: string; readonly password: string } | undefined
   /** Beyond it an answer is refused. Default 256 MiB: lists carry the whole text of every unit. */
   readonly answerBytesMax?: number | undefined
 }
@@ -31,13 +33,16 @@ export function connectFleet({
   timeoutMs = 10_000,
   tls,
   token,
+  login,
   answerBytesMax = 256 * 1024 * 1024,
   ...clientOptions
 }: ConnectFleetOptions): FleetClient & AsyncDisposable {
   const parsed = parseEndpoint(text)
   const endpoint = { ...parsed, text: shownAs ?? parsed.text }
   const http = createHttpClient(tls === undefined ? {} : { tls })
-  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, token })
+  const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
+  const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
+  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization })
   const client = createFleetClient(endpoint.text, transport, clientOptions)
   return { ...client, [Symbol.asyncDispose]: () => http[Symbol.asyncDispose]() }
 }
@@ -45,16 +50,16 @@ export function connectFleet({
 type Limits = {
   readonly timeoutMs: number
   readonly answerBytesMax: number
-  readonly token: string | undefined
+  readonly authorization: string | undefined
 }
 
 const httpTransport =
-  (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, token }: Limits): FleetTransport =>
+  (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, authorization }: Limits): FleetTransport =>
   async ({ method, path, body, signal }) => {
     // A unix socket needs some host name all the same; this is the one that the original sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers: [string, string][] = body === undefined ? [] : [['Content-Type', 'application/json']]
-    if (token !== undefined && base.startsWith('https:')) headers.push(['Authorization', `Bearer ${token}`])
+    if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])
     try {
       const answer = await http.fetch({
         url: `${base}${path}`,

@@ -171,6 +171,7 @@ export type FleetUser = {
   /** Such as `viewer` or `operator:web@*`. */
   readonly roles: readonly string[]
   readonly hasToken: boolean
+  readonly hasPassword: boolean
 }
 
 /** A line that a unit has logged, or that its machine has logged about it. An addition of ours. */

@@ -14,7 +14,7 @@ import { createPresence } from './agent/presence.ts'
 import { createPublisher } from './agent/publisher.ts'
 import { createSeenUnits } from './agent/seen-units.ts'
 import { stopAllUnits } from './agent/stop-all-units.ts'
-import type { AuditEntry } from './api/access.ts'
+import { type AuditEntry, loginsOf } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/routes.ts'
@@ -252,6 +252,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       createLogDesk({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
     certificates: options.certificates,
+    logins: loginsOf(registry, clock),
     agent: isAgent ? id : undefined,
     events,
     version,

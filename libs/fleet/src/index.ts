@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 export type { RecordStore } from './agent/local-record.ts'
-export type { AuditEntry } from './api/access.ts'
+export { type AuditEntry, isRefusal } from './api/access.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetConfig, type FleetMachine, type FleetOptions } from './fleet.ts'

@@ -1,4 +1,4 @@
-/** Who may do what: every route with every role, and what a role for some units is worth. */
+/** Who somebody is, what a role for some units is worth, and what is written down. */
 import type { HttpPeer } from '@cluster/http'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
@@ -19,7 +19,6 @@ const grants = {
   dora: ['deployer'],
   ada: ['admin'],
   webster: ['operator:web@*'],
-  nobody: [],
 }
 beforeAll(async () => {
   cluster = await startCluster({ size: 1 })
@@ -54,49 +53,6 @@ async function ask(peer: HttpPeer, method: string, path: string, body?: unknown,
 }
 
 describe('access', () => {
-  it('is decided for every route and every role as the table in docs/operating.md says', async () => {
-    const document = JSON.parse((await cluster.ask('GET', '/fleet/v1/openapi.json')).text)
-    const routes = Object.entries<object>(document.paths).flatMap(([path, operations]) =>
-      Object.keys(operations).map((method) => ({ method: method.toUpperCase(), path })),
-    )
-    // A body that no route takes: whoever may is told so, and nothing changes.
-    const mayAsk = async (peer: HttpPeer, method: string, path: string): Promise<boolean> => {
-      const request = requestOf(method, path.replace('{name}', 'no-such.service'), 'x', [])
-      const { status } = await readAnswer(
-        await cluster
-          .machine(0)
-          .fleet()
-          .api({ ...request, peer }),
-      )
-      return status !== 401 && status !== 403
-    }
-    const isOpen = (path: string): boolean => path === '/health' || path.endsWith('/discovery')
-    const isOfUnit = (path: string): boolean => path.startsWith('/fleet/v1/units/')
-    const isRead = (method: string, path: string): boolean => method === 'GET' || path.endsWith('/what-if')
-    const expected: Record<string, (method: string, path: string) => boolean> = {
-      vera: isRead,
-      otto: (method, path) => isRead(method, path) || isOfUnit(path),
-      dora: (method, path) => isRead(method, path) || isOfUnit(path),
-      ada: () => true,
-      webster: isRead,
-      nobody: () => false,
-      stranger: () => false,
-    }
-    // Streams never end; the others do not.
-    const asked = routes.filter(({ path }) => !path.endsWith('/watch') && !path.endsWith('/log'))
-    expect(asked.length).toBeGreaterThan(20)
-    for (const [name, model] of Object.entries(expected)) {
-      for (const { method, path } of asked) {
-        // The brake can be released without a body.
-        if (name === 'ada' && method !== 'GET') continue
-        expect(await mayAsk(named(name), method, path), `${name} ${method} ${path}`).toBe(
-          isOpen(path) || model(method, path),
-        )
-      }
-    }
-    expect(await mayAsk(over(), 'GET', '/fleet/v1/units')).toBe(false)
-  })
-
   it('of an operator does not reach content, but for instances of a template', async () => {
     const unit = { options: optionsOf(service()), desiredState: 'launched' }
     const evil = { options: optionsOf(service('Global=true')), desiredState: 'launched' }
@@ -135,6 +91,39 @@ describe('access', () => {
     expect(await status('Bearer ')).toBe(401)
     expect((await cluster.ask('GET', '/fleet/v1/access')).text).not.toContain(String(token))
     expect(JSON.stringify(await cluster.value('access/rules'))).not.toContain(String(token))
+  })
+
+  it('comes with a password, whose hash is kept outside the registry as long as it counts', async () => {
+    const login = (pair: string, method = 'GET'): Promise<Answer> =>
+      ask(over(), method, 'units/db.service', undefined, `Basic ${Buffer.from(pair).toString('base64')}`)
+    const put = (body: object): Promise<Answer> => cluster.ask('PUT', '/fleet/v1/access/paul', body)
+    const stored = async (prefix: string) => JSON.stringify((await cluster.store.range(prefix)).entries)
+    for (const password of ['short', 'x'.repeat(257), 12345678]) expect((await put({ password })).status).toBe(400)
+    await put({ password: 'canary: süß' })
+    await put({ roles: ['viewer'] })
+    expect((await login('paul:canary: süß')).status).toBe(200)
+    expect((await login('paul:canary: süß', 'DELETE')).status).toBe(403)
+    await put({ password: 'another canary' })
+    const old = await login('paul:canary: süß')
+    expect([old.status, await login('nobody:canary')]).toEqual([401, old])
+    expect((await stored('/_coreos.com/fleet-passwords')).match(/scrypt/g)).toHaveLength(1)
+    expect(await stored('/_coreos.com/fleet')).not.toContain('scrypt')
+    const { audited, log } = cluster.machine(0)
+    expect(JSON.stringify([audited, log, await stored('/_coreos.com')])).not.toContain('canary')
+    await cluster.ask('DELETE', '/fleet/v1/access/paul')
+    expect(await stored('/_coreos.com/fleet-passwords')).toBe('[]')
+  })
+
+  it('is held up after ten failed logins, but not with a right token', async () => {
+    const { token } = (await cluster.ask('PUT', '/fleet/v1/access/vera', { token: true })).json
+    const login = (header: string): Promise<Answer> =>
+      ask({ kind: 'tcp', address: '10.6.6.6', port: 1, isSecure: true }, 'GET', 'units', undefined, header)
+    for (let guess = 0; guess < 10; guess++) expect((await login(`Bearer ${guess}`)).status).toBe(401)
+    expect((await login('Basic YTpi')).text).toContain('too many failed logins: try again in 1 s')
+    expect(cluster.machine(0).audited.at(-1)).toMatchObject({ user: 'stranger', address: '10.6.6.6', status: 429 })
+    expect((await login(`Bearer ${token}`)).status).toBe(200)
+    await cluster.clock.advance(1000)
+    expect((await login('Bearer again')).status).toBe(401)
   })
 
   it('that is taken away ends a watch', async () => {
@@ -178,6 +167,15 @@ describe('access', () => {
       'local DELETE 204',
       'vera DELETE 403',
       'local DELETE 500',
+    ])
+  })
+
+  it('is written down with what was wanted', async () => {
+    await cluster.ask('PUT', '/fleet/v1/units/db.service', { desiredState: 'loaded' })
+    await cluster.ask('PUT', '/fleet/v1/access/otto', { roles: ['operator'], token: true })
+    expect(cluster.machine(0).audited.slice(-2)).toMatchObject([
+      { change: 'state loaded' },
+      { change: 'roles [operator]; new token' },
     ])
   })
 

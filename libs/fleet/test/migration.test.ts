@@ -47,6 +47,13 @@ async function restartOn({ clock }: TestCluster, machine: TestMachine, store: Mo
 const startsAndStops = ({ machines }: TestCluster): readonly string[] =>
   machines.flatMap(({ systemd }) => systemd.calls().filter((call) => /^(re)?(start|stop)/.test(call)))
 
+it('hashes of passwords come along, although they are outside the registry', async () => {
+  const { cluster, to, there } = await start()
+  await cluster.ask('PUT', '/fleet/v1/access/ann', { password: 'long enough' })
+  await copyState(there)
+  expect((await to.range(there.keyspace.passwords)).entries).toHaveLength(1)
+})
+
 it('machine by machine: no unit stops or starts, and what was submitted meanwhile runs at the end', async () => {
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)

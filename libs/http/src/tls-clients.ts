@@ -74,6 +74,7 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
   }
   const admit = (socket: TLSSocket): void => {
     const chain = chainFrom(socket)
+    if (chain.length === 0 && given.admitsGuests === true) return
     const verdict = judge(socket, chain)
     if (verdict.kind === 'refused') {
       refuse(socket, verdict.refusal)

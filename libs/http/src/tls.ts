@@ -14,6 +14,8 @@ export type TlsOptions = {
   readonly crl?: string
   /** For listeners: clients need no certificate, and `ca` is for connections of our own. */
   readonly admitsEverybody?: boolean
+  /** For listeners: clients may come without a certificate. One that is shown is checked. */
+  readonly admitsGuests?: boolean
   /** For clients: the connection is encrypted, but whoever answers is believed. */
   readonly trustsEverybody?: boolean
   /** For a listener: take only certificates that are for servers as well (profiles `peer` and `member`). */

@@ -215,6 +215,16 @@ it("fleetd's API shows it the units, but no log of another machine, and changes 
   expect(await api('POST', 'store')).toBe(403)
 })
 
+it('a person logs in to a member with a password, of which an agent sees nothing', async () => {
+  await member.fleetctl(['auth', 'password', 'ann'], 'my canary\n')
+  await unixRequest(member.socket, { method: 'PUT', path: '/fleet/v1/access/ann', body: '{"roles":["viewer"]}' })
+  const list = [`--endpoint=https://127.0.0.1:${apiPort}`, `--ca-file=${member.home}/trust/ca.crt`, 'list-units']
+  expect((await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout).toContain('db.service')
+  expect((await worker.fleetctl(list)).stderr).toContain('a client certificate, a token or a password is needed')
+  expect((await owner('GET', 'FLEET-passwords')).body).toContain('scrypt')
+  expect((await thief('GET', 'FLEET?recursive=true')).body + member.log()).not.toMatch(/scrypt|canary/)
+})
+
 it('a password opens the keys of its user, and only while auth is enabled', async () => {
   expect(await statusOf('PUT', '/app/a', '', { auth: 'app:word' })).toBe(401)
   await owner('PUT', '/v2/auth/roles/app', '{"role":"app","permissions":{"kv":{"write":["/app/*"]}}}')

@@ -3,7 +3,7 @@ import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
 import { exitCodes, outputForm, printJson } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { visibleText } from '@cluster/prelude'
-import { defaultFleetSuffix } from '@cluster/unit-file'
+import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
@@ -53,8 +53,17 @@ export const run: RunCommand = async (context, { args, flags }) => {
         else io.stdout.write(`${made.token}\n`)
         return exitCodes.done
       }
-      case 'can-i':
-        return explain(context, rules, { user, roles: before, asked: others, isJson })
+      case 'password': {
+        if (others.length > 0)
+          return usage(context, 'Name only the user. The password is asked for, or read from stdin')
+        await fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), signal)
+        return say(`${user} has a new password.`)
+      }
+      case 'can-i': {
+        // Before "auth on", only certificates may do everything.
+        const holds = rules.isOn || known?.hasToken === true || known?.hasPassword === true
+        return await explain(context, { user, roles: before, holds, asked: others, isJson })
+      }
       default:
         return usage(context, `There is no "auth ${word}"\nExample: fleetctl auth grant ${user} viewer`)
     }
@@ -71,9 +80,10 @@ function usage({ io }: FleetContext, text: string): number {
 function list({ io }: FleetContext, { isOn, users }: FleetAccessRules, isJson: boolean): number {
   if (isJson) printJson(io, { on: isOn, users })
   else {
-    for (const { name, roles, hasToken } of users) {
+    for (const { name, roles, hasToken, hasPassword } of users) {
       const rights = visibleText(roles.join(', ')) || '-'
-      io.stdout.write(`${visibleText(name)}\t${rights}${hasToken ? '\thas a token' : ''}\n`)
+      const has = `${hasToken ? '\thas a token' : ''}${hasPassword ? '\thas a password' : ''}`
+      io.stdout.write(`${visibleText(name)}\t${rights}${has}\n`)
     }
     io.stderr.write(
       isOn
@@ -94,23 +104,39 @@ const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
 type Question = {
   readonly user: string
   readonly roles: readonly string[]
+  /** Whether roles decide for this user. */
+  readonly holds: boolean
   readonly asked: readonly string[]
   readonly isJson: boolean
 }
 
-function explain(context: FleetContext, rules: FleetAccessRules, { user, roles, asked, isJson }: Question): number {
+async function explain(context: FleetContext, { user, roles, holds, asked, isJson }: Question): Promise<number> {
   const [verb = '', what] = asked
   const access = accessOf(verb, what)
   if (access === undefined) {
     const example = `Example: fleetctl auth can-i ${user} stop web@1.service`
     return usage(context, `Say one of ${Object.values(verbs).flat().join(', ')}, and what to do it with\n${example}`)
   }
-  const { kind, rule } = decide({ kind: 'user', name: user, roles }, access, fleetRules)
-  const isAllowed = kind === 'allow' || !rules.isOn
-  const why = rules.isOn ? rule : 'roles do not hold; see "fleetctl auth on"'
+  const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
+  const { kind, rule } = decide(
+    { kind: 'user', name: user, roles },
+    isRun ? { ...access, action: 'run' } : access,
+    fleetRules,
+  )
+  const isAllowed = kind === 'allow' || !holds
+  const why = holds ? rule : 'roles do not hold; see "fleetctl auth on"'
   if (isJson) printJson(context.io, { allowed: isAllowed, rule: why })
   else context.io.stdout.write(`${isAllowed ? 'yes' : 'no'}: ${why}\n`)
   return isAllowed ? exitCodes.done : exitCodes.failed
+}
+
+/** Whoever may run such an instance may also make and remove it. */
+async function followsTemplate({ fleet, signal }: FleetContext, unit: string): Promise<boolean> {
+  const { isInstance = false, template = '' } = parseFleetName(unit) ?? {}
+  const original = isInstance ? await fleet.getUnit(template, signal) : undefined
+  if (original === undefined) return false
+  const { options } = (await fleet.getUnit(unit, signal)) ?? original
+  return JSON.stringify(options) === JSON.stringify(original.options)
 }
 
 function accessOf(verb: string, what: string | undefined): FleetAccess | undefined {

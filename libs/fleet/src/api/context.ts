@@ -5,6 +5,7 @@ import type { LogDesk } from '../log-desk.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ChangeFeed } from './change-feed.ts'
+import type { Logins } from './logins.ts'
 
 /** The certificates of machines, as far as this one knows them. */
 export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCertificate[]>
@@ -27,6 +28,9 @@ export type ApiContext = {
   /** Wall-clock time, in milliseconds since 1970. */
   readonly nowMs: () => number
   readonly events: FleetEvents
+  readonly logins: Logins
+  /** Tells the audit log what this request wants, where method and path do not say it. Never a secret. */
+  readonly noteChange?: ((change: string) => void) | undefined
   /** What changes; absent where only the store is there, and no daemon. */
   readonly feed?: ChangeFeed | undefined
   readonly logs?: LogDesk | undefined

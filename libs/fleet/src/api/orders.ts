@@ -18,12 +18,13 @@ const attemptsMax = 10
 
 /** The body is `{"kind":"restart"}`, with `machineID` for one machine only; the answer has the order's ID. */
 export async function orderUnit(
-  { registry, nowMs }: ApiContext,
+  { registry, nowMs, noteChange }: ApiContext,
   request: HttpRequest,
   name: string,
 ): Promise<HttpResponse> {
   const asked = readOrder(await readText(request.body, { sizeBytesMax: 64 * 1024 }))
   if (!asked.ok) return refused(asked.error)
+  noteChange?.(asked.value.kind)
   if (!canExist(name)) return noSuchUnit()
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await registry.readUnit(name, request.signal)

@@ -14,6 +14,7 @@ import {
   deleteUser,
   denied,
   type Guard,
+  isRefusal,
   listAccess,
   nameOf,
   onlyAgent,
@@ -167,12 +168,12 @@ const about: Readonly<Record<NameOf<(typeof routes)[number]>, RouteAbout>> = {
   'GET /fleet/v1/access': { summary: 'Who may do what', gives: 'AccessRules' },
   'PUT /fleet/v1/access': { summary: 'Whether these rules hold', takes: 'AccessSwitch' },
   'PUT /fleet/v1/access/{name}': {
-    summary: 'Give a user roles, or a new token',
+    summary: 'Give a user roles, a password, or a new token',
     takes: 'UserChange',
     gives: 'UserToken',
     also: [204],
   },
-  'DELETE /fleet/v1/access/{name}': { summary: 'Take all roles and the token from a user' },
+  'DELETE /fleet/v1/access/{name}': { summary: 'Take all roles, the token and the password from a user' },
   'GET /fleet/v1/openapi.json': { summary: 'This description', gives: 'application/json' },
 }
 
@@ -233,14 +234,19 @@ async function answerGuarded(
     rule = onlyAgent
     return errorAnswer(403, onlyAgent)
   }
-  const allowed = async (): Promise<HttpResponse> => guard(needed) ?? (await answer(options, request, name, guard))
+  let change: string | undefined
+  const noteChange = (text: string): void => {
+    change = text
+  }
+  const allowed = async (): Promise<HttpResponse> =>
+    guard(needed) ?? (await answer({ ...options, noteChange }, request, name, guard))
   const given = await allowed().catch((error: unknown) => failed(error, request, options.events))
   const { method, path, peer } = request
   // What failed half way, or while the client hung up, may have been done all the same.
   const mayBeDone = needed.action !== 'read' && (given.status < 400 || given.status >= 500)
-  if (given.status === 401 || given.status === 403 || mayBeDone) {
+  if (isRefusal(given.status) || mayBeDone) {
     const address = peer.kind === 'tcp' ? peer.address : undefined
-    options.audit?.({ user: nameOf(caller), address, method, path, status: given.status, rule })
+    options.audit?.({ user: nameOf(caller), address, method, path, change, status: given.status, rule })
   }
   return given
 }

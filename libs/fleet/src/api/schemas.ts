@@ -54,7 +54,14 @@ export type SchemaName =
 export const schemas: Readonly<Record<SchemaName, JsonValue>> = {
   AccessRules: object({
     'on!': about(flag, 'Off: whoever can reach the API may do everything'),
-    'users!': listOf(object({ 'name!': text, 'roles!': listOf(text), 'token!': about(flag, 'Whether there is one') })),
+    'users!': listOf(
+      object({
+        'name!': text,
+        'roles!': listOf(text),
+        'token!': about(flag, 'Whether there is one'),
+        'password!': about(flag, 'Whether there is one'),
+      }),
+    ),
   }),
   AccessSwitch: object({ 'on!': flag }),
   Brake: object({
@@ -175,6 +182,7 @@ export const schemas: Readonly<Record<SchemaName, JsonValue>> = {
   UnitOption: object({ name: text, section: text, value: text }),
   UserChange: object({
     roles: about(listOf(text), 'All roles of the user, such as viewer or operator:web@*'),
+    password: about(text, 'A new password of 8 to 256 characters'),
     token: about(flag, 'Make a new token'),
   }),
   UserToken: object({ 'token!': about(text, 'Shown this once') }),

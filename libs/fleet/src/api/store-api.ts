@@ -6,6 +6,7 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { createEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
+import { loginsOf } from './access.ts'
 import { createApi } from './routes.ts'
 
 export type StoreApiOptions = {
@@ -29,6 +30,7 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     policy: defaultPolicy,
     nowMs: clock.nowMs,
     events: { ...createEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
+    logins: loginsOf(registry, clock),
     version,
     isServing: () => true,
     trouble: () => undefined,

@@ -102,7 +102,9 @@ export async function putUnit(
   const asked = readUnitRequest(name, await readText(request.body, { sizeBytesMax: bodyBytesMax }))
   if (!asked.ok) return refused(asked.error)
   const stored = await context.registry.readUnit(name, request.signal)
-  const { options } = asked.value
+  const { options, targetState } = asked.value
+  const state = `state ${targetState.slice(0, 20) || 'not given'}`
+  context.noteChange?.(state)
   if (options.length === 0) {
     if (stored === undefined) return errorAnswer(409, 'unit does not exist and options field empty')
     return retarget(context, request, name, asked.value)
@@ -110,6 +112,7 @@ export async function putUnit(
   const content = checkContent(name, options)
   if (!content.ok) return refused(content.error)
   if (stored?.units.get(name)?.hash === content.value.hash) return retarget(context, request, name, asked.value)
+  context.noteChange?.(`${state}; content ${content.value.hash}`)
   const refusal = await guardContent(guard, context.registry, name, content.value.hash)
   if (refusal !== undefined) return refusal
   return store(context, request, asked.value, content.value, stored !== undefined)

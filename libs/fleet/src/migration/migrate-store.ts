@@ -7,7 +7,7 @@ import { isBelow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { heldEngineVersion } from '../registry/codec.ts'
+import { decodeAccess, heldEngineVersion } from '../registry/codec.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import { planCopy } from './plan-copy.ts'
 
@@ -183,8 +183,11 @@ async function compare({ from, to, keyspace, prefixes }: Migration, signal: Abor
     const { entries } = await store.range(prefix, signal)
     return prefix === keyspace.prefix ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
   }
+  // Only if there are any: the store's user may have no right to them.
+  const { users } = decodeAccess((await from.get(keyspace.access, signal))?.value)
+  const passwords = [...users.values()].some(({ passwordId }) => passwordId !== undefined) ? [keyspace.passwords] : []
   return Promise.all(
-    [keyspace.prefix, ...prefixes].map(async (prefix) => {
+    [keyspace.prefix, ...passwords, ...prefixes].map(async (prefix) => {
       const [source, target] = await Promise.all([read(from, prefix), read(to, prefix)])
       return { entries: source.length, plan: planCopy(source, target) }
     }),

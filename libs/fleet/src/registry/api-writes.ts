@@ -48,7 +48,13 @@ export type ApiWrites = {
   readonly setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) => Promise<void>
   /** Lets units leave these lost machines for ten minutes at most. */
   readonly releaseBrake: (machines: readonly string[], signal?: AbortSignal) => Promise<void>
-  /** @param change may be called again, with what somebody else has written meanwhile */
+  /** Keeps the hash of a password. It counts once `changeAccess` gives its ID to a user. */
+  readonly addPassword: (id: string, hash: string) => Promise<void>
+  /**
+   * Also removes the hashes of passwords that the change ends.
+   *
+   * @param change may be called again, with what somebody else has written meanwhile
+   */
   readonly changeAccess: (change: (rules: AccessRules) => AccessRules, signal?: AbortSignal) => Promise<void>
 }
 
@@ -122,12 +128,21 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
       const value = encodeBrakeRelease({ machines })
       await kv.put(keyspace.brakeRelease, value, { ttlSeconds: releaseTtlSeconds, signal })
     },
+    async addPassword(id, hash) {
+      await kv.put(keyspace.password(id), hash)
+    },
     async changeAccess(change, signal) {
-      let isWritten = false
-      while (!isWritten) {
+      for (;;) {
         const value = (await kv.get(keyspace.access, signal))?.value
         const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)
-        isWritten = (await kv.put(keyspace.access, encodeAccess(change(decodeAccess(value))), { onlyIf, signal })).ok
+        const before = decodeAccess(value)
+        const after = change(before)
+        if (!(await kv.put(keyspace.access, encodeAccess(after), { onlyIf, signal })).ok) continue
+        for (const [name, { passwordId: id }] of before.users) {
+          if (id !== undefined && after.users.get(name)?.passwordId !== id)
+            await kv.delete(keyspace.password(id), { signal })
+        }
+        return
       }
     },
   }

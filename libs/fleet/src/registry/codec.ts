@@ -73,13 +73,17 @@ export type AccessUser = {
   readonly roles: readonly string[]
   /** SHA-256 of the user's token, in hex digits. */
   readonly tokenHash?: string | undefined
+  /** Names the key with the hash of the user's password. Each password has a new one. */
+  readonly passwordId?: string | undefined
 }
 
 /** The value of `access/rules`. */
 export const encodeAccess = ({ isOn, users }: AccessRules): string =>
   renderGoJson({
     on: isOn,
-    users: Object.fromEntries([...users].map(([name, { roles, tokenHash }]) => [name, { roles, tokenHash }])),
+    users: Object.fromEntries(
+      [...users].map(([name, { passwordId, roles, tokenHash }]) => [name, { passwordId, roles, tokenHash }]),
+    ),
   })
 
 /** Without a value, access is not limited. With one that cannot be read, it is: nobody has a role. */
@@ -88,8 +92,15 @@ export function decodeAccess(value: string | undefined): AccessRules {
   const fields = readFields(value)
   if (!fields.ok) return { isOn: true, users: new Map() }
   const users = Object.entries(objectOr(fields.value.get('users'))).map(([name, stored]): [string, AccessUser] => {
-    const { roles, tokenHash } = objectOr(stored)
-    return [name, { roles: linesOr(roles) ?? [], tokenHash: typeof tokenHash === 'string' ? tokenHash : undefined }]
+    const { roles, tokenHash, passwordId } = objectOr(stored)
+    return [
+      name,
+      {
+        roles: linesOr(roles) ?? [],
+        tokenHash: typeof tokenHash === 'string' ? tokenHash : undefined,
+        passwordId: /^[0-9a-f]{32}$/.exec(lineOr(passwordId))?.[0],
+      },
+    ]
   })
   return { isOn: fields.value.get('on') !== false, users: new Map(users) }
 }

@@ -82,6 +82,9 @@ export type Keyspace = {
   readonly slices: Key
   readonly slice: (machine: string) => Key
   readonly notice: (machine: string) => Key
+  /** Not under the prefix, which agents read: hashes of passwords. */
+  readonly passwords: Key
+  readonly password: (id: string) => Key
   readonly parse: (key: Key) => KeyMeaning
 }
 
@@ -124,6 +127,8 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
     slices: `${prefix}-slices`,
     slice: (machine) => `${prefix}-slices/${machine}`,
     notice: (machine) => `${prefix}-slices/${machine}/notice`,
+    passwords: `${prefix}-passwords`,
+    password: (id) => `${prefix}-passwords/${id}`,
     parse: (key) => (key.startsWith(`${base}/`) ? meaningOf(key.slice(base.length + 1).split('/')) : unknown),
   }
 }

@@ -22,6 +22,8 @@ export type Registry = {
   /** The key of a machine as it stands now; `undefined`: the machine is not listed. */
   readonly readMachine: (machine: string, signal?: AbortSignal) => Promise<KvEntry | undefined>
   readonly readAccess: (signal?: AbortSignal) => Promise<AccessRules>
+  /** Empty: there is none. */
+  readonly readPasswordHash: (id: string) => Promise<string>
   readonly api: ApiWrites
   readonly engine: EngineWrites
   readonly agent: AgentWrites
@@ -61,6 +63,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     },
     readMachine: (machine, signal) => kv.get(keyspace.machine(machine), signal),
     readAccess: async (signal) => decodeAccess((await kv.get(keyspace.access, signal))?.value),
+    readPasswordHash: async (id) => (await kv.get(keyspace.password(id)))?.value ?? '',
     api: createApiWrites(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, { hasLegacyStates }),

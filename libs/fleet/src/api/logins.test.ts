@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest'
+import { createLogins, type Login } from './logins.ts'
+
+function start() {
+  const state = { nowMs: 0, hashes: 0 }
+  const logins = createLogins({
+    monotonicMs: () => state.nowMs,
+    compare: async ({ password }) => {
+      state.hashes += 1
+      if (String(password) === 'trouble') throw new Error('the store is away')
+      return String(password) === 'right'
+    },
+  })
+  const login = (host: number, user: string, password: string): Promise<Login> =>
+    logins.tryPassword({ address: `10.0.0.${host}`, user, password: Buffer.from(password), passwordId: user })
+  return { state, login }
+}
+const atOnce = (count: number, one: (at: number) => Promise<Login>) =>
+  Promise.all(Array.from({ length: count }, (_, at) => one(at)))
+const heldUp = { waitMs: 1000 }
+
+it('a right password is hashed once', async () => {
+  const { state, login } = start()
+  expect(new Set(await atOnce(20, () => login(1, 'ann', 'right')))).toEqual(new Set(['right']))
+  expect(state.hashes).toBe(1)
+})
+
+it('an address gets ten guesses, however many it sends at once, and holds up no other', async () => {
+  const { state, login } = start()
+  await atOnce(500, (at) => login(1, `user${at}`, 'guess'))
+  expect(state.hashes).toBe(10)
+  expect([await login(1, 'ann', 'right'), await login(2, 'ann', 'right')]).toEqual([heldUp, 'right'])
+  state.nowMs = 1000
+  expect(await login(1, 'ann', 'right')).toBe('right')
+})
+
+it('many addresses get ten guesses for one user, who still gets in where he was before', async () => {
+  const { state, login } = start()
+  await login(200, 'ann', 'right')
+  await atOnce(30, (at) => login(at, 'ann', 'guess'))
+  expect(state.hashes).toBe(11)
+  expect([await login(201, 'ann', 'right'), await login(200, 'ann', 'right')]).toEqual([heldUp, 'right'])
+})
+
+it('a remembered password cannot be guessed faster', async () => {
+  const { login } = start()
+  await login(1, 'ann', 'right')
+  expect((await atOnce(11, (at) => login(1, 'ann', at < 10 ? 'guess' : 'right'))).slice(9)).toEqual(['wrong', heldUp])
+})
+
+it('a comparison that fails counts for nothing, and the next one takes place', async () => {
+  const { login } = start()
+  for (let turn = 0; turn < 40; turn++) await expect(login(1, 'ann', 'trouble')).rejects.toThrow('away')
+  expect(await login(1, 'ann', 'right')).toBe('right')
+})
