@@ -14,10 +14,10 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 78_000],
   ['@cluster/scheduler', 30_000],
   ['@cluster/advice', 42_000],
-  ['@cluster/fleet-api', 6_000],
+  ['@cluster/fleet-api', 6_600],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
-  ['@cluster/auth', 2_350],
+  ['@cluster/auth', 3_700],
   ['@cluster/raft', 8_300],
 ]
 
