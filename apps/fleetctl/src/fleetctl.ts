@@ -724,14 +724,17 @@ const commands: readonly Command<Context>[] = [
     ...access,
     name: 'cluster',
     summary: 'Make this machine the first of a cluster, let it join one, or replace the authority',
-    usage: 'cluster init ADDRESS | join [ADDRESS] [--store] | rotate-ca',
+    usage: 'cluster init [ADDRESS] | join [ADDRESS] [--store] | rotate-ca',
     description:
       'Makes certificates for this machine, and writes them and the configuration of fleetd. Needs root; start fleetd next.\n' +
       '"init" also makes the authority of the cluster. "join" reads a token, as "token create" prints it.\n' +
-      'ADDRESS is where other machines reach this one; "join" needs it only if there are several.\n' +
+      'ADDRESS is where other machines reach this one; name it if there are several.\n' +
       'The store is on the first machine, and on those that join with --store. Have one or three of them.\n' +
       '"rotate-ca" gives the running cluster a new authority, and each machine a new certificate. Run it on the first machine.',
-    examples: [example('cluster init 10.0.0.11', 'The first machine, and the address at which others reach it')],
+    examples: [
+      example('cluster init', 'The first machine'),
+      example('cluster init 10.0.0.11', 'The same, on this one of its addresses'),
+    ],
     flags: {
       ...clusterFiles,
       'machine-id': text('ID', 'If fleetd is told another ID than that in /etc/machine-id'),

@@ -11,6 +11,7 @@ import {
   systemClock,
   systemRandom,
 } from '@cluster/daemon'
+import { findPublicIp } from '@cluster/daemon/system'
 import {
   checkListener,
   createFleet,
@@ -43,7 +44,6 @@ import { createJoinPort, type JoinPortOptions } from './join-port.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { isOnlyAgent } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
-import { findPublicIp } from './public-ip.ts'
 import { createRecordFile } from './record-file.ts'
 import { choosePeer, type StorePeers } from './store-peers.ts'
 import type { Trust } from './trust.ts'

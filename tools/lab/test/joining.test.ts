@@ -19,6 +19,9 @@ const machine = (number: number) => machineIn(folder, number)
 it('machines join by a token, get new certificates and a new authority while they run, and are shut out', async () => {
   const [first, second, third] = [machine(1), machine(2), machine(3)]
   const port = await threeFreePorts()
+  const elsewhere = await first.fleetctl(['cluster', 'init', '192.0.2.77', ...first.machineId])
+  expect([elsewhere.exit, elsewhere.stderr]).toEqual([1, expect.stringContaining('is not an address of this machine')])
+  expect(existsSync(first.config)).toBe(false)
   const made = await first.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(port), ...first.machineId])
   expect(made).toMatchObject({ exit: 0, stderr: '' })
   expect(statSync(join(first.home, 'trust/authority/ca.key')).mode & 0o777).toBe(0o400)

@@ -15,21 +15,20 @@ import {
   writeCertificates,
 } from '../machines/cluster-files.ts'
 import { askToJoin, storeMembers } from '../machines/join-cluster.ts'
+import { ownAddress } from '../machines/own-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
 
 export const run = async (context: Context, invocation: Invocation): Promise<number> => {
   const [word, address, ...others] = invocation.args
   try {
-    if (word === 'init' && address !== undefined && others.length === 0) return await init(context, invocation, address)
+    if (word === 'init' && others.length === 0) return await init(context, invocation, address)
     if (word === 'join' && others.length === 0) return await join(context, invocation, address)
     if (word === 'rotate-ca' && address === undefined) return await rotateAuthority(context, invocation.flags)
   } catch (error) {
     return printFailure(context, `Error with "cluster ${word}": `, forRoot(error))
   }
-  context.io.stderr.write(
-    'Say init and the address of this machine, join, or rotate-ca\nExample: fleetctl cluster init 10.0.0.11\n',
-  )
+  context.io.stderr.write('Say init, join or rotate-ca\nExample: fleetctl cluster init\n')
   return exitCodes.usage
 }
 
@@ -47,9 +46,7 @@ function urlsAt(address: string, firstPort: number) {
 const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
   conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
-async function init(context: Context, { flags }: Invocation, address: string): Promise<number> {
-  const { client, peer, joins } = urlsAt(address, flags.number('port'))
-  if (!URL.canParse(client)) throw new SettingsError('fleetctl/invalid-settings', `"${address}" is not an address`)
+async function init(context: Context, { flags }: Invocation, given?: string): Promise<number> {
   const [folders, machine, conf] = [
     foldersOf(flags),
     await machineIdOf(context, flags),
@@ -60,6 +57,8 @@ async function init(context: Context, { flags }: Invocation, address: string): P
       hint: `see trust_dir in ${flags.text('config')}`,
     })
   conf.refuse(writtenKeys)
+  const address = await ownAddress(given ?? conf.get('public_ip'))
+  const { client, peer, joins } = urlsAt(address, flags.number('port'))
   const { request } = await requestFor(machine, folders)
   const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {
     if (!isClusterError(error, 'pki/exists')) throw error
@@ -79,8 +78,8 @@ async function init(context: Context, { flags }: Invocation, address: string): P
     ...auditLogOf(conf, folders),
   })
   context.io.stdout.write(
-    'This is the first machine of a new cluster. Start it, then let others join:\n' +
-      '  systemctl enable --now fleetd\n  fleetctl token create\n',
+    `This is the first machine of a new cluster, at ${address}. Start it, and print the line for the next two:\n` +
+      '  systemctl enable --now fleetd\n  fleetctl token create --store\n',
   )
   return exitCodes.done
 }

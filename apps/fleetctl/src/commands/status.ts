@@ -21,9 +21,11 @@ export const run: RunCommand = async (context, invocation) => {
   const { io } = context
   if (invocation.args.length === 0) {
     const form = invocation.flags.text('output') === 'json' ? 'json' : 'text'
-    return await printClusterStatus(context, form).catch((error: unknown) =>
-      printFailure(context, 'Error asking the cluster: ', error),
-    )
+    return await printClusterStatus(context, form).catch((error: unknown) => {
+      const exitCode = printFailure(context, 'Error asking the cluster: ', error)
+      if (exitCode === exitCodes.failed) io.stderr.write('To find out why: fleetctl doctor\n')
+      return exitCode
+    })
   }
   let named: NamedUnits
   try {

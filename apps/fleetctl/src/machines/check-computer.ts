@@ -98,6 +98,7 @@ async function checkDisk({ freeBytes }: Computer): Promise<readonly CheckedPart[
 async function checkFleetd({ askFleetd }: Computer): Promise<CheckedPart> {
   const machines = await askFleetd()
   if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${counted(machines, 'machine')}`)
-  const hint = 'systemctl status fleetd; as another user than root, you need the group fleet'
+  const hint =
+    'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
   return { about: 'fleetd', state: 'error', message: machines.message, hint }
 }

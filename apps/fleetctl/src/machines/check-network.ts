@@ -95,7 +95,7 @@ async function dial({ ask }: Computer, url: string, path: string, tls: TlsOption
 
 function explainSilence(url: string, error: Error): CheckedPart {
   const { host, hostname, port } = new URL(url)
-  const message = `${url} does not answer: ${error.message}`
+  const message = error.message.includes(host) ? error.message : `${url} does not answer: ${error.message}`
   const fault = (about: CheckedPart['about'], hint: string): CheckedPart => ({ about, state: 'error', message, hint })
   switch (isClusterError(error) ? error.code : '') {
     case 'http/connect-timeout':

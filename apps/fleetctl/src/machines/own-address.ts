@@ -1,0 +1,25 @@
+/** The address at which other machines reach this one. It goes into certificates, so a wrong one is hard to take back. */
+import { lookup } from 'node:dns/promises'
+import { networkInterfaces } from 'node:os'
+import { findPublicIp } from '@cluster/daemon/system'
+import { SettingsError } from '../print/failure.ts'
+
+/**
+ * @param given an address or a name; undefined: the address on the way out
+ * @throws SettingsError if fleetd could not listen there
+ */
+export async function ownAddress(given: string | undefined): Promise<string> {
+  const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  const outer = own.flatMap(({ internal, scopeid, address }) => (internal || scopeid ? [] : [address]))
+  const refusal = (message: string): SettingsError =>
+    new SettingsError('fleetctl/invalid-settings', message, {
+      hint: `nothing was changed; name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`,
+    })
+  const chosen = given || (await findPublicIp()) || (outer.length === 1 ? outer[0] : undefined)
+  if (chosen === undefined) throw refusal('this machine has no default route that tells its address')
+  const { address } = await lookup(chosen).catch(() => ({ address: '' }))
+  // Debian gives a machine's own name the address 127.0.1.1, which no other machine reaches.
+  if (address === '127.0.1.1' && chosen !== address) throw refusal(`"${chosen}" stands for ${address} here`)
+  if (address.startsWith('127.') || own.some((one) => one.address === address.toLowerCase())) return chosen
+  throw refusal(`"${chosen}" is not an address of this machine`)
+}
