@@ -1,12 +1,12 @@
 /** Ports for programs that must be told theirs before they start. */
-import { createServer } from 'node:net'
+import { createServer, type ListenOptions, type Server } from 'node:net'
 
 /** Below those that the kernel hands out by itself, so that no connection takes one between the look and the use. */
 const [first, count] = [10_000, 22_000]
 /** Processes that run side by side have neighbouring numbers; each begins at a place of its own. */
 let next = process.pid * 64
 
-/** A port that nobody listens on at the address, and that this process has not given out before. */
+/** A port that nobody listens on at the address, and that no process has been given before. */
 export async function freePort(address = '127.0.0.1'): Promise<number> {
   for (let tries = 0; tries < count; tries += 1) {
     next += 1
@@ -28,13 +28,23 @@ export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
   throw new Error(`no three ports in a row are free on ${address}`)
 }
 
-function isFree(port: number, address: string): Promise<boolean> {
+async function isFree(port: number, host: string): Promise<boolean> {
+  // Recorded scripts name these as ports on which nobody listens.
+  if (port >= 21_990 && port <= 21_999) return false
+  // Seconds may pass until a program listens. This name keeps other tests off the port for as long as this process lives.
+  if (process.platform === 'linux' && !(await listen({ path: `\0cluster-test-port-${port}` }))?.unref()) return false
+  const server = await listen({ port, host })
+  return server !== undefined && new Promise((resolve) => server.close(() => resolve(true)))
+}
+
+/** Undefined: somebody else listens there. */
+function listen(where: ListenOptions): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'EADDRINUSE') resolve(false)
+      if (error.code === 'EADDRINUSE') resolve(undefined)
       else reject(error)
     })
-    server.listen(port, address, () => server.close(() => resolve(true)))
+    server.listen(where, () => resolve(server))
   })
 }
