@@ -111,7 +111,7 @@ describe('a refusal', () => {
     await using store = await startFakeStore()
     store.answers.set('PUT /v2/auth/enable', [409, '{"message":"auth: already enabled"}'])
     store.answers.set('GET /v2/auth/roles', [401, '{"message":"Insufficient credentials"}'])
-    store.answers.set('POST /v2/members', [401, '{"message":"Insufficient credentials"}'])
+    store.answers.set('POST /v2/members?learner=true', [401, '{"message":"Insufficient credentials"}'])
     const { url } = store
     expect((await run(['auth', 'enable'], { url })).stderr).toBe('auth: already enabled\n')
     expect((await run(['role', 'list'], { url })).stderr).toBe('unexpected status code 401\n')
@@ -302,7 +302,7 @@ describe('S2: what the server says of itself', () => {
 
   it('is printed for a member that it does not take', async () => {
     await using store = await startFakeStore()
-    store.answers.set('POST /v2/members', [500, '{"message":"this server runs as one member"}'])
+    store.answers.set('POST /v2/members?learner=true', [500, '{"message":"this server runs as one member"}'])
     expect(await run(['member', 'add', 'b', 'http://b:2380'], { url: store.url })).toEqual({
       exit: 1,
       stdout: '',

@@ -9,9 +9,11 @@ import { fromReplicaError, KvServerError } from './errors.ts'
 import type { JoinedCluster } from './join-cluster.ts'
 import {
   addMemberCommand,
+  buryMemberCommand,
   clusterIdOf,
   clusterVersionCommand,
   clusterVersionOf,
+  isRemovedMember,
   memberIdOf,
   publishMemberCommand,
   readMember,
@@ -19,6 +21,7 @@ import {
   removeMemberCommand,
   updateMemberCommand,
 } from './membership.ts'
+import { commit } from './replica/commit.ts'
 import type { Replica } from './replica/replica.ts'
 
 /** What a member is told of itself. Peer URLs and token only matter when the data directory is new. */
@@ -49,7 +52,10 @@ type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' 
 
 /** Who founds a new cluster with this member. All of them must be told the same. */
 export function foundersOf({ peerUrls, clusterToken, founders = [peerUrls] }: Membership): readonly Founder[] {
-  return founders.map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: urls }))
+  // Sorted: all write the same first entry, in whatever order each was told.
+  return founders
+    .map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
+    .sort((left, right) => (left.id < right.id ? -1 : 1))
 }
 
 /** The ids of this member and its cluster, for a new log. */
@@ -75,7 +81,12 @@ export async function bootstrap(replica: Replica, settings: MemberSettings): Pro
     throw fromReplicaError(foreignData(memberId, ids))
   }
   await recordForcedCluster(replica)
-  for (const { id } of others) await write(replica, removeMemberCommand(id))
+  for (const { id } of others) {
+    // The rest of a cluster keeps its ID, unlike a backup. Old members that came back could overwrite its log.
+    const isSameCluster = readMember(store, memberId) !== undefined
+    if (isSameCluster && !isRemovedMember(store, id)) await write(replica, buryMemberCommand(id))
+    await write(replica, removeMemberCommand(id))
+  }
   if (readMember(store, memberId) === undefined) {
     const peerUrls = others.length > 0 ? forcedPeerUrls : settings.peerUrls
     await write(replica, addMemberCommand(memberId, peerUrls.map(byteStringOf)))
@@ -86,8 +97,11 @@ export async function bootstrap(replica: Replica, settings: MemberSettings): Pro
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
   await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }))
-  if (status.isLeader && clusterVersionOf(store) === undefined)
-    await write(replica, clusterVersionCommand(settings.clusterVersion))
+  if (clusterVersionOf(store) !== undefined) return
+  // Each of several founders tries, and the first one wins: the first leader may be gone before it gets here.
+  const version = clusterVersionCommand(settings.clusterVersion)
+  if (replica.members.length === 1) await write(replica, version)
+  else await commit(replica, { ...version, kind: 'create' })
 }
 
 function write(replica: Replica, command: Command): Promise<void> {

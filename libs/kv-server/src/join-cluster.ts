@@ -20,32 +20,46 @@ export type JoinOptions = {
 
 const answerMs = 5000
 
-/** @throws KvServerError `kv-server/not-joined`: this member was not added; `kv-server/no-answer`: nobody says so */
+/**
+ * @throws KvServerError `kv-server/not-joined`: this member was not added; `kv-server/lost-log`: it has run before;
+ *   `kv-server/no-answer`
+ */
 export async function findCluster({ peerUrls, others, client }: JoinOptions): Promise<JoinedCluster> {
   const failures: string[] = []
-  let hasAnswer = false
+  let refusal: KvServerError | undefined
   for (const url of others) {
     try {
       const { clusterId, members } = await askForMembers(url, client)
       const self = members.find((member) => isSame(member.peerUrls, peerUrls))
-      if (self !== undefined) return { memberId: self.id, clusterId, members }
+      if (self?.name === '') return { memberId: self.id, clusterId, members }
       // It may be behind: the next one may know better.
-      hasAnswer = true
+      refusal = self === undefined ? notAdded(peerUrls) : startedBefore(self.id, peerUrls)
     } catch (error) {
       failures.push(`${url}: ${describeError(error).join('; ')}`)
     }
   }
-  if (hasAnswer) {
-    throw new KvServerError('kv-server/not-joined', `the cluster has no member with the peer URL ${peerUrls.join()}`, {
-      hint: `add it first: kvctl member add NAME ${peerUrls[0]}`,
-    })
-  }
+  if (refusal !== undefined) throw refusal
   throw new KvServerError('kv-server/no-answer', `no member of the cluster answers: ${failures.join(', ')}`, {
     hint: 'check the peer URLs of the other members, and that they run',
   })
 }
 
+const notAdded = (peerUrls: readonly string[]): KvServerError =>
+  new KvServerError('kv-server/not-joined', `the cluster has no member with the peer URL ${peerUrls.join()}`, {
+    hint: `add it first: kvctl member add NAME ${peerUrls[0]}`,
+  })
+
+const startedBefore = (id: string, peerUrls: readonly string[]): KvServerError =>
+  new KvServerError(
+    'kv-server/lost-log',
+    `member ${id} has already been bootstrapped, and its data directory is empty`,
+    {
+      hint: `replace it by a new member: kvctl member remove ${id}, kvctl member add NAME ${peerUrls[0]}`,
+    },
+  )
+
 type PeersMember = {
+  readonly name?: string
   readonly id: string
   readonly peerURLs: readonly string[]
   readonly clientURLs?: readonly string[]
@@ -60,8 +74,9 @@ export async function askForMembers(url: string, client: JoinOptions['client'], 
     throw new Error(`status ${response.status} for ${url}/members`)
   // Ids are numbers there, beyond what a number holds.
   const listed: readonly PeersMember[] = JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"'))
-  const members = listed.map(({ id, peerURLs, clientURLs }) => ({
+  const members = listed.map(({ id, name = '', peerURLs, clientURLs }) => ({
     id: BigInt(id).toString(16),
+    name,
     peerUrls: peerURLs,
     clientUrls: clientURLs ?? [],
   }))

@@ -108,10 +108,10 @@ export const publishMemberCommand = (
     ].join()}}`,
   )
 
-/** The version that all members can speak, set once by the leader: one index. */
-export const clusterVersionCommand = (version: string): Command => setCommand(versionPath, version)
+/** The version that all members can speak, set once: one index. */
+export const clusterVersionCommand = (version: string) => setCommand(versionPath, version)
 
-const setCommand = (path: StorePath, value: ByteString): Command => ({
+const setCommand = (path: StorePath, value: ByteString): Extract<Command, { kind: 'set' }> => ({
   kind: 'set',
   path,
   value,

@@ -308,6 +308,8 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
     meter,
     setLogLevel: options.setLogLevel ?? (() => undefined),
     processFacts: options.processFacts ?? noFacts,
+    // Members that are far apart are slow, but healthy.
+    healthTimeoutMs: Math.max(1000, options.timing?.electionMs ?? 0),
     corsOrigins,
     serverVersion,
   })

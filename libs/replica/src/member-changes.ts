@@ -7,7 +7,13 @@ import type { Founder } from './founding.ts'
 import type { MembersNews } from './threads/peers.ts'
 
 export type MembersChange =
-  | { readonly kind: 'add'; readonly id: MemberId; readonly peerUrls: readonly string[] }
+  | {
+      readonly kind: 'add'
+      readonly id: MemberId
+      readonly peerUrls: readonly string[]
+      /** It counts before it has the log. Until it runs, the cluster is as if one member had failed. */
+      readonly votesAtOnce?: boolean
+    }
   | { readonly kind: 'remove'; readonly id: MemberId }
   /**
    * For a forced new cluster: this member has a vote, then the others have none. At once nothing changes; but the next start
@@ -18,11 +24,13 @@ export type MembersChange =
 /** A change that somebody waits for, by its ticket. */
 type Ticketed = { readonly ticket: string; readonly change: MembersChange }
 
-const effectOf = { add: 'add-learner', keep: 'add-voter', remove: 'remove', forget: 'remove' } as const
+const usualEffects = { add: 'add-learner', keep: 'add-voter', remove: 'remove', forget: 'remove' } as const
+const effectOf = (change: MembersChange) =>
+  change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** What goes through the log. */
 export const toConfigurationChange = (ticketed: Ticketed): ConfigurationChange => ({
-  changes: [{ kind: effectOf[ticketed.change.kind], member: ticketed.change.id }],
+  changes: [{ kind: effectOf(ticketed.change), member: ticketed.change.id }],
   context: JSON.stringify(ticketed),
 })
 

@@ -27,9 +27,13 @@ afterAll(async () => {
 
 const ctl = (...words: string[]): string => {
   const [command = '', ...first] = control
-  const endpoints = servers.map(({ clientUrl }) => clientUrl).join()
+  // Always the same member: another one may not have heard of the last change yet.
+  const endpoints = servers[0]?.clientUrl
   const env = { PATH: process.env['PATH'], ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: endpoints }
-  const { status, stdout, stderr } = spawnSync(command, [...first, ...patient, ...words], { env, encoding: 'utf8' })
+  const { status, stdout, stderr } = spawnSync(command, [...first, ...patient, '--no-sync', ...words], {
+    env,
+    encoding: 'utf8',
+  })
   expect([status, stderr]).toEqual([0, ''])
   return stdout
 }
@@ -60,22 +64,23 @@ it('a member joins, is removed, and ends without a failure, also when it is star
   const gone = [0, expect.stringContaining('the member has been permanently removed from the cluster')]
   expect(await ended).toEqual(gone)
   expect(await run()).toEqual(gone)
-  expect(ctl('cluster-health')).toContain('cluster is healthy')
+  await expect.poll(() => ctl('cluster-health')).toContain('cluster is healthy')
 })
 
 it('--strict-reconfig-check refuses so many new members that those that run would be no majority', async () => {
-  const add = async (host: string): Promise<readonly [status: number, id: string]> => {
+  const add = async (): Promise<readonly [status: number, id: string]> => {
     const [{ clientUrl } = { clientUrl: '' }] = servers
     const answer = await fetch(`${clientUrl}/v2/members`, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ peerURLs: [`http://${host}:2380`] }),
+      body: JSON.stringify({ peerURLs: [`http://127.0.0.1:${await freePort()}`] }),
     })
     const member = JSON.parse(await answer.text())
     return [answer.status, member.id]
   }
-  const [first, second, third] = [await add('10.0.0.4'), await add('10.0.0.5'), await add('10.0.0.6')]
+  const [first, second, third] = [await add(), await add(), await add()]
   expect([first[0], second[0], third[0]]).toEqual([201, 201, 500])
+  ctl('member', 'update', first[1], `http://127.0.0.1:${await freePort()}`)
   for (const [, id] of [first, second]) ctl('member', 'remove', id)
 })
 
@@ -91,4 +96,25 @@ it('two of three are gone for good: the third one goes on alone, with everything
     const { members } = JSON.parse(await (await fetch(`${alone.clientUrl}/v2/members`)).text())
     expect([written, JSON.parse(kept).node.value, members.length]).toEqual([200, 'yes', 1])
   }
+})
+
+it('a second member that counts at once can still join when the first one has lost its majority by it', async () => {
+  await using first = await startServer({ command: kvdCommand(root), folder: join(folder, 'first') })
+  const peerUrl = `http://127.0.0.1:${await freePort()}`
+  await fetch(`${first.clientUrl}/v2/keys/a?value=before`, { method: 'PUT' })
+  await fetch(`${first.clientUrl}/v2/members`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify({ peerURLs: [peerUrl] }),
+  })
+  await expect
+    .poll(async () => (await fetch(`${first.clientUrl}/v2/members/leader`)).text())
+    .toContain('During election')
+  await using second = await startServer({
+    command: kvdCommand(root),
+    folder: join(folder, 'second'),
+    cluster: { peerUrls: [first.peerUrl, peerUrl], at: 1 },
+    flags: ['--initial-cluster-state', 'existing'],
+  })
+  expect(await (await fetch(`${second.clientUrl}/v2/keys/a`)).text()).toContain('before')
 })

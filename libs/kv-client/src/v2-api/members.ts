@@ -21,6 +21,7 @@ export type V2Member = {
 export type V2Members = {
   readonly list: (options?: V2Signal) => Promise<readonly V2Member[]>
   readonly leader: (options?: V2Signal) => Promise<V2Member>
+  /** On a kvd, the member counts when it has caught up. On an etcd, it counts at once. */
   readonly add: (peerUrls: readonly string[], options?: V2Signal) => Promise<V2Member>
   readonly update: (id: string, peerUrls: readonly string[], options?: V2Signal) => Promise<void>
   readonly remove: (id: string, options?: V2Signal) => Promise<void>
@@ -42,7 +43,13 @@ export function createV2Members(requester: Requester): V2Members {
       return memberOf(objectOf(expect(answer, 200).text))
     },
     add: async (peerUrls, { signal } = {}) => {
-      const call = { method: 'POST', target: '/v2/members', body: body(peerUrls), isOnce: true, signal } as const
+      const call = {
+        method: 'POST',
+        target: '/v2/members?learner=true',
+        body: body(peerUrls),
+        isOnce: true,
+        signal,
+      } as const
       return memberOf(objectOf(expect(await requester.ask(call), 201).text))
     },
     update: async (id, peerUrls, { signal } = {}) => {

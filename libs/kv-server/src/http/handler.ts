@@ -44,6 +44,8 @@ export type HandlerOptions = {
   readonly serverVersion?: string | undefined
   /** Minutes by which local time is ahead of UTC; for the times in `/v2/stats/self`. */
   readonly utcOffsetMinutes?: (timeMs: number) => number
+  /** How long `/health` waits for its entry. */
+  readonly healthTimeoutMs?: number | undefined
   readonly timers?: Timers | undefined
 }
 
@@ -62,12 +64,13 @@ export function createHandler({
   corsOrigins = [],
   serverVersion = etcdVersion,
   utcOffsetMinutes = (timeMs) => -new Date(timeMs).getTimezoneOffset(),
+  healthTimeoutMs,
   timers = processTimers,
 }: HandlerOptions): ExchangeHandler {
   const metrics = createApiMetrics(meter)
   const keys = createKeys({ replica, authorizer, gate, timers, events: metrics })
   const stats = createStats({ replica, name, utcOffsetMinutes })
-  const health = createHealth({ replica, timers })
+  const health = createHealth({ timeoutMs: healthTimeoutMs, replica, timers })
   const withOrigin = createCors(corsOrigins)
 
   const routes: ReadonlyMap<ByteString, ApiPart> = new Map<ByteString, ApiPart>([

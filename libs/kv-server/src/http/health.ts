@@ -12,7 +12,7 @@ export type HealthOptions = {
   readonly replica: Replica
   readonly timers: Timers
   /** How long the entry may take, in milliseconds. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /** Expires what is due since 1970: nothing. */

@@ -63,7 +63,7 @@ export function createMembersPart({
     respondBody(exchange, renderMember(leader))
   }
 
-  const add = (exchange: Exchange) => {
+  const add = (exchange: Exchange, query: string) => {
     const peerUrls = readPeerUrls(exchange)
     if (peerUrls === undefined) return
     if (!peerUrls.ok) return respondAnswer(exchange, peerUrls.error)
@@ -71,7 +71,9 @@ export function createMembersPart({
     const refusal = refusalToAdd(id, peerUrls.value)
     if (refusal !== undefined) return respondAnswer(exchange, refusal)
     const added = { id, name: '', peerUrls: peerUrls.value, clientUrls: [] }
-    replica.changeMembers({ kind: 'add', id, peerUrls: peerUrls.value }).then(
+    // As in etcd, unless the client knows better: ours do.
+    const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
+    replica.changeMembers({ kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }).then(
       () => exchange.respond(201, head('Content-Type: application/json\r\n'), `${renderMember(added)}\n`),
       (error: unknown) => fail(exchange, error),
     )
@@ -140,10 +142,10 @@ export function createMembersPart({
     return { status: 500, message: 'this server runs as one member: its last member cannot be removed' }
   }
 
-  const serve = (exchange: Exchange, path: ByteString) => {
+  const serve = (exchange: Exchange, path: ByteString, query: string) => {
     const name = path.slice(prefix.length).replace(/^\//, '')
     if (exchange.method === 'GET') return get(exchange, name)
-    if (exchange.method === 'POST') return add(exchange)
+    if (exchange.method === 'POST') return add(exchange, query)
     if (name === '') return exchange.respond(405, head(plainError), 'Method Not Allowed\n')
     const id = parseMemberId(name)
     if (id === undefined) return respondAnswer(exchange, noSuchMember(name))
@@ -151,12 +153,12 @@ export function createMembersPart({
     remove(exchange, id)
   }
 
-  return (exchange, path) => {
+  return (exchange, path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
     // Everybody may read who the members are.
-    if (exchange.method === 'GET') return serve(exchange, path)
+    if (exchange.method === 'GET') return serve(exchange, path, query)
     authorizer.check(exchange, { kind: 'root' }, (permission) => {
-      if (permission === 'allowed') serve(exchange, path)
+      if (permission === 'allowed') serve(exchange, path, query)
       else respondNoPermission(exchange, permission)
     })
   }

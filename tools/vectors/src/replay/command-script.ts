@@ -4,7 +4,7 @@ import { assert } from '@cluster/prelude'
 import { requireBuilt } from '../programs.ts'
 import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
-import { get, type Member } from './member.ts'
+import { get, type Member, untilInStep } from './member.ts'
 import { expand, type Variables } from './template.ts'
 import { pause } from './waiting.ts'
 
@@ -50,6 +50,7 @@ export async function playCommandScript(
   }
   try {
     for (const [index, step] of objectsIn(script, 'steps').entries()) {
+      await untilInStep(members)
       if (step['sleepMs'] !== undefined) await pause(Number(step['sleepMs']))
       else if (step['stopMember'] !== undefined) await members[Number(step['stopMember'])]?.stop()
       else if (typeof step['background'] === 'string') {

@@ -7,7 +7,7 @@ import { startCluster, startServer } from '@cluster/conformance/server-process'
 import { requireBuilt } from '../programs.ts'
 import { isRecorded, objectsIn } from '../recorded-cases.ts'
 import { send } from './exchange.ts'
-import { within } from './waiting.ts'
+import { pause, within } from './waiting.ts'
 
 export type Member = AsyncDisposable & {
   readonly clientUrl: string
@@ -19,10 +19,14 @@ export type Member = AsyncDisposable & {
   readonly folder: string
   /** SIGTERM, then its end. */
   readonly stop: () => Promise<void>
+  readonly hasEnded: () => boolean
 }
 
 /** Against hanging alone: on a busy machine a program takes long to start. */
 const startLimitMs = 120_000
+
+/** Scripts were recorded with one leader from start to end. On a busy machine a process may rest for a second. */
+const patient = ['--election-timeout', '5000']
 
 /**
  * Starts so many members with etcd's flags, and waits until they have published themselves and answer for auth.
@@ -34,14 +38,16 @@ export async function startMembers(command: readonly string[], count: number): P
   const remove = (): void => rmSync(folder, { recursive: true, force: true })
   try {
     const options = { command, folder, startLimitMs, until: 'published' } as const
-    const servers = count === 1 ? [await startServer(options)] : await startCluster(count, options)
+    const servers =
+      count === 1 ? [await startServer(options)] : await startCluster(count, { ...options, flags: patient })
     const ids = await memberIds(servers[0]?.clientUrl ?? '')
-    return servers.map(({ clientUrl, peerUrl, dataDirectory, stop }, at) => ({
+    return servers.map(({ clientUrl, peerUrl, dataDirectory, stop, hasEnded }, at) => ({
       clientUrl,
       peerUrl,
       dataDirectory,
       folder,
       stop,
+      hasEnded,
       id: ids.get(clientUrl) ?? '',
       [Symbol.asyncDispose]: async () => {
         await stop()
@@ -51,6 +57,18 @@ export async function startMembers(command: readonly string[], count: number): P
   } catch (error) {
     remove()
     throw error
+  }
+}
+
+/**
+ * Returns when those of several members that run have a leader and all that was written. A recorded command asks any of
+ * them, and none was behind when it was recorded.
+ */
+export async function untilInStep(members: readonly Member[]): Promise<void> {
+  if (members.length === 1) return
+  const endMs = performance.now() + startLimitMs
+  for (const { clientUrl } of members.filter(({ hasEnded }) => !hasEnded())) {
+    while ((await get(clientUrl, '/v2/keys?quorum=true')).status === 500 && performance.now() < endMs) await pause(100)
   }
 }
 
