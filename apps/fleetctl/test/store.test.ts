@@ -96,6 +96,13 @@ describe('store add', () => {
     expect(changes()).toEqual(['ADD https://[fd00::4]:2380'])
   })
 
+  it.each(['10.77.0.256', '10.77.0.14:99999'])('does not take %s for the first member', async (address) =>
+    expect(await store('add', address)).toMatchObject({
+      exit: 1,
+      stderr: `Nothing done: ${address} is not an address\n`,
+    }),
+  )
+
   it('does nothing for a machine that is none', async () => {
     const { exit, stderr } = await store('add', 'nobody')
     expect([exit, stderr]).toEqual([1, expect.stringContaining('Nothing done: there is no machine nobody')])
@@ -113,12 +120,22 @@ describe('store remove', () => {
       expect([exit, stdout]).toEqual([
         0,
         'https://10.77.0.13:2380 keeps the store no longer.\n' +
+          'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n' +
           'No machine may fail without harm to the store.\n' +
           'With 1 more, any one may: fleetctl store add MACHINE\n',
       ])
       expect(changes()).toEqual(['REMOVE 33'])
     },
   )
+
+  it('succeeds when the fleetd that it asks is the one that ends', async () => {
+    world.cluster.failWith = (request) =>
+      changes().length > 0 && !request.startsWith('REMOVE') ? refusal(503, 'stopping') : undefined
+    expect(await store('remove', 'm1')).toMatchObject({
+      exit: 0,
+      stdout: expect.stringContaining('On another machine'),
+    })
+  })
 
   it('knows a machine that is gone by what its member is called', async () => {
     world.cluster.machines.pop()

@@ -124,7 +124,7 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Whoever gets in has the whole cluster: agents and people have certificates of the same authority.
   const tls = isSecure === true ? { ...(await listenerTls(config)), onlyPeers: true } : undefined
-  return { ...chosen, listen, tls }
+  return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
 
 const listenerTls = ({ apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig): Promise<TlsOptions> =>
@@ -361,7 +361,8 @@ async function openKv(
     // Whoever revokes a machine finds its member by this.
     const name = config.trustDir === '' ? hostName : machine
     const clientUrls = await publishedUrls(listen, config)
-    const whole = { directory: config.storeDir, listen, clientUrls, tls, access, peers, name }
+    const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
+    const whole = { directory, listen, clientUrls, tls, access, peers, name, isForcedNewCluster }
     const settings = { ...whole, prefix: config.etcdKeyPrefix, audit, signal, programFolder, metrics, log, onClose }
     return { ...(await openEmbeddedStore(settings)), addresses: () => [] }
   }

@@ -57,6 +57,14 @@ const options = {
     help: 'which of peers this fleetd is; default: the one with an address of this machine',
     default: '',
   }),
+  storeJoins: booleanOption({
+    help: 'the other peers have a store already: with an empty store_dir, wait for them and never start a new one',
+    default: false,
+  }),
+  storeForceNewCluster: booleanOption({
+    help: 'go on alone with the data in store_dir, when most peers are lost for good or it is a backup; for one start only',
+    default: false,
+  }),
   etcdKeyPrefix: stringOption({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
   etcdRequestTimeout: numberOption({
     help: 'seconds to wait for an answer of the store',
@@ -217,13 +225,19 @@ export const declaration: ConfigDeclaration<typeof options> = {
  * @throws DaemonError `daemon/bad-config`
  */
 export function checkConfig({
-  values: { storeDir, storeListen, peers, trustDir, joinListen },
+  values: { storeDir, storeListen, storeForceNewCluster, peers, trustDir, joinListen },
   sources,
 }: Pick<Configuration<typeof options>, 'values' | 'sources'>): void {
   if (joinListen !== '' && (trustDir === '' || storeListen === '')) {
     const missing = trustDir === '' ? 'trust_dir' : 'store_listen'
     throw new DaemonError('daemon/bad-config', `${describeSource(sources.joinListen)}: join_listen needs ${missing}`, {
       hint: 'let "fleetctl cluster init" write the configuration, or remove join_listen',
+    })
+  }
+  if (storeForceNewCluster && sources.storeForceNewCluster.kind === 'file') {
+    const place = describeSource(sources.storeForceNewCluster)
+    throw new DaemonError('daemon/bad-config', `${place}: store_force_new_cluster would drop all peers at each start`, {
+      hint: 'remove the line, and set FLEET_STORE_FORCE_NEW_CLUSTER=true for one start',
     })
   }
   if (storeDir === '' && peers.length > 0) {

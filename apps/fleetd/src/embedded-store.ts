@@ -8,7 +8,7 @@ import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
 import { createAgentGate } from './agent-gate.ts'
 import { createStoreMembers } from './store-members.ts'
-import { membershipOf, type StorePeers } from './store-peers.ts'
+import { membershipOf, type StorePeers, withFleetRemedy } from './store-peers.ts'
 
 export type EmbeddedStoreSettings = {
   readonly directory: string
@@ -25,6 +25,7 @@ export type EmbeddedStoreSettings = {
   readonly peers: StorePeers | undefined
   /** The name of this machine among them. */
   readonly name: string
+  readonly isForcedNewCluster: boolean
   /** Gives up the start. */
   readonly signal: AbortSignal
   /** Where the built file of the store's threads lies. */
@@ -57,6 +58,7 @@ export async function openEmbeddedStore({
   audit,
   peers,
   name,
+  isForcedNewCluster,
   signal,
   programFolder,
   metrics,
@@ -77,14 +79,15 @@ export async function openEmbeddedStore({
   })
   // Until somebody waits for it.
   failed.catch(() => undefined)
-  const { member, peerPort } = peers === undefined ? {} : await membershipOf(directory, name, peers)
+  const { member, peerPort } =
+    peers === undefined ? {} : await membershipOf(directory, name, peers, { log, clock: systemClock, signal })
   const store = await openStore({
     dir: directory,
     serve: listen,
     tls,
     access,
     gate: createAgentGate(prefix, audit),
-    member: clientUrls === undefined ? member : { ...member, clientUrls },
+    member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,
     workerFile: join(programFolder, 'fleetd-store-worker.cjs'),
@@ -92,8 +95,8 @@ export async function openEmbeddedStore({
     meter: metrics.meter,
     clock: systemClock,
     renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
-    onFatal: fail,
-  })
+    onFatal: (error) => fail(withFleetRemedy(error, directory, peers?.own)),
+  }).catch((error: Error) => Promise.reject(withFleetRemedy(error, directory, peers?.own)))
   onClose('store', () => store.close(200))
   log.info('the store is open in this process', { directory, url: store.url })
   return { kv: store, failed, members: peers && createStoreMembers(store.members, peers.tls) }

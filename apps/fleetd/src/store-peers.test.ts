@@ -1,11 +1,13 @@
 import { createServer } from 'node:http'
 import { identityOf } from '@cluster/kv-server'
+import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { freePort } from '../../../test-support/free-port.ts'
 import { choosePeer, membershipOf } from './store-peers.ts'
 
 const peers = ['10.0.0.1:2380', 'https://10.0.0.2:2380', '[fd00::3]:2380']
 const urls = ['http://10.0.0.1:2380', 'https://10.0.0.2:2380', 'http://[fd00::3]:2380']
+const waiting = { log: silentLogger, clock: { sleep: async () => {} }, signal: new AbortController().signal }
 
 it.each([
   ['an address of this machine', '', ['127.0.0.1', '10.0.0.2'], urls[1]],
@@ -38,10 +40,38 @@ it('the founders of a store can start one after the other: the second does not j
       answer.setHeader('X-Etcd-Cluster-Id', ids[0]?.clusterId ?? '').end(`[${members.join()}]`),
     )
     await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
-    const { member } = await membershipOf('/nowhere', 'second', { own, urls: found, listen, tls: undefined })
+    const { member } = await membershipOf(
+      '/nowhere',
+      'second',
+      { own, urls: found, listen, tls: undefined, onlyJoins: false },
+      waiting,
+    )
     server.closeAllConnections()
     return member?.joins?.members.length
   }
   expect(await joinsWhen([first, own])).toBe(undefined)
   expect(await joinsWhen([first, own, 'http://127.0.0.3:2380'])).toBe(3)
+})
+
+it('one that joins waits while the others are away, know its old self, or do not know it; and says each once', async () => {
+  const [port, own] = [await freePort(), 'http://127.0.0.2:2380']
+  const listed = (id: number, name: string): string => JSON.stringify([{ id, name, peerURLs: [own] }])
+  const answers = ['', '', listed(1, 'before'), '[]', '[]', listed(2, '')]
+  await using server = createServer((_, answer) => answer.setHeader('X-Etcd-Cluster-Id', '7').end(answers.shift()))
+  await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
+  const hints: unknown[] = []
+  const { member } = await membershipOf(
+    '/nowhere',
+    'second',
+    {
+      own,
+      urls: [`http://127.0.0.1:${port}`, own],
+      listen: { kind: 'tcp', host: '127.0.0.2', port: 2380 },
+      tls: undefined,
+      onlyJoins: true,
+    },
+    { ...waiting, log: { ...silentLogger, warn: (_, fields) => void hints.push(fields?.['hint']) } },
+  )
+  expect(member?.joins?.memberId).toBe('2')
+  expect(hints).toEqual(['that they run', 'store remove', 'store add'].map((words) => expect.stringContaining(words)))
 })

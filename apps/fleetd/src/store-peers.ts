@@ -1,11 +1,9 @@
 /** Which of `peers` this fleetd is, and whether it founds the cluster of their stores or joins it. */
-import { existsSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
-import { join } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
 import { createHttpClient, hostOf, type ListenAddress, type TlsOptions } from '@cluster/http'
-import { findCluster, identityOf, type JoinedCluster, type ServerOptions } from '@cluster/kv-server'
-import { isClusterError } from '@cluster/prelude'
+import { findCluster, hasLog, identityOf, type JoinedCluster, type ServerOptions } from '@cluster/kv-server'
+import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 
 /** This fleetd among those that keep the store together. */
 export type StorePeers = {
@@ -14,7 +12,11 @@ export type StorePeers = {
   readonly urls: readonly string[]
   readonly listen: ListenAddress
   readonly tls: TlsOptions | undefined
+  /** It never founds a store, even if none of the others answers. */
+  readonly onlyJoins: boolean
 }
+
+type Waiting = { readonly log: Logger; readonly clock: Pick<Clock, 'sleep'>; readonly signal: AbortSignal }
 
 const urlOf = (peer: string): string => (/^https?:/.test(peer) ? peer.replace(/\/$/, '') : `http://${peer}`)
 
@@ -46,11 +48,13 @@ const ownAddresses = (): readonly string[] =>
 export async function membershipOf(
   directory: string,
   name: string,
-  { own, urls, listen, tls }: StorePeers,
+  peers: StorePeers,
+  waiting: Waiting,
 ): Promise<Pick<ServerOptions, 'member' | 'peerPort'>> {
+  const { own, urls, listen, tls } = peers
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = identityOf(founding)
-  const running = existsSync(join(directory, 'log')) ? undefined : await clusterOf(own, urls, tls)
+  const running = hasLog(directory) ? undefined : await clusterOf(peers, waiting)
   // A founder that waits for the others answers already. Who took it for a running cluster would wait for it in turn.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
@@ -59,18 +63,50 @@ export async function membershipOf(
   }
 }
 
-/** The cluster that the others have already. Undefined: nobody is there, so this one is among its founders. */
+const askEveryMs = 1000
+
+/**
+ * The cluster that the others have already; it waits until they let this one in. Undefined: nobody is there, so this one
+ * is among its founders.
+ */
 async function clusterOf(
-  own: string,
-  urls: readonly string[],
-  tls: TlsOptions | undefined,
+  { own, urls, tls, onlyJoins }: StorePeers,
+  { log, clock, signal }: Waiting,
 ): Promise<JoinedCluster | undefined> {
   const others = urls.filter((url) => url !== own)
   await using client = createHttpClient({ tls })
-  try {
-    return await findCluster({ peerUrls: [own], others, client })
-  } catch (error) {
-    if (isClusterError(error, 'kv-server/no-answer')) return undefined
-    throw error
+  const remedies: Readonly<Record<string, string>> = {
+    'kv-server/not-joined': `on a machine that has the store: fleetctl store add ${own}`,
+    'kv-server/lost-log': replaceIt(own),
   }
+  let told: string | undefined
+  for (;;) {
+    try {
+      return await findCluster({ peerUrls: [own], others, client })
+    } catch (error) {
+      if (!isClusterError(error)) throw error
+      if (error.code === 'kv-server/no-answer' && !onlyJoins && told === undefined) return undefined
+      const hint = remedies[error.code] ?? error.hint
+      if (told !== error.code) log.warn('waiting to join the store', { reason: error.message, hint })
+      told = error.code
+    }
+    await clock.sleep(askEveryMs, signal)
+    signal.throwIfAborted()
+  }
+}
+
+const replaceIt = (own: string): string =>
+  `on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
+
+/** The store's own remedies name kvd's flags and commands. */
+export function withFleetRemedy(error: Error, directory: string, own = 'MACHINE'): Error {
+  if (!isClusterError(error)) return error
+  const remedies: Readonly<Record<string, string>> = {
+    'kv-server/lost-log': `delete ${directory}; ${replaceIt(own)}`,
+    'kv-server/removed': `delete ${directory}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`,
+    'kv-server/wrong-identity':
+      'if this is a restored backup, start fleetd once with FLEET_STORE_FORCE_NEW_CLUSTER=true',
+  }
+  const hint = remedies[error.code]
+  return hint === undefined ? error : new ClusterError(error.code, error.message, { hint })
 }

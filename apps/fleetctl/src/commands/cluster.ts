@@ -125,6 +125,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
           store_listen: client,
           peers: peerUrls.join(),
           peer_address: peer,
+          store_joins: 'true',
           etcd_servers: undefined,
         }
       : { etcd_servers: clientUrls.join() || joined.store }),

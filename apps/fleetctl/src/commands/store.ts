@@ -69,7 +69,8 @@ function safetyOf({ mayFail, members }: FleetStore): string {
     if (member.name === '') return [`${place} joins as soon as its fleetd runs.`]
     return [`If ${place} does not come back: fleetctl store remove ${place}`]
   })
-  if (mayFail < 0) return `The store takes no changes until ${counted(-mayFail, 'more member')} can be reached.\n`
+  if (mayFail < 0)
+    return `The store takes no changes until ${counted(-mayFail, 'more member')} can be reached.\nIf they are lost for good, see "The store inside fleetd" in operating.md.\n`
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
     lines.push(`With ${3 - voters} more, any one may: fleetctl store add MACHINE`)
@@ -104,13 +105,17 @@ async function add(context: FleetContext, store: FleetStore, wanted: string, mac
     if (member === undefined) throw new Error(`somebody has removed ${url}`)
     if (member.behind !== undefined && !member.votes) tellOnce('It runs, and gets the data.\n')
     else if (member.behind === undefined && clock.monotonicMs() - sinceMs > startMs) {
-      tellOnce(
-        `It does not run yet. Its fleet.conf needs these lines, and no etcd_servers:\n` +
-          `  store_dir = "/var/lib/fleet/store"\n  peers = "${peers.join()}"\n`,
-      )
+      tellOnce(`It does not run yet. ${settingsFor(url, peers)}`)
     }
     return member.votes && member.name !== '' && member.behind !== undefined
   })
+}
+
+function settingsFor(url: string, peers: readonly string[]): string {
+  const lines = `  store_dir = "/var/lib/fleet/store"\n  store_joins = true\n  peers = "${peers.join()}"\n`
+  const byToken =
+    'If your machines join by tokens, the line from "fleetctl token create --store" does that, and gets the certificate.\n'
+  return `Its fleet.conf needs these lines, and no etcd_servers:\n${lines}${url.startsWith('https:') ? byToken : ''}`
 }
 
 async function remove(context: FleetContext, store: FleetStore, wanted: string, machines: Machines): Promise<number> {
@@ -125,18 +130,28 @@ async function remove(context: FleetContext, store: FleetStore, wanted: string, 
   await fleet.removeStoreMember(member.id, signal)
   io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)
   const isLed = ({ members }: FleetStore): boolean => members.some(({ id, leads }) => leads && id !== member.id)
-  return await untilStore(context, 'the member is removed', isLed)
+  if (member.behind === undefined) return await untilStore(context, 'the member is removed', isLed)
+  io.stdout.write(
+    'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n',
+  )
+  // That may be the fleetd that is being asked.
+  return await untilStore(context, 'the member is removed', isLed, 'On another machine, see: fleetctl store status\n')
 }
 
 const pauseMs = 500
 /** fleetd may be starting again, or the store may be looking for a leader. */
 const failingMsMax = 30_000
 
-/** Waits until the store is as wanted, then says how safe it is. */
+/**
+ * Waits until the store is as wanted, then says how safe it is.
+ *
+ * @param ifGone what to say if fleetd stops answering; absent: that is a failure
+ */
 async function untilStore(
   context: FleetContext,
   intent: string,
   isWanted: (store: FleetStore) => boolean,
+  ifGone?: string,
 ): Promise<number> {
   const { io, fleet, clock, signal } = context
   let answeredMs = clock.monotonicMs()
@@ -152,6 +167,10 @@ async function untilStore(
       } catch (error) {
         const isLate = clock.monotonicMs() - answeredMs > failingMsMax
         if (isInterruption(error) || !isClusterError(error) || isLate) throw error
+        if (ifGone !== undefined) {
+          io.stdout.write(ifGone)
+          return exitCodes.done
+        }
       }
       await clock.sleep(pauseMs, signal)
       signal.throwIfAborted()
@@ -173,7 +192,10 @@ function peerUrlOf(wanted: string, { members }: FleetStore, machines: Machines):
   if (host === '' || !URL.canParse(like)) return err(machine.ok ? `${wanted} tells no address` : machine.error)
   const url = new URL(like)
   // An IPv6 address without a port.
-  url.host = /^[^[].*:.*:/.test(host) ? `[${host}]` : host
+  const place = /^(?!\[).*:.*:/.test(host) ? `[${host}]` : host
+  // A URL keeps its old host if the new one is invalid.
+  if (!URL.canParse(`http://${place}`)) return err(`${wanted} is not an address`)
+  url.host = place
   return ok(url.origin)
 }
 
