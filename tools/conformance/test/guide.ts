@@ -88,7 +88,9 @@ export async function createHost(): Promise<Host> {
   mkdirSync(bin)
   symlinkSync(kvdDist, join(folder, 'programs'))
   symlinkSync(join(kvdDist, 'kvd.cjs'), join(bin, 'kvd'))
-  symlinkSync(join(root, 'apps/kvctl/dist/kvctl.cjs'), join(bin, 'kvctl'))
+  // On a busy machine an answer takes longer than the second that kvctl waits by itself.
+  const kvctl = `#!/bin/sh\nexec '${join(root, 'apps/kvctl/dist/kvctl.cjs')}' --timeout 60s --total-timeout 120s "$@"\n`
+  writeFileSync(join(bin, 'kvctl'), kvctl, { mode: 0o755 })
   symlinkSync(join(root, 'apps/cactl/dist/cactl.cjs'), join(bin, 'cactl'))
   writeFileSync(join(bin, 'systemctl'), systemctl, { mode: 0o755 })
   writeFileSync(join(folder, 'manager-environment'), '')

@@ -28,7 +28,8 @@ const start = 'systemctl start kvd\n'
 describe('the guide', () => {
   it('has no procedure that is not run here', () => {
     const marks = [...guideBlocks().keys()].map((mark) => mark.replace('procedure:', ''))
-    expect(marks.sort()).toEqual(
+    // Those for several machines have tests of their own, which ask the same.
+    expect(marks.filter((mark) => !/^(member|fleetd)-/.test(mark)).sort()).toEqual(
       [
         'auth',
         'backup',

@@ -153,12 +153,17 @@ export async function loseMachine(machine: LocalMachine): Promise<void> {
 }
 
 /** Starts a machine again as after a boot: it is who it was, and nothing runs on it. */
-export function returnMachine(cluster: LocalCluster, machine: LocalMachine, programs: LocalPrograms): Started {
+export function returnMachine(
+  cluster: LocalCluster,
+  machine: LocalMachine,
+  programs: LocalPrograms,
+  variables: Variables = {},
+): Started {
   if (markedProcesses(machineMark(machine)).length > 0) {
     throw new LabError('lab/already-up', `${machine.name} is up`, { hint: 'lose it first' })
   }
   rmSync(machine.processFolder, { recursive: true, force: true })
-  return startMachine(cluster, machine, programs)
+  return startMachine(cluster, machine, programs, variables)
 }
 
 /** Ends every process of a cluster and removes its folder. */
@@ -266,7 +271,7 @@ const portAfter = ({ storeUrl }: LocalMachine, count: number): string => {
   const { hostname, port } = new URL(storeUrl)
   return `https://${hostname}:${Number(port) + count}`
 }
-const peerUrlOf = (machine: LocalMachine): string => portAfter(machine, 1)
+export const peerUrlOf = (machine: LocalMachine): string => portAfter(machine, 1)
 const joinUrlOf = (machine: LocalMachine): string => portAfter(machine, 2)
 
 /** This machine's part of the store that they keep together. */
@@ -341,10 +346,18 @@ function renderConfiguration(
   ].join('\n')
 }
 
-const startMachine = (cluster: LocalCluster, machine: LocalMachine, programs: LocalPrograms): Started =>
+type Variables = Readonly<Record<string, string>>
+
+const startMachine = (
+  cluster: LocalCluster,
+  machine: LocalMachine,
+  programs: LocalPrograms,
+  variables: Variables = {},
+): Started =>
   start(programs.fleetd, ['--config', configurationOf(machine)], join(machine.folder, 'fleetd.log'), {
     folder: cluster.folder,
     machine,
+    variables,
   })
 
 /** A daemon that was started; `ended` once it is no more. */
@@ -354,7 +367,11 @@ function start(
   program: string,
   args: readonly string[],
   logPath: string,
-  { folder, machine }: { readonly folder: string; readonly machine: LocalMachine },
+  {
+    folder,
+    machine,
+    variables,
+  }: { readonly folder: string; readonly machine: LocalMachine; readonly variables: Variables },
 ): Started {
   const marks = [clusterMark(folder), machineMark(machine)]
   const log = openSync(logPath, 'a')
@@ -364,7 +381,7 @@ function start(
       cwd: folder,
       detached: true,
       stdio: ['ignore', log, log],
-      env: { ...cleanEnvironment(), ...Object.fromEntries(marks) },
+      env: { ...cleanEnvironment(), ...variables, ...Object.fromEntries(marks) },
     })
     let hasEnded = false
     const end = (): void => {

@@ -1,8 +1,9 @@
-/** The machines that keep the store together: whole fleetds come and go, as `fleetctl store` says. */
+/** The machines that keep the store together: whole fleetds come and go, by the procedures of docs/operating.md. */
 import { execFile } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { blocksOf } from '../../../test-support/guide-blocks.ts'
 import {
   bringUpLocal,
   fleetctlEnvironment,
@@ -10,6 +11,7 @@ import {
   type LocalMachine,
   loseMachine,
   makeLocalFolder,
+  peerUrlOf,
   returnMachine,
   takeDownLocal,
 } from '../src/local-cluster.ts'
@@ -21,48 +23,109 @@ const programs = {
   fleetctl: join(apps, 'fleetctl/dist/fleetctl.cjs'),
   examples: apps,
 }
-const patient = { timeout: 60_000, interval: 100 }
 
 let folder = ''
 let cluster: LocalCluster
+let first: LocalMachine
+let second: LocalMachine
+let third: LocalMachine
 beforeAll(async () => {
   folder = makeLocalFolder()
   cluster = await bringUpLocal(folder, programs, silentProgress, new AbortController().signal)
+  symlinkSync(join(apps, 'kvctl/dist/kvctl.cjs'), join(folder, 'bin/kvctl'))
+  const [one, two, three] = cluster.machines
+  if (one === undefined || two === undefined || three === undefined) throw new Error('three machines')
+  ;[first, second, third] = [one, two, three]
 })
 afterAll(() => takeDownLocal(folder))
 
-type Run = { readonly exit: number | null; readonly stdout: string; readonly stderr: string }
+const storeOf = (machine: LocalMachine): string => join(machine.folder, 'store')
+const logOf = (machine: LocalMachine): string => readFileSync(join(machine.folder, 'fleetd.log'), 'utf8')
 
-/** `fleetctl store …` on a machine. */
-const store = (machine: LocalMachine, ...words: readonly string[]): Promise<Run> =>
-  new Promise((settle) => {
-    const child = execFile(
-      process.execPath,
-      [programs.fleetctl, 'store', ...words],
-      { env: fleetctlEnvironment(cluster, machine) },
-      (_, stdout, stderr) => settle({ exit: child.exitCode, stdout, stderr }),
-    )
-  })
+/** What a command line prints on a machine, then its exit code. `other` is `$MACHINE`. */
+function type(machine: LocalMachine, line: string, other = machine): Promise<string> {
+  const env = {
+    ...fleetctlEnvironment(cluster, machine),
+    PATH: `${folder}/bin:${process.env['PATH']}`,
+    FLEETCTL_REQUEST_TIMEOUT: '60',
+    MACHINE: peerUrlOf(other),
+    STORE: storeOf(machine),
+    BACKUP: join(folder, 'backup'),
+  }
+  return new Promise((settle) =>
+    execFile('sh', ['-c', `${line} 2>&1; echo "exit $?"`], { env, cwd: folder }, (_, text) => settle(text)),
+  )
+}
+
+const guide = blocksOf('operating.md')
+const unused = new Set([...guide.keys()].filter((mark) => mark.startsWith('procedure:fleetd-')))
+
+/** Runs a procedure line by line, and plays systemctl in it. */
+async function follow(name: string, machine: LocalMachine, other?: LocalMachine): Promise<string> {
+  unused.delete(`procedure:fleetd-${name}`)
+  const variables: Record<string, string> = {}
+  let printed = ''
+  for (const line of guide.get(`procedure:fleetd-${name}`)?.trim().split('\n') ?? ['false']) {
+    const [program, verb, variable = '', value = ''] = line.split(/[ =]/)
+    if (program !== 'systemctl') {
+      printed = await type(machine, line, other)
+      expect(printed).toMatch(/exit 0\n$/)
+    } else if (verb === 'stop') await loseMachine(machine).catch(() => 'it is down already')
+    else if (verb === 'start') returnMachine(cluster, machine, programs, variables)
+    else variables[variable] = value
+  }
+  return printed
+}
+
+const eventually = (machine: LocalMachine, line: string, other?: LocalMachine) =>
+  expect.poll(() => type(machine, line, other), { interval: 500 })
+
+function returnEmpty(machine: LocalMachine): void {
+  rmSync(storeOf(machine), { recursive: true })
+  returnMachine(cluster, machine, programs, { FLEET_STORE_JOINS: 'true' })
+}
+
+const submit = (name: string): string =>
+  `printf '[Service]\\nExecStart=/bin/true\\n' > ${name} && fleetctl submit ${name}`
+const listUnits = 'fleetctl list-unit-files --no-legend --fields unit'
 
 it('a machine that lost its disk is replaced while the others go on', async () => {
-  const [first, second, third] = cluster.machines
-  if (first === undefined || second === undefined || third === undefined) throw new Error('three machines')
-  expect((await store(first, '--output', 'json')).stdout).toContain('"mayFail": 1')
-
+  await eventually(first, submit('early.service')).toContain('exit 0')
   await loseMachine(third)
-  const seen = async (): Promise<string> => (await store(first, '--output', 'json')).stdout
-  await expect.poll(seen, patient).toContain('"mayFail": 0')
-  const refused = async (): Promise<string> => (await store(first, 'remove', second.name)).stderr
-  await expect.poll(refused, patient).toContain(`because http://${third.address}:`)
-  const { members } = JSON.parse(await seen())
-  const [peer] = members.find(({ name }: { readonly name: string }) => name === third.name).peerUrls
-  await expect.poll(async () => (await store(first, 'remove', third.name)).exit, patient).toBe(0)
-
-  rmSync(join(third.folder, 'store'), { recursive: true })
-  const adding = store(second, 'add', peer)
-  returnMachine(cluster, third, programs)
-  const added = await adding
-  expect([added.exit, added.stderr]).toEqual([0, ''])
-  expect(added.stdout).toMatch(/Any one machine may fail without harm to the store\.\n$/)
-  expect((await store(third)).exit).toBe(0)
+  returnEmpty(third)
+  await expect.poll(() => logOf(third)).toContain(`fleetctl store remove ${peerUrlOf(third)}`)
+  await eventually(first, 'fleetctl store').toMatch(/leads.*No machine may fail/s)
+  await eventually(first, 'fleetctl store remove "$MACHINE"', second).toContain(`because ${peerUrlOf(third)} is away`)
+  await follow('remove', first, third)
+  expect(await follow('add', first, third)).toContain('Any one machine may fail')
+  await eventually(third, listUnits).toBe('early.service\nexit 0\n')
 })
+
+it('two of three are lost: the third goes on alone', async () => {
+  await follow('backup', third)
+  await Promise.all([first, second].map(loseMachine))
+  await eventually(third, 'fleetctl store').toContain('The store takes no changes')
+  await follow('alone', third)
+  await eventually(third, submit('late.service')).toContain('exit 0')
+  await eventually(third, listUnits).toBe('early.service\nlate.service\nexit 0\n')
+})
+
+it('a backup is restored on one machine, which becomes three', async () => {
+  await follow('restore', third)
+  // They come too early, and are a majority of their peers: they must not found a store of their own.
+  for (const machine of [first, second]) returnEmpty(machine)
+  await expect.poll(() => logOf(first)).toContain('waiting to join the store')
+  await follow('alone', third)
+  await eventually(third, 'fleetctl store').toContain('With 2 more')
+  await follow('add', third, first)
+  expect(await follow('add', third, second)).toContain('Any one machine may fail')
+  await eventually(second, listUnits).toBe('early.service\nexit 0\n')
+})
+
+it('a machine removes itself, and the others go on', async () => {
+  await follow('remove', third)
+  await expect.poll(() => logOf(third)).toContain('by etcd_servers')
+  await eventually(first, 'fleetctl store').toMatch(/leads.*With 1 more/s)
+})
+
+it('the guide has no other procedure for fleetd', () => expect([...unused]).toEqual([]))

@@ -1,0 +1,133 @@
+/** The procedures of the operating guide for several members, as they stand there: the life of one cluster. */
+
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { freePort } from '../../../test-support/free-port.ts'
+import { createHost, guideBlocks, type Host, procedure } from './guide.ts'
+
+type Machine = Host & { readonly name: string; readonly peerUrl: string }
+
+const hosts: Host[] = []
+afterAll(() => Promise.all(hosts.map((host) => host[Symbol.asyncDispose]())))
+
+const used = new Set<string>()
+function step(name: string): string {
+  used.add(`procedure:member-${name}`)
+  return procedure(`member-${name}`)
+}
+
+async function on(machine: Machine, script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
+  const { exit, stdout, stderr } = await machine.run(script, {
+    NAME: machine.name,
+    PEER_URL: machine.peerUrl,
+    ...variables,
+  })
+  expect({ exit, stderr }, machine.journal().slice(-1500)).toEqual({ exit: 0, stderr: '' })
+  return stdout
+}
+
+async function newMachine(name: string): Promise<Machine> {
+  const machine = { ...(await createHost()), name, peerUrl: `http://127.0.0.1:${await freePort()}` }
+  hosts.push(machine)
+  await on(machine, step('settings'))
+  return machine
+}
+
+const asking = ({ url }: Machine) => ({ ETCDCTL_ENDPOINTS: url })
+const kill = 'kill -9 "$(cat "$HOST/pid")"\nsystemctl stop kvd 2> /dev/null\n'
+const wipe = 'rm -r "$DATA"\n'
+const ask = async (url: string, method = 'GET'): Promise<string> => (await fetch(url, { method })).text()
+
+/** All keys that the store has acknowledged. */
+let written: readonly string[] = []
+
+/** These are the members, all vote, a write succeeds, and each has all that was written. */
+async function expectCluster(...members: readonly Machine[]): Promise<void> {
+  const key = `/k${written.length}`
+  await expect.poll(() => ask(`${members.at(-1)?.url}/v2/keys${key}?value=1`, 'PUT')).toContain('"action":"set"')
+  written = [...written, key]
+  for (const { url, peerUrl } of members) {
+    await expect
+      .poll(async () => (await ask(`${url}/v2/keys?quorum=true`)).match(/\/k\d+/g)?.sort())
+      .toEqual(written.toSorted())
+    const listed = (await ask(`${url}/v2/members`)).match(/http:[^"]+/g)
+    expect(listed?.sort()).toEqual(members.flatMap((one) => [one.url, one.peerUrl]).sort())
+    await expect.poll(async () => JSON.parse(await ask(`${peerUrl}/status`)).voters).toHaveLength(members.length)
+  }
+}
+
+let a: Machine
+let b: Machine
+let c: Machine
+let worker: Machine
+beforeAll(async () => {
+  ;[a, b, c, worker] = await Promise.all([newMachine('a'), newMachine('b'), newMachine('c'), newMachine('worker')])
+})
+
+it('three members and a proxy meet at a discovery URL, and need it no more', async () => {
+  const registry = await newMachine('registry')
+  const cluster = { CLUSTER: `ETCD_DISCOVERY=${await on(registry, `systemctl start kvd\n${step('discovery')}`)}` }
+  await Promise.all([a, b, c].map((machine) => on(machine, step('start'), cluster)))
+  await on(worker, `echo ETCD_PROXY_REFRESH_INTERVAL=500 >> "$ENVIRONMENT_FILE"\n${step('proxy')}`, cluster)
+  await on(registry, 'systemctl stop kvd')
+  await expectCluster(a, b, c)
+})
+
+it('a member that has lost its disk is replaced under its name and address', async () => {
+  await on(a, kill + wipe)
+  await expect.poll(() => ask(`${b.url}/v2/keys?quorum=true`)).toContain('/k0')
+  await on(b, step('remove'), { OLD: a.name })
+  await on(a, step('add'), asking(b))
+  await expectCluster(a, b, c)
+})
+
+it('a member moves by add and remove', async () => {
+  const old = b
+  b = await newMachine('b2')
+  await on(b, step('add') + step('remove'), { ...asking(a), OLD: old.name })
+  await expect.poll(old.journal).toContain('permanently removed')
+  await expectCluster(a, c, b)
+})
+
+it('a member moves with its directory', async () => {
+  const archive = { ARCHIVE: join(c.folder, 'data.tar.gz') }
+  await on(c, step('move-out'), archive)
+  await expect.poll(() => ask(`${a.url}/v2/keys?quorum=true`)).toContain('/k0')
+  c = await newMachine('c')
+  await on(c, step('move-in'), { ...archive, ...asking(a) })
+  await expectCluster(a, b, c)
+})
+
+it('the proxy has followed them, and starts again without the registry', async () => {
+  await expect.poll(() => ask(`${worker.url}/v2/config/local/proxy`)).toContain(c.url)
+  await on(worker, 'systemctl restart kvd')
+  await expect.poll(() => ask(`${worker.url}/v2/keys?quorum=true`)).toContain('/k3')
+  await on(worker, 'systemctl stop kvd')
+})
+
+it('two of three are lost: the third goes on, turns an old member away, and takes a new one', async () => {
+  await Promise.all([on(a, kill), on(b, kill)])
+  await on(c, step('alone'))
+  await expectCluster(c)
+  await a.run('systemctl start kvd')
+  expect(a.journal()).toContain('permanently removed')
+  await on(a, wipe + step('add'), asking(c))
+  await expectCluster(c, a)
+})
+
+it('the backup of one member restores the cluster, which then survives a power cut', async () => {
+  await on(a, procedure('backup'))
+  await expect.poll(() => ask(`${a.url}/v2/keys/k99?value=after-the-backup`, 'PUT')).toContain('"action":"set"')
+  await on(c, 'systemctl stop kvd')
+  await on(a, procedure('restore') + step('restored'))
+  await on(b, wipe + step('add'), asking(a))
+  await expectCluster(a, b)
+  await Promise.all([a, b].map((machine) => on(machine, kill)))
+  await Promise.all([a, b].map((machine) => on(machine, 'systemctl start kvd')))
+  await expectCluster(a, b)
+})
+
+it('the guide has no other procedure for members', () =>
+  expect([...guideBlocks().keys()].filter((mark) => mark.startsWith('procedure:member-') && !used.has(mark))).toEqual(
+    [],
+  ))
