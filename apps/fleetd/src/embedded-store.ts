@@ -8,7 +8,7 @@ import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
 import { createAgentGate } from './agent-gate.ts'
 import { createStoreMembers } from './store-members.ts'
-import { membershipOf, type StorePeers, withFleetRemedy } from './store-peers.ts'
+import { membershipOf, rememberPeers, type StorePeers, withFleetRemedy } from './store-peers.ts'
 
 export type EmbeddedStoreSettings = {
   readonly directory: string
@@ -79,8 +79,8 @@ export async function openEmbeddedStore({
   })
   // Until somebody waits for it.
   failed.catch(() => undefined)
-  const { member, peerPort } =
-    peers === undefined ? {} : await membershipOf(directory, name, peers, { log, clock: systemClock, signal })
+  const waiting = { log, clock: systemClock, signal }
+  const { member, peerPort } = peers === undefined ? {} : await membershipOf(directory, name, peers, waiting)
   const store = await openStore({
     dir: directory,
     serve: listen,
@@ -98,6 +98,7 @@ export async function openEmbeddedStore({
     onFatal: (error) => fail(withFleetRemedy(error, directory, peers?.own)),
   }).catch((error: Error) => Promise.reject(withFleetRemedy(error, directory, peers?.own)))
   onClose('store', () => store.close(200))
+  if (peers !== undefined) void rememberPeers(directory, store.members, waiting)
   log.info('the store is open in this process', { directory, url: store.url })
   return { kv: store, failed, members: peers && createStoreMembers(store.members, peers.tls) }
 }

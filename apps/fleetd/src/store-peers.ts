@@ -1,9 +1,18 @@
 /** Which of `peers` this fleetd is, and whether it founds the cluster of their stores or joins it. */
 import { networkInterfaces } from 'node:os'
+import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
 import { createHttpClient, hostOf, type ListenAddress, type TlsOptions } from '@cluster/http'
-import { findCluster, hasLog, identityOf, type JoinedCluster, type ServerOptions } from '@cluster/kv-server'
+import {
+  type EmbeddedMembers,
+  findCluster,
+  hasLog,
+  identityOf,
+  type JoinedCluster,
+  type ServerOptions,
+} from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
+import { createRecordFile } from './record-file.ts'
 
 /** This fleetd among those that keep the store together. */
 export type StorePeers = {
@@ -54,7 +63,7 @@ export async function membershipOf(
   const { own, urls, listen, tls } = peers
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = identityOf(founding)
-  const running = hasLog(directory) ? undefined : await clusterOf(peers, waiting)
+  const running = hasLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
   // A founder that waits for the others answers already. Who took it for a running cluster would wait for it in turn.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
@@ -65,15 +74,38 @@ export async function membershipOf(
 
 const askEveryMs = 1000
 
+const peersFile = (directory: string) => createRecordFile(`${resolve(directory)}.peers`)
+
+/**
+ * Keeps the list of members beside the store, until the signal fires. The first machine has only itself in `peers`: if
+ * its store is deleted, it must find the others, and not found an empty store under their cluster's ID.
+ */
+export async function rememberPeers(
+  directory: string,
+  members: EmbeddedMembers,
+  { log, clock, signal }: Waiting,
+): Promise<void> {
+  for (let written = ''; !signal.aborted; await clock.sleep(askEveryMs, signal)) {
+    const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')
+    if (text === written) continue
+    written = text
+    await peersFile(directory)
+      .write(text)
+      .catch((error: unknown) => log.warn('the members of the store are not saved', { error }))
+  }
+}
+
 /**
  * The cluster that the others have already; it waits until they let this one in. Undefined: nobody is there, so this one
  * is among its founders.
  */
 async function clusterOf(
+  directory: string,
   { own, urls, tls, onlyJoins }: StorePeers,
   { log, clock, signal }: Waiting,
 ): Promise<JoinedCluster | undefined> {
-  const others = urls.filter((url) => url !== own)
+  const remembered = (await peersFile(directory).read())?.match(/\S+/g) ?? []
+  const others = [...new Set([...urls, ...remembered])].filter((url) => url !== own)
   await using client = createHttpClient({ tls })
   const remedies: Readonly<Record<string, string>> = {
     'kv-server/not-joined': `on a machine that has the store: fleetctl store add ${own}`,

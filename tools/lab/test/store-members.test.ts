@@ -80,9 +80,9 @@ async function follow(name: string, machine: LocalMachine, other?: LocalMachine)
 const eventually = (machine: LocalMachine, line: string, other?: LocalMachine) =>
   expect.poll(() => type(machine, line, other), { interval: 500 })
 
-function returnEmpty(machine: LocalMachine): void {
+function returnEmpty(machine: LocalMachine, variables: Readonly<Record<string, string>>): void {
   rmSync(storeOf(machine), { recursive: true })
-  returnMachine(cluster, machine, programs, { FLEET_STORE_JOINS: 'true' })
+  returnMachine(cluster, machine, programs, variables)
 }
 
 const submit = (name: string): string =>
@@ -92,7 +92,8 @@ const listUnits = 'fleetctl list-unit-files --no-legend --fields unit'
 it('a machine that lost its disk is replaced while the others go on', async () => {
   await eventually(first, submit('early.service')).toContain('exit 0')
   await loseMachine(third)
-  returnEmpty(third)
+  // As the first machine of a cluster, which has never been told of the others.
+  returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
   await expect.poll(() => logOf(third)).toContain(`fleetctl store remove ${peerUrlOf(third)}`)
   await eventually(first, 'fleetctl store').toMatch(/leads.*No machine may fail/s)
   await eventually(first, 'fleetctl store remove "$MACHINE"', second).toContain(`because ${peerUrlOf(third)} is away`)
@@ -113,7 +114,7 @@ it('two of three are lost: the third goes on alone', async () => {
 it('a backup is restored on one machine, which becomes three', async () => {
   await follow('restore', third)
   // They come too early, and are a majority of their peers: they must not found a store of their own.
-  for (const machine of [first, second]) returnEmpty(machine)
+  for (const machine of [first, second]) returnEmpty(machine, { FLEET_STORE_JOINS: 'true' })
   await expect.poll(() => logOf(first)).toContain('waiting to join the store')
   await follow('alone', third)
   await eventually(third, 'fleetctl store').toContain('With 2 more')
