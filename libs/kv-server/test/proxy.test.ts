@@ -6,9 +6,10 @@ import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTcpServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createHttpClient, type FetchRequest, readText } from '@cluster/http'
+import { createHttpClient, type FetchRequest, readText, serveExchanges } from '@cluster/http'
 import { expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../../../test-support/free-port.ts'
+import { selfSigned } from '../../../test-support/self-signed.ts'
 import { createEndpoints } from '../src/proxy/endpoints.ts'
 import { openProxy, type ProxyOptions } from '../src/proxy/open-proxy.ts'
 
@@ -142,6 +143,19 @@ it.each([
   onTestFinished(() => void silent.close())
   const { ask } = await start([`${scheme}://127.0.0.1:${port}`], options)
   expect(await ask('/a', { method: 'PUT', body: 'x'.repeat(size) })).toMatch(/^502/)
+})
+
+it('shows its certificate to members, and believes only those that it trusts', async () => {
+  const tls = selfSigned('member')
+  const listen = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
+  await using member = await serveExchanges((exchange) => exchange.respond(200, '', 'in'), {
+    listen,
+    tls: { ...tls, ca: tls.cert },
+  })
+  const askWith = async (peerTls: ProxyOptions['peerTls']) => (await start([member.url], { peerTls })).ask('/a')
+  expect(await askWith({ ...tls, ca: tls.cert })).toBe('200 in')
+  expect(await askWith({ ca: tls.cert })).not.toMatch(/^200/)
+  expect(await askWith({ ...tls, ca: selfSigned('other').cert })).toMatch(/^502/)
 })
 
 it('read-only lets nothing through that writes', async () => {

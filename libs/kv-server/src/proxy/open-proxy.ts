@@ -119,6 +119,8 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
   const { directory, log = silentLogger } = options
   let { peerUrls } = options
   let [saved, toldFailure] = ['', '']
+  const hint = 'a proxy uses --peer-trusted-ca-file, --peer-cert-file and --peer-key-file'
+  const tlsHint = peerUrls.some((url) => url.startsWith('https:')) ? { hint } : {}
   const ask = async (url: string) => {
     const { members } = await askForMembers(url, client, closed)
     const clientUrls = members.flatMap((member) => member.clientUrls)
@@ -139,7 +141,8 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
       const reason = (error instanceof AggregateError ? error.errors : [error])
         .flatMap((one) => describeError(one))
         .join('; ')
-      if (reason !== toldFailure && !closed.aborted) log.warn('proxy: cannot refresh the list of members', { reason })
+      if (reason !== toldFailure && !closed.aborted)
+        log.warn('proxy: cannot refresh the list of members', { reason, ...tlsHint })
       toldFailure = reason
     }
   }

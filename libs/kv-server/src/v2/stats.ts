@@ -30,7 +30,7 @@ export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): 
     leader: onGet((exchange) => {
       const { status } = replica
       if (!status.isLeader) return respondMessage(exchange, 403, 'not current leader')
-      // Followers appear here when there are other members.
+      // Messages between members are not counted: docs/compatibility/etcd-v2.md.
       respondJson(exchange, 200, `{"leader":"${status.memberId}","followers":{}}`)
     }),
     store: onGet((exchange) => respondJson(exchange, 200, renderStore(replica.store.stats))),
@@ -45,7 +45,7 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
   return (
     `{"name":"${escapeGoJson(name)}","id":"${memberId}","state":"State${isLeader ? 'Leader' : 'Follower'}",` +
     `"startTime":"${local(startedMs)}","leaderInfo":${leaderInfo},` +
-    // Messages between members: one member has none, and rates are left out when they are 0.
+    // Not counted; rates are left out when they are 0.
     '"recvAppendRequestCnt":0,"sendAppendRequestCnt":0}'
   )
 }

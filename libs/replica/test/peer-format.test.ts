@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest'
+import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { decodePeerMessage, encodePeerMessage } from '../src/threads/peer-wire.ts'
+
+it('the example in docs/formats/peer.md is what members read and write', () => {
+  const lines = blocksOf('formats/peer.md').get('example:append-entries')?.split('\n') ?? []
+  const bytes = Buffer.concat(
+    lines.map((line) => (line.startsWith('{') ? Buffer.from(line) : Buffer.from(line.replace(/#.*| /g, ''), 'hex'))),
+  )
+  const message = decodePeerMessage(bytes)
+  const entries = [{ index: 8, term: 2, kind: 'command', data: Buffer.from('cafe', 'hex') }]
+  expect(message).toMatchObject({ from: 'a1', to: 'b2', entries })
+  expect(Buffer.concat(encodePeerMessage(message))).toEqual(bytes)
+})
