@@ -10,7 +10,7 @@ import {
   untilReaderGone,
 } from '@cluster/cli'
 import { isClusterError } from '@cluster/prelude'
-import type { Context, RunCommand } from './context.ts'
+import type { Context, FleetContext, RunCommand } from './context.ts'
 import type { QuadletArguments, QuadletUse } from './files/quadlet-files.ts'
 import { isQuadletArgument } from './files/quadlet-types.ts'
 import { printFailure } from './print/failure.ts'
@@ -117,7 +117,9 @@ const command = (
         return 1
       }
       await using fleet = opened
-      const given = await withQuadlet(context, declared.name, invocation)
+      const given = await withQuadlet({ ...context, fleet }, declared.name, invocation).catch(
+        (error: unknown) => void printFailure(context, '', error),
+      )
       if (given === undefined) return 1
       const { args, files } = given
       if (!isEndless(invocation.flags)) return await run({ ...context, files, fleet }, { ...invocation, args })
@@ -141,13 +143,14 @@ const quadletUses: Readonly<Record<string, QuadletUse>> = {
 
 /** The arguments with units in the place of Quadlet files; undefined when something is wrong with those, which is then told. */
 async function withQuadlet(
-  { io, files }: Context,
+  { io, files, fleet, signal }: FleetContext,
   name: string,
   { args }: Invocation,
 ): Promise<Pick<QuadletArguments, 'args' | 'files'> | undefined> {
   const use = quadletUses[name]
   if (use === undefined || !args.some(isQuadletArgument)) return { args, files }
-  const found = await (await import('./files/quadlet-files.ts')).unitsForQuadlet(args, files, use)
+  const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
+  const found = await (await import('./files/quadlet-files.ts')).unitsForQuadlet(args, files, use, cluster)
   for (const { path, line, severity, message, remedy } of found.problems) {
     if (severity === 'error' || use !== 'act')
       io.stderr.write(`${path}:${line}: ${severity}: ${message}\n  ${remedy}\n`)

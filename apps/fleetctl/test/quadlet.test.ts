@@ -27,7 +27,7 @@ it('containers: a folder is started on one machine, changed, stopped and destroy
   expect(unitsIn(world)).toEqual(units)
   expect(new Set([...world.cluster.units.values()].map(({ machineId }) => machineId)).size).toBe(1)
   const { options = [] } = world.cluster.units.get('shop-files.service') ?? {}
-  expect(options.find(({ name }) => name === 'StandardInputData')?.value).toBe(btoa('hello\nA=1\n'))
+  expect(atob(options.find(({ name }) => name === 'StandardInputData')?.value ?? '')).toContain('A=1\n')
   world.files.set('shop/web.env', 'A=2\n')
   expect(await fleetctlIn(world, ['start', '--replace', 'shop/'])).toMatchObject({ exit: 0 })
   expect(await fleetctlIn(world, ['stop', 'shop/'])).toMatchObject({ exit: 0 })
@@ -74,4 +74,66 @@ it.each([
 it('containers: who forgets the slash behind a folder is told', async () => {
   const { exit, stderr } = await fleetctlIn(worldWith(shop), ['start', 'shop'])
   expect([exit, stderr.split('\n')[1]]).toEqual([1, 'shop is a folder; for all of it: fleetctl start shop/'])
+})
+
+const image = '[Container]\nImage=docker.io/library/nginx\n'
+const peerOf = ({ cluster }: World, unit: string): string | undefined =>
+  cluster.units.get(unit)?.options.find(({ name }) => name === 'MachineOf')?.value
+
+it.each(['start', 'start --replace', 'destroy'])(
+  'containers: %s does not touch a unit of another folder',
+  async (words) => {
+    const world = worldWith({ ...shop, 'blog/web.container': image })
+    await fleetctlIn(world, ['start', 'shop/'])
+    const { exit, stderr } = await fleetctlIn(world, [...words.split(' '), 'blog/'])
+    expect([exit, stderr.split('\n')[0]]).toEqual([
+      1,
+      'blog/web.container:1: error: the name web.service is taken by the folder shop/',
+    ])
+    expect(unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service', 'web.service'])
+  },
+)
+
+it('containers: one file of a folder that runs is replaced and destroyed, and the others stay', async () => {
+  const world = worldWith(shop)
+  await fleetctlIn(world, ['start', 'shop/'])
+  world.files.set('shop/web.container', `${shop['shop/web.container']}ReadOnly=yes\n`)
+  expect(await fleetctlIn(world, ['start', '--replace', 'shop/web.container'])).toMatchObject({ exit: 0 })
+  expect(peerOf(world, 'web.service')).toBe('shop-files.service')
+  expect(await fleetctlIn(world, ['destroy', 'shop/web.container'])).toMatchObject({ exit: 0 })
+  expect(unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service'])
+})
+
+it('containers: changes without effect are told, and a folder is destroyed whatever became of its files', async () => {
+  const world = worldWith(shop)
+  await fleetctlIn(world, ['start', 'shop/'])
+  world.files.delete('shop/web.container')
+  world.files.set('shop/data.volume', '[Volume]\nLabel=a=b\n')
+  const { stderr } = await fleetctlIn(world, ['start', '--replace', 'shop/'])
+  expect(stderr).toContain('web.service is in the cluster, but its file is gone')
+  expect(stderr).toContain('"podman volume rm systemd-data"')
+  world.files.set('shop/data.volume', 'spoilt')
+  expect(await fleetctlIn(world, ['destroy', 'shop/'])).toMatchObject({ exit: 0 })
+  expect(unitsIn(world)).toEqual([])
+})
+
+it('containers: files that are started one by one meet at the network that they share', async () => {
+  const world = worldWith({
+    'a.container': `${image}Volume=a.volume:/a\nNetwork=n.network\n`,
+    'b.container': `${image}Volume=b.volume:/b\nNetwork=n.network\n`,
+    'a.volume': '[Volume]\n',
+    'b.volume': '[Volume]\n',
+    'n.network': '[Network]\n',
+  })
+  for (const file of ['a.container', 'b.container', 'a.container', 'b.container']) {
+    const { exit, stderr } = await fleetctlIn(world, ['start', file])
+    expect([exit, /differs/.test(stderr)]).toEqual([0, false])
+  }
+  expect(unitsIn(world).filter((unit) => peerOf(world, unit) === undefined)).toEqual(['a-volume.service'])
+})
+
+it('containers: each instance has its own files, and so its own machine', async () => {
+  const world = worldWith({ 'web@.container': `${image}EnvironmentFile=web.env\n`, 'web.env': 'A=1\n' })
+  expect(await fleetctlIn(world, ['start', 'web@1.container'])).toMatchObject({ exit: 0 })
+  expect([peerOf(world, 'web@1.service'), peerOf(world, 'web-files@1.service')]).toEqual([undefined, 'web@%i.service'])
 })

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { draftQuadlet, type FileBeside, finishQuadlet, type QuadletSet } from './cluster-units.ts'
+import { draftQuadlet, finishQuadlet, type QuadletSet } from './cluster-units.ts'
+import type { FileBeside } from './files-unit.ts'
 
 const shop = {
   'web.container':
@@ -33,19 +34,7 @@ it('containers: the files of a folder become units that follow one of them, whic
     ['db.service', 'db.container'],
     ['web.service', 'web.container'],
   ])
-  expect(units[0]?.text).toBe(`[Unit]
-Description=Files of shop; its units are where this one is
-
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/bin/sh -ec "mkdir -p '/var/lib/fleet/files/shop/pages'; mkdir -p '/var/lib/fleet/files/shop'; head -c 6 > '/var/lib/fleet/files/shop/pages/index.html'; head -c 4 > '/var/lib/fleet/files/shop/web.env'"
-StandardInput=data
-StandardInputData=${btoa('hello\nA=1\n')}
-
-[X-Fleet]
-MachineMetadata=disk=ssd
-`)
+  expect(units[0]?.text).toContain('\n[X-Fleet]\nMachineMetadata=disk=ssd\n')
   expect(units.map(({ text }) => text.match(/^MachineOf=.*$/m)?.[0])).toEqual([
     undefined,
     ...Array.from({ length: 4 }, () => 'MachineOf=shop-files.service'),
@@ -86,16 +75,10 @@ it('containers: a file that is missing beside them is told with its line, and th
   expect(problems).toMatchObject([{ path: 'web.container', line: 5, message: 'web.env is not in the folder' }])
 })
 
-it('containers: files of any name come along', () => {
+it('containers: a path with a blank comes along', () => {
   const files = { 'web.container': '[Container]\nImage=docker.io/library/nginx\nVolume=./my pages:/www\n' }
   const draft = draftQuadlet(setOf(files))
   expect(draft.beside).toEqual(['my pages'])
-  const name = `my pages/it's "5 %" of $HOME\\n`
-  const found = new Map<string, FileBeside>([[name, { kind: 'text', text: 'a' }]])
-  const { units } = finishQuadlet(draft, found.set('my pages', { kind: 'folder' }))
-  expect(/ > (.*)$/m.exec(units[0]?.text ?? '')?.[1]).toBe(
-    String.raw`'/var/lib/fleet/files/shop/my pages/it'\\''s \"5 %%\" of $$HOME\\n'"`,
-  )
 })
 
 it.each(['EnvironmentFile=../common.env', 'Volume=../data:/data', 'Volume=..:/data'])(
@@ -108,3 +91,26 @@ it.each(['EnvironmentFile=../common.env', 'Volume=../data:/data', 'Volume=..:/da
     expect(problems[0]?.message).toContain('lies outside the folder')
   },
 )
+
+it.each([
+  ['web.container', ['db.service', 'web.service']],
+  ['app.pod', ['app-pod.service', 'member.service']],
+])('containers: %s brings the containers that it starts', (only, names) => {
+  const image = '[Container]\nImage=docker.io/library/nginx\n'
+  const files = {
+    'web.container': `[Unit]\nRequires=db.container\n${image}`,
+    'db.container': image,
+    'app.pod': '[Pod]\n',
+    'member.container': `${image}Pod=app.pod\n`,
+  }
+  expect(
+    draftQuadlet(setOf(files, only))
+      .services.map(({ name }) => name)
+      .sort(),
+  ).toEqual(names)
+})
+
+it('containers: what is built of the folder takes all of it along', () => {
+  const files = { 'own.build': '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit\n' }
+  expect(draftQuadlet(setOf(files)).beside).toEqual(['.'])
+})

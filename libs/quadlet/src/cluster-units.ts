@@ -2,7 +2,9 @@
  * podman's Quadlet files as units of a cluster. What needs each other is kept on one machine, and files that lie beside them
  * and are named in them come along: a unit of their own writes them there.
  */
-import { hasFleetUnitType, matchGlob, readOptions } from '@cluster/unit-file'
+import { hasFleetUnitType, hashOptions, matchGlob, type UnitOption } from '@cluster/unit-file'
+import { type FileBeside, filesService } from './files-unit.ts'
+import { type ClusterUnits, folderKey, optionsOf, problemsInCluster, settingOf } from './in-cluster.ts'
 import type { QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
@@ -18,19 +20,12 @@ export type QuadletSet = {
 /** A unit, and the file here that it was made of; none for the one that writes the files. */
 export type QuadletUnit = { readonly name: string; readonly text: string; readonly path?: string | undefined }
 
-/** What lies beside the Quadlet files. */
-export type FileBeside =
-  | { readonly kind: 'folder' }
-  | { readonly kind: 'text'; readonly text: string }
-  /** There is something, but no text; `why` names what, `remedy` what to do. */
-  | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
-
 export type QuadletDraft = {
   readonly set: QuadletSet
   /** What others need comes first. */
   readonly services: readonly QuadletService[]
   readonly problems: readonly QuadletProblem[]
-  /** Paths from the folder that the services name: files and folders. */
+  /** Paths from the folder that the services name: files and folders. `.` is the folder itself. */
   readonly beside: readonly string[]
 }
 
@@ -48,7 +43,7 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
     ...units.map(({ path, text }) => ({ name: path.slice(path.lastIndexOf('/') + 1), text, path, needs: [] })),
   ]
   const services = neededFirst(all, set.only)
-  const twice = units.filter((unit) => translated.services.some(({ name }) => unit.path.endsWith(name)))
+  const twice = units.filter((unit) => translated.services.some(({ name }) => unit.path === name))
   const paths = new Set([...services.map(({ path }) => path), ...(set.only === undefined ? [] : [set.only])])
   const isMeant = (path: string): boolean =>
     set.only === undefined || paths.has(path) || paths.has(path.replace(/\.d\/[^/]*$/, ''))
@@ -65,11 +60,11 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
       ),
       ...set.files.flatMap(outsideOf),
     ].filter(({ path }) => isMeant(path)),
-    beside: [...new Set(services.flatMap(({ text }) => namedIn(text, place)))].sort(),
+    beside: [...new Set(services.flatMap((service) => besideOf(service, place)))].sort(),
   }
 }
 
-/** The services, or one of them with what it needs; each behind all that it needs. */
+/** The services, or one of them with what it needs and starts; each behind its volumes, networks, images and pod. */
 function neededFirst(all: readonly QuadletService[], only: string | undefined): readonly QuadletService[] {
   const byName = new Map(all.map((service) => [service.name, service]))
   const ordered = new Set<QuadletService>()
@@ -82,15 +77,22 @@ function neededFirst(all: readonly QuadletService[], only: string | undefined): 
     ordered.add(service)
   }
   for (const service of all) if (only === undefined || service.path === only) visit(service)
+  // The set grows while it is walked.
+  for (const { text } of ordered) {
+    const starts = optionsOf(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
+    for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit({ name })
+  }
   return [...ordered]
 }
 
-/** What a text names below a folder. Blanks in paths are written as `\x20`. */
-const namedIn = (text: string, folder: string): readonly string[] =>
+/** What a service names of the folder. Blanks in paths are written as `\x20`. */
+const besideOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
-    .split(`${folder}/`)
+    .split(place)
     .slice(1)
-    .flatMap((rest) => /^(?:\\x20|[^\s:,"'\\])+/.exec(rest)?.[0].replaceAll('\\x20', ' ').replace(/\/+$/, '') ?? [])
+    .map((rest) => /^(?:\\x20|[^\s:,"'\\])*/.exec(rest)?.[0] ?? '')
+    .filter((path) => path === '' || path.startsWith('/'))
+    .map((path) => path.replaceAll('\\x20', ' ').replace(/^\/|\/+$/g, '') || '.')
 
 /** Lines that name something beside the folder: only what is in it comes along. */
 const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
@@ -108,13 +110,19 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
  * The units as a cluster takes them, and what is wrong. With an error there are none.
  *
  * @param found what lies beside the files, by path from the folder
+ * @param cluster what is there already: a file alone goes to the volumes and networks that it shares with others
  */
 export function finishQuadlet(
   { set, services, problems, beside }: QuadletDraft,
   found: ReadonlyMap<string, FileBeside>,
+  cluster: ClusterUnits = new Map(),
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
   const all = [
     ...problems,
+    // The file of a service that is refused has not left the folder.
+    ...(problems.some(isError)
+      ? []
+      : problemsInCluster(cluster, set.only === undefined ? set.name : undefined, services)),
     ...beside.flatMap((path) => {
       const remedy = 'put it there, or name a path of the machine'
       return found.has(path) ? [] : [problemOf(set, path, `${path} is not in the folder`, remedy)]
@@ -123,24 +131,67 @@ export function finishQuadlet(
       file.kind === 'unreadable' ? [problemOf(set, path, `${path} cannot come along: ${file.why}`, file.remedy)] : [],
     ),
   ]
-  if (all.some(({ severity }) => severity === 'error')) return { units: [], problems: all }
-  const writer = set.only === undefined || found.size > 0 ? [filesUnit(set, found)] : []
-  const members = [...writer, ...services].map((unit) => ({ ...unit, own: fleetOptions(unit.text) }))
-  const names = members.map(({ name }) => name)
-  const isGlobal = members.some(({ own }) => own.includes('Global=true'))
-  // The first is placed and the others follow it: so it has to go where all of them can run.
-  const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
-  const units = members.map(({ name, text, path, own }, index): QuadletUnit => {
-    const wanted = isGlobal ? ['Global=true'] : index === 0 ? ofAll : [`MachineOf=${names[0]}`]
-    const usesFiles = writer.length > 0 && index > 0 && text.includes(`${placeOf(set)}/`)
-    const sections = [
-      ...(usesFiles ? [`[Unit]\nRequires=${names[0]}\nAfter=${names[0]}`] : []),
-      ...sectionOf(wanted.filter((line) => !own.includes(line))),
-    ]
-    return { name, path, text: [text.trimEnd(), ...sections].join('\n\n').concat('\n') }
-  })
-  return { units, problems: all }
+  if (all.some(isError)) return { units: [], problems: all }
+  const units = withFiles(set, services, found)
+  return { units: together(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
 }
+
+const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
+
+/** The services, behind the unit that writes their files. A folder always has one. */
+function withFiles(
+  set: QuadletSet,
+  services: readonly QuadletService[],
+  found: ReadonlyMap<string, FileBeside>,
+): readonly QuadletUnit[] {
+  if (set.only !== undefined && found.size === 0) return services
+  // Each instance of a template has its own, so that they can run on different machines.
+  const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
+  const writer = { name, text: `[Unit]\nDescription=Files of ${set.name}\n\n${filesService(placeOf(set), found)}` }
+  // With other files a unit has another text, so `start --replace` starts it anew and waits for it.
+  const version = `X-Files=${hashOptions(optionsOf(writer.text))}`
+  const users = new Set<string>()
+  const units = services.map((service) => {
+    // A container also starts anew with the files that its image is built of.
+    if (besideOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need))) return service
+    users.add(service.name)
+    return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
+  })
+  if (set.only !== undefined) return [writer, ...units]
+  return [writer, ...units].map((unit) => withLines(unit, 'Unit', [`${folderKey}=${set.name}`]))
+}
+
+/** One unit is placed and the others follow it: so it has to go where all of them can run. */
+function together(
+  units: readonly QuadletUnit[],
+  only: string | undefined,
+  cluster: ClusterUnits,
+): readonly QuadletUnit[] {
+  const members = units.map((unit) => ({ unit, own: fleetLines(optionsOf(unit.text)) }))
+  const names = units.map(({ name }) => name)
+  const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
+  // What the file needs and the cluster has stays where it is: it may hold data, and others may use it.
+  const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
+  // The files of a file alone go when it is destroyed, so nothing may follow them.
+  const free = units
+    .filter(({ path }) => only === undefined || path !== undefined)
+    .filter((unit) => !shared.includes(unit) || settingOf(cluster.get(unit.name), 'Global') !== 'true')
+  const first = (free.find((unit) => shared.includes(unit)) ?? free[0])?.name ?? ''
+  const followed = settingOf(cluster.get(first), 'MachineOf') ?? ''
+  const leader = names.includes(followed) ? followed : first
+  return members.map(({ unit, own }) => {
+    const anew = unit.name === leader || ofAll.includes('Global=true') ? ofAll : [`MachineOf=${asPeer(leader)}`]
+    const wanted = shared.includes(unit) ? fleetLines(cluster.get(unit.name)) : anew
+    return withLines(
+      unit,
+      'X-Fleet',
+      wanted.filter((line) => !own.includes(line)),
+    )
+  })
+}
+
+/** An instance goes with the same instance of another template. */
+const asPeer = (unit: string): string => unit.replace('@.', '@%i.')
 
 /** Of a path that a file names, with the line that does. */
 function problemOf({ files }: QuadletSet, named: string, message: string, remedy: string): QuadletProblem {
@@ -157,16 +208,15 @@ function problemOf({ files }: QuadletSet, named: string, message: string, remedy
   }
 }
 
-const sectionOf = (lines: readonly string[]): readonly string[] =>
-  lines.length === 0 ? [] : [`[X-Fleet]\n${lines.join('\n')}`]
+const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: readonly string[]): QuadletUnit => ({
+  name,
+  path,
+  text: lines.length === 0 ? text : `${text.trimEnd()}\n\n[${section}]\n${lines.join('\n')}\n`,
+})
 
 /** The lines of [X-Fleet]. */
-function fleetOptions(text: string): readonly string[] {
-  const options = readOptions(text)
-  return (options.ok ? options.value : [])
-    .filter(({ section }) => section === 'X-Fleet')
-    .map(({ name, value }) => `${name}=${value}`)
-}
+const fleetLines = (options: readonly UnitOption[] = []): readonly string[] =>
+  options.filter(({ section }) => section === 'X-Fleet').map(({ name, value }) => `${name}=${value}`)
 
 /** Whether the value of a line stands for one of the units: as a peer, or as one to be kept away from. */
 const namesAny = (line: string, units: readonly string[]): boolean =>
@@ -174,43 +224,3 @@ const namesAny = (line: string, units: readonly string[]): boolean =>
     .slice(line.indexOf('=') + 1)
     .split(/\s+/)
     .some((pattern) => units.some((unit) => matchGlob(pattern, unit)))
-
-/** Bytes in a line of text of the unit: a multiple of 3, so that each line is whole in base64. */
-const lineBytes = 3 * 1024
-
-/** The unit that writes the files, one behind the other out of its input. A script is made executable. */
-function filesUnit(set: QuadletSet, found: ReadonlyMap<string, FileBeside>): QuadletUnit {
-  const place = placeOf(set)
-  const texts = [...found].flatMap(([path, beside]) => (beside.kind === 'text' ? [{ path, text: beside.text }] : []))
-  const folders = new Set(
-    [...found].map(([path, { kind }]) => (kind === 'folder' ? `/${path}` : `/${path}`.replace(/\/[^/]*$/, ''))),
-  )
-  const contents = texts.map(({ text }) => new TextEncoder().encode(text))
-  const commands = [
-    ...[...folders].map((folder) => `mkdir -p ${shellWord(`${place}${folder}`)}`),
-    ...texts.map(({ path }, index) => `head -c ${contents[index]?.length} > ${shellWord(`${place}/${path}`)}`),
-    ...texts.filter(({ text }) => text.startsWith('#!')).map(({ path }) => `chmod +x ${shellWord(`${place}/${path}`)}`),
-  ]
-  const input = contents.flatMap((bytes) => [...bytes])
-  const lines: string[] = []
-  for (let at = 0; at < input.length; at += lineBytes) {
-    lines.push(`StandardInputData=${btoa(String.fromCharCode(...input.slice(at, at + lineBytes)))}`)
-  }
-  const script = commands.length === 0 ? '/bin/true' : `/bin/sh -ec "${forSystemd(commands.join('; '))}"`
-  return {
-    name: `${set.name}-files.service`,
-    text: [
-      `[Unit]\nDescription=Files of ${set.name}; its units are where this one is\n`,
-      '[Service]\nType=oneshot\nRemainAfterExit=yes',
-      `ExecStart=${script}`,
-      ...(lines.length === 0 ? [] : ['StandardInput=data', ...lines]),
-      '',
-    ].join('\n'),
-  }
-}
-
-const shellWord = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`
-
-/** A text in quotes as systemd has to read it, so that the shell gets the text itself. */
-const forSystemd = (text: string): string =>
-  text.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n').replace(/[%$]/g, '$&$&')

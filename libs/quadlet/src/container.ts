@@ -159,6 +159,13 @@ function addReload(unit: Unit, name: string): void {
 
 function notify(unit: Unit): readonly string[] {
   if (ofService(unit, 'Type') === 'oneshot') return []
+  if (one(unit, 'Notify') === 'healthy' && unit.options.oldestPodman === '4.3') {
+    // podman 4.3 cannot wait for health, so the service does.
+    const check = podman(unit, ['healthcheck', 'run', containerName(unit)])
+    const wait = 'until "$$@"; do [ $$? = 1 ] || exit 1; sleep 1; done'
+    add(unit, 'Service', 'ExecStartPost', `/bin/sh -c '${wait}' sh ${check}`)
+    return ['--sdnotify=conmon', '-d']
+  }
   const by = one(unit, 'Notify') === 'healthy' ? 'healthy' : isYes(unit, 'Notify') ? 'container' : 'conmon'
   return [`--sdnotify=${by}`, '-d']
 }

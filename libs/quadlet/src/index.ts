@@ -7,12 +7,13 @@
  */
 export {
   draftQuadlet,
-  type FileBeside,
   finishQuadlet,
   type QuadletDraft,
   type QuadletSet,
   type QuadletUnit,
 } from './cluster-units.ts'
+export type { FileBeside } from './files-unit.ts'
+export { type ClusterUnits, folderOfUnit, unitsOfFolder } from './in-cluster.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
 export {
   isQuadletFile,

@@ -14,7 +14,7 @@ export type QuadletErrorKind =
   | 'missing-file'
   /** A file that this one needs was refused. */
   | 'refused-file'
-  /** Another file makes a service of the same name. */
+  /** Another file, or another folder in the cluster, makes a service of the same name. */
   | 'duplicate-service'
 
 export type QuadletWarning =
@@ -30,6 +30,10 @@ export type QuadletWarning =
   | 'unread-owner'
   /** A file of the same name came before this one. */
   | 'hidden-file'
+  /** The cluster still has a unit whose file has left the folder. */
+  | 'removed-file'
+  /** A volume or network that a machine has made does not change with its file. */
+  | 'not-recreated'
 
 /** A mistake, where it stands, and what to do. */
 export type QuadletProblem = {

@@ -32,11 +32,12 @@ function writeLasting(unit: Unit, start: string): void {
   addDefault(unit, 'RemainAfterExit', 'yes')
 }
 
-/** podman 4.3 cannot say “unless it is there”: there, the service takes every failure for that. */
+/** podman 4.3 cannot say “unless it is there”: there, the service looks afterwards whether it is. */
 function create(unit: Unit, thing: 'volume' | 'network', table: readonly Row[], name: string): void {
   const isOld = unit.options.oldestPodman === '4.3'
   const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...wordsOf(unit, table), name]
   writeLasting(unit, `${isOld ? '-' : ''}${podman(unit, command)}`)
+  if (isOld) add(unit, 'Service', 'ExecStartPost', podman(unit, [thing, 'exists', name]))
 }
 
 /** The value of a key that the file cannot do without. */

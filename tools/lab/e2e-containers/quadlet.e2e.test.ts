@@ -9,6 +9,18 @@ const shopOn = (machine: string): string => `http://${addressOf(machine)}:8090/`
 /** The folder is on m1, whichever machine its containers are on. */
 const inFolder = (script: string): Promise<string> => theLab().run('m1', ['sh', '-c', `cd /tmp/shop && ${script}`])
 
+async function writeOnM1(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+  for (const [name, input] of Object.entries(files)) {
+    await theLab().run('m1', ['sh', '-c', 'mkdir -p "$1"; cat > "$1/$2"', 'sh', folder, name], { input })
+  }
+}
+
+/** What the container serves at a port of its machine. */
+const pageOf = async (container: string, port: number): Promise<string> =>
+  pageAt(`http://${addressOf(await theOnePlaceOf(container))}:${port}/`)
+
+const nginx = '[Container]\nImage=docker.io/library/nginx\n'
+
 describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of Quadlet files', () => {
   beforeEach(freshCluster)
 
@@ -35,5 +47,49 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
 
     await fleetctlDone('destroy /tmp/shop/')
     expect([await whereRuns('systemd-web'), await whereRuns('systemd-db')]).toEqual([[], []])
+  })
+
+  it('containers: a pod brings its containers, one of them by an .image file and healthy before it counts', async () => {
+    await writeOnM1('/tmp/pod', {
+      'app.pod': '[Pod]\nPublishPort=8091:80\n',
+      'front.container': `${nginx}Pod=app.pod\n`,
+      'redis.image': '[Image]\nImage=docker.io/library/redis\n',
+      'cache.container':
+        '[Container]\nImage=redis.image\nPod=app.pod\nNotify=healthy\nHealthCmd=mkdir /once || mkdir -p /twice; ls /twice\n',
+    })
+    await fleetctlDone('start /tmp/pod/app.pod', { timeoutMs: 200_000 })
+    await theLab().run(await theOnePlaceOf('systemd-cache'), ['podman', 'exec', 'systemd-cache', 'ls', '/twice'])
+    expect(await pageOf('systemd-front', 8091)).toMatch(/^nginx in /)
+    await fleetctlDone('destroy /tmp/pod/app.pod')
+    expect([await whereRuns('systemd-front'), await whereRuns('systemd-app-infra')]).toEqual([[], []])
+  })
+
+  it('containers: a .kube file runs the YAML beside it', async () => {
+    const container = '{ name: web, image: docker.io/library/nginx, ports: [{ containerPort: 80, hostPort: 8092 }] }'
+    await writeOnM1('/tmp/kube', {
+      'site.kube': '[Kube]\nYaml=site.yaml\n',
+      'site.yaml': `apiVersion: v1\nkind: Pod\nmetadata: { name: site }\nspec: { containers: [${container}] }\n`,
+    })
+    await fleetctlDone('start /tmp/kube/site.kube')
+    expect(await pageOf('site-web', 8092)).toMatch(/^nginx in /)
+    await fleetctlDone('destroy /tmp/kube/site.kube')
+    expect(await whereRuns('site-web')).toEqual([])
+  })
+
+  it('containers: an image is built of the folder, anew when that changes, and where the folder goes after a power cut', async () => {
+    await writeOnM1('/tmp/own', {
+      'own.build': '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit\n',
+      Containerfile: 'FROM docker.io/library/busybox\nCOPY index.html /www/\nCMD ["httpd", "-f", "-h", "/www"]\n',
+      'index.html': 'first\n'.repeat(2000),
+      'own.container': '[Container]\nImage=own.build\nPublishPort=8093:80\nRunInit=yes\n',
+    })
+    await fleetctlDone('start /tmp/own/')
+    expect(await pageOf('systemd-own', 8093)).toBe('first\n'.repeat(2000))
+    await writeOnM1('/tmp/own', { 'index.html': 'second\n' })
+    await fleetctlDone('start --replace /tmp/own/')
+    expect(await pageOf('systemd-own', 8093)).toBe('second\n')
+    const lost = await theOnePlaceOf('systemd-own')
+    await theLab().kill(lost)
+    expect(await pageOf('systemd-own', 8093)).toBe('second\n')
   })
 })

@@ -1,14 +1,17 @@
 /** Quadlet files of this computer as units: the arguments that name them, and what a command reads under those names. */
 import { isTemplate } from '@cluster/advice'
 import {
+  type ClusterUnits,
   draftQuadlet,
   type FileBeside,
   finishQuadlet,
+  folderOfUnit,
   type QuadletDraft,
   type QuadletFile,
   type QuadletProblem,
   type QuadletSet,
   type QuadletUnit,
+  unitsOfFolder,
 } from '@cluster/quadlet'
 import { hasFleetUnitType } from '@cluster/unit-file'
 import type { LocalFiles } from './local-files.ts'
@@ -34,26 +37,40 @@ export async function unitsForQuadlet(
   args: readonly string[],
   files: LocalFiles,
   use: QuadletUse,
+  cluster: ClusterUnits,
 ): Promise<QuadletArguments> {
   const texts = new Map<string, string>()
   const problems: QuadletProblem[] = []
   const expanded: string[] = []
   for (const arg of args) {
+    // The cluster knows what came with a folder, also if files were removed or spoilt since.
+    const known = use === 'act' && arg.endsWith('/') ? unitsOfFolder(cluster, folderName(arg) ?? '') : []
+    if (known.length > 0) {
+      expanded.push(...known.filter((name) => !isTemplate(name)))
+      continue
+    }
     const found = isQuadletArgument(arg) ? await readQuadlet(arg, files) : undefined
     if (found === undefined) {
       expanded.push(arg)
       continue
     }
-    const { folder, draft, instance } = found
+    const { folder, draft: asked, instance } = found
+    const draft = asPartOfFolder(asked, folderName(folder), cluster)
+    const needed = new Set(asked.services.map(({ path }) => path))
     // Who acts on units needs their names alone.
     const beside =
       use === 'act' ? new Map(draft.beside.map((path) => [path, isFolder])) : await readBeside(files, folder, draft)
-    const { units, problems: own } = finishQuadlet(draft, beside)
+    const { units, problems: own } = finishQuadlet(draft, beside, cluster)
     problems.push(...own.map((problem) => ({ ...problem, path: `${folder}${problem.path}` })))
     for (const { name, text } of units) texts.set(`${folder}${name}`, text)
+    const isAsked = (path: string | undefined): boolean => {
+      if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
+      if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
+      // The other units of a folder follow the one that writes its files.
+      return path === asked.set.only || (path === undefined && draft === asked)
+    }
     const isMeant = ({ name, path }: QuadletUnit): boolean =>
-      (use !== 'act' || draft.set.only === undefined || path === undefined || path === draft.set.only) &&
-      (use === 'submit' || instance !== undefined || !isTemplate(name))
+      isAsked(path) && (use === 'submit' || instance !== undefined || !isTemplate(name))
     expanded.push(...units.filter(isMeant).map(({ name }) => `${folder}${nameOf(name, instance)}`))
   }
   return {
@@ -71,6 +88,31 @@ export async function unitsForQuadlet(
   }
 }
 
+/** A file of a folder that is in the cluster makes the same units as that folder, so that nothing moves. */
+function asPartOfFolder(draft: QuadletDraft, named: string | undefined, cluster: ClusterUnits): QuadletDraft {
+  const { only, files } = draft.set
+  // From inside, a folder is known by its units: all of them have their files here.
+  const name = named ?? draft.services.flatMap((service) => folderOfUnit(cluster, service.name) ?? [])[0]
+  const units = name === undefined ? [] : unitsOfFolder(cluster, name)
+  if (only === undefined || name === undefined || units.length === 0 || draft.services.length === 0) return draft
+  const whole = draftQuadlet({ name, files })
+  const isHere = (unit: string): boolean =>
+    unit === `${name}-files.service` || unit.includes('@') || whole.services.some((service) => service.name === unit)
+  return named !== undefined || units.every(isHere) ? whole : draft
+}
+
+/** Whether a container is one of the pod that is meant. */
+function isInPod({ set, services }: QuadletDraft, container: string): boolean {
+  const pod = services.find(({ path }) => path === set.only)?.name ?? ''
+  return services.some(({ path, needs }) => path === container && needs.includes(pod))
+}
+
+/** Undefined for the current folder, and for those above it. */
+function folderName(folder: string): string | undefined {
+  const last = folder.split('/').findLast((part) => /[^.]/.test(part))
+  return last === undefined ? undefined : nameOnMachines(last)
+}
+
 const isFolder = { kind: 'folder' } as const
 
 const nameOf = (unit: string, instance: string | undefined): string =>
@@ -86,8 +128,8 @@ async function readQuadlet(
   const found = await quadletFilesIn(files, folder)
   if (name === '') {
     if (!found.some(({ path }) => quadletSuffix.test(path))) return undefined
-    const own = folder.split('/').findLast((part) => /[^.]/.test(part))
-    if (own !== undefined) return { folder, draft: draftQuadlet({ name: nameOnMachines(own), files: found }) }
+    const own = folderName(folder)
+    if (own !== undefined) return { folder, draft: draftQuadlet({ name: own, files: found }) }
     // Two folders must not share one name in the cluster.
     return refused(folder, '', 'the folder has no name here', 'name it from outside, such as ../shop/')
   }
@@ -138,15 +180,15 @@ async function readBeside(
   let bytes = 0
   const take = async (path: string): Promise<void> => {
     const file = await files.read(`${folder}${path}`)
-    if (file.kind === 'absent') return
+    if (file.kind === 'absent' || found.has(path)) return
     bytes += file.kind === 'text' ? Buffer.byteLength(file.text) : 0
     found.set(path, bytes > besideBytesMax ? tooMuch : file)
   }
   for (const path of beside) {
-    if (await files.isFolder(`${folder}${path}`)) {
+    if (path === '.' || (await files.isFolder(`${folder}${path}`))) {
       found.set(path, isFolder)
-      for (const file of await files.glob(`${folder}${path}/**`)) {
-        if (bytes <= besideBytesMax) await take(file.slice(folder.length))
+      for (const file of await files.glob(path === '.' ? `${folder}**` : `${folder}${path}/**`)) {
+        if (bytes <= besideBytesMax && !quadletSuffix.test(file)) await take(file.slice(folder.length))
       }
     } else await take(path)
   }

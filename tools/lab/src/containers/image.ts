@@ -18,7 +18,11 @@ export type Layer = Blob & {
 }
 
 /** What docker calls the image's configuration. */
-export type ImageConfig = { readonly Cmd?: readonly string[]; readonly ExposedPorts?: Readonly<Record<string, object>> }
+export type ImageConfig = {
+  readonly Env?: readonly string[]
+  readonly Cmd?: readonly string[]
+  readonly ExposedPorts?: Readonly<Record<string, object>>
+}
 
 /** Stores the files of a folder as a layer. The same files give the same layer. */
 export function storeLayer(store: string, folder: string): Layer {

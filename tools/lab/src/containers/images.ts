@@ -99,7 +99,7 @@ export async function makeImages(store: string, root: string): Promise<void> {
         chmodSync(file, 0o755)
         layers.push(layerOf(encodeURIComponent(name)))
       }
-      storeImage(store, name, layers, config)
+      storeImage(store, name, layers, { ...config, Env: ['PATH=/usr/sbin:/usr/bin:/bin'] })
     }
   } finally {
     rmSync(folder, { recursive: true, force: true })

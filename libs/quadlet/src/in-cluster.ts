@@ -1,0 +1,56 @@
+/** What a cluster has of Quadlet files already, and where new ones do not fit it. */
+import { readOptions, type UnitOption } from '@cluster/unit-file'
+import type { QuadletProblem } from './problem.ts'
+import type { QuadletService } from './translate.ts'
+
+/** The options of the units of a cluster, by name. */
+export type ClusterUnits = ReadonlyMap<string, readonly UnitOption[]>
+
+export function optionsOf(text: string): readonly UnitOption[] {
+  const options = readOptions(text)
+  return options.ok ? options.value : []
+}
+
+export const settingOf = (options: readonly UnitOption[] | undefined, key: string): string | undefined =>
+  options?.findLast(({ name }) => name === key)?.value
+
+/** The key of [Unit] that says which folder a unit came with. systemd passes it by. */
+export const folderKey = 'X-Folder'
+
+/** The name of the folder that a unit of the cluster came with. */
+export const folderOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
+  settingOf(cluster.get(unit), folderKey)
+
+/** The units that came with a folder, whatever has become of its files since. */
+export const unitsOfFolder = (cluster: ClusterUnits, folder: string): readonly string[] =>
+  [...cluster.keys()].filter((unit) => folderOfUnit(cluster, unit) === folder)
+
+/** @param folder the name of the folder that the services are; undefined for a file alone */
+export function problemsInCluster(
+  cluster: ClusterUnits,
+  folder: string | undefined,
+  services: readonly QuadletService[],
+): readonly QuadletProblem[] {
+  const ofServices = services.flatMap(({ name, path, text }): readonly QuadletProblem[] => {
+    const owner = folderOfUnit(cluster, name)
+    if (owner !== undefined && owner !== folder) {
+      const message = `the name ${name} is taken by the folder ${owner}/`
+      const remedy = `rename the file; if it is the one of that folder, call it ${owner}/${path}`
+      return [{ severity: 'error', kind: 'duplicate-service', path, line: 1, message, remedy }]
+    }
+    const [before, now = ''] = [cluster.get(name), optionsOf(text)].map((options) => settingOf(options, 'ExecStart'))
+    const [, thing, called] = / (volume|network) create (?:.* )?(\S+)$/.exec(now) ?? []
+    if (thing === undefined || before === now || before?.endsWith(` ${called}`) !== true) return []
+    const message = `the ${thing} has changed, but a machine that has made it keeps it as it is`
+    const remedy = `to make it anew, and empty: stop its units, run "podman ${thing} rm ${called}" there, start them`
+    return [{ severity: 'warning', kind: 'not-recreated', path, line: 1, message, remedy }]
+  })
+  const names = new Set([`${folder}-files.service`, ...services.map(({ name }) => name)])
+  const removed = (folder === undefined ? [] : unitsOfFolder(cluster, folder))
+    .filter((unit) => !names.has(unit) && !names.has(unit.replace(/@.*\./, '@.')))
+    .map((unit): QuadletProblem => {
+      const [message, remedy] = [`${unit} is in the cluster, but its file is gone`, `fleetctl destroy ${unit}`]
+      return { severity: 'warning', kind: 'removed-file', path: '', line: 1, message, remedy }
+    })
+  return [...ofServices, ...removed]
+}
