@@ -4,6 +4,7 @@
  */
 import type { Logger } from '@cluster/prelude'
 import { containerRuns, readOptions } from '@cluster/unit-file'
+import { isPlainImage } from '@cluster/unit-manager'
 import { type RunToEnd, runAsUnit } from './run-as-unit.ts'
 
 /** A function that takes the text of a unit and returns at once. Images are fetched one after the other. */
@@ -14,10 +15,10 @@ export function createImagePuller(log: Logger, run: RunToEnd = runAsUnit): (text
     const options = readOptions(text)
     for (const { section, name, value } of options.ok ? options.value : []) {
       if (section !== 'Service' || !name.startsWith('ExecStart')) continue
-      for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' '))) {
+      for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(isPlainImage)) {
         const key = `${client} ${image}`
         // What systemd fills in is not known here.
-        if (wanted.has(key) || !/^\w[\w./:@-]*$/.test(image) || !client.startsWith('/')) continue
+        if (wanted.has(key) || /[%$]/.test(key)) continue
         wanted.add(key)
         last = last.then(async () => {
           if ((await run([client, 'image', 'inspect', image])) !== undefined) {

@@ -16,15 +16,12 @@ it('containers: those of an earlier boot are stopped, as soon as docker is there
     const asked: string[] = []
     const run = async (argv: readonly string[]): Promise<string | undefined> => {
       asked.push(argv.join(' '))
-      if (argv[1] === 'update') return undefined
-      return argv.at(-1) === 'gone' ? 'Error: No such container: gone' : answers.shift()
+      return argv.join().includes('=old)') ? answers.shift() : undefined
     }
     const clock = { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined }
     const signal = new AbortController().signal
     await endReturnedContainers({ folder, bootId: 'a'.repeat(32), clock, log: silentLogger, run }, signal)
-    expect(asked.filter((line) => line === '/usr/bin/docker stop old')).toHaveLength(2)
-    // It must not come back with the next boot, when nothing is known of it any more.
-    expect(asked).toContain('/usr/bin/docker update --restart=no old')
+    expect(asked.map((line) => /label=fleet.unit=(\w+)/.exec(line)?.[1]).sort()).toEqual(['gone', 'old', 'old'])
     expect(readdirSync(folder)).toEqual(['new'])
   } finally {
     rmSync(folder, { recursive: true })

@@ -4,11 +4,11 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
-import { returningContainers } from '@cluster/unit-manager'
+import { endForGoodScript, returningContainers } from '@cluster/unit-manager'
 import { type RunToEnd, runAsUnit } from './run-as-unit.ts'
 
 export type ReturnedContainers = {
-  /** A file for each container of a unit: a boot ID, and the client that started it. Default: that of all units. */
+  /** A file for each unit: a boot ID, and the client that started its containers. Default: that of all units. */
   readonly folder?: string
   readonly bootId: string
   readonly clock: Clock
@@ -25,30 +25,24 @@ export async function endReturnedContainers(
   { folder = returningContainers, bootId, clock, log, run = runAsUnit }: ReturnedContainers,
   signal: AbortSignal,
 ): Promise<void> {
-  const clientOf = (container: string): string | undefined => {
-    const [boot = '', client] = textOf(`${folder}/${container}`).split('\n')
+  const clientOf = (unit: string): string | undefined => {
+    const [boot = '', client] = textOf(`${folder}/${unit}`).split('\n')
     return boot.replaceAll('-', '') === bootId || client === '' ? undefined : client
   }
-  const end = async (container: string): Promise<void> => {
+  const end = async (unit: string): Promise<void> => {
     for (let tries = 1; tries <= triesMax && !signal.aborted; tries += 1) {
-      // Its unit may have started it here again meanwhile.
-      const client = clientOf(container)
+      // The unit may have started here again meanwhile.
+      const client = clientOf(unit)
       if (client === undefined) return
-      const failure = await run([client, 'stop', container])
-      if (failure === undefined || /no such container/i.test(failure)) {
-        if (clientOf(container) === undefined) return
-        if (failure === undefined) {
-          // Or else docker brings it back with the next boot, too.
-          await run([client, 'update', '--restart=no', container])
-          log.info('a container that had come back without its unit was stopped', { container })
-        }
-        rmSync(`${folder}/${container}`, { force: true })
+      if ((await run(['/bin/sh', '-c', endForGoodScript(client, unit)])) === undefined) {
+        if (clientOf(unit) === undefined) return
+        log.info('containers of an earlier boot are stopped', { unit })
+        rmSync(`${folder}/${unit}`, { force: true })
         return
       }
       await clock.sleep(pauseMs, signal)
     }
-    if (!signal.aborted)
-      log.warn('a container that may have come back without its unit cannot be stopped', { container })
+    if (!signal.aborted) log.warn('a container that may have come back without its unit cannot be stopped', { unit })
   }
   await Promise.all((existsSync(folder) ? readdirSync(folder) : []).map(end))
 }

@@ -12,7 +12,15 @@ const longestMs = 3_600_000
 
 export const runAsUnit: RunToEnd = (argv) =>
   new Promise((resolve) => {
-    const words = ['--quiet', '--collect', '--wait', '--pipe', '--', ...argv]
+    // systemd would read $ as one of its own variables.
+    const words = [
+      '--quiet',
+      '--collect',
+      '--wait',
+      '--pipe',
+      '--',
+      ...argv.map((word) => word.replaceAll('$', '$$$$')),
+    ]
     execFile('systemd-run', words, { timeout: longestMs, maxBuffer: 64 * 1024 * 1024 }, (error, _stdout, stderr) =>
       resolve(error === null ? undefined : stderr || error.message),
     )

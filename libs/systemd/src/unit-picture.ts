@@ -5,7 +5,7 @@
  */
 
 import type { UnitExit, UnitRuntime } from '@cluster/unit-manager'
-import { asksToEnd, hasEnded, typeOf } from '@cluster/unit-manager'
+import { asksToEnd, hasEnded, pullsImage, typeOf } from '@cluster/unit-manager'
 
 /** Properties by name; those of the unit and those of its type do not collide. */
 export type Properties = Readonly<Record<string, unknown>>
@@ -139,9 +139,8 @@ export function failedCommandOf(key: string, value: unknown): UnitExit | undefin
 export function isPulling(value: unknown): boolean {
   const commands: readonly unknown[] = Array.isArray(value) ? value : []
   return commands.some((command) => {
-    const [path, argv, , , , , endedAt, pid]: readonly unknown[] = Array.isArray(command) ? command : []
-    const isClient = typeof path === 'string' && /\/(?:docker|podman|nerdctl)$/.test(path)
-    return isClient && Array.isArray(argv) && argv.includes('pull') && numberOf(pid) > 0 && numberOf(endedAt) === 0
+    const [, argv, , , , , endedAt, pid]: readonly unknown[] = Array.isArray(command) ? command : []
+    return Array.isArray(argv) && pullsImage(argv.join(' ')) && numberOf(pid) > 0 && numberOf(endedAt) === 0
   })
 }
 

@@ -216,7 +216,8 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
     if (unit.unmet.asOf !== testedAsOf) unit.unmet = { condition: await unmetCondition(unit), asOf: testedAsOf }
     unit.run.failedCommand = await failedCommand(unit)
-    unit.isPulling = properties['SubState'] === 'start-pre' && isPulling(await ofType(unit, 'ExecStartPre'))
+    const runs = { 'start-pre': 'ExecStartPre', start: 'ExecStart' }[textOf(properties['SubState']) ?? '']
+    unit.isPulling = runs !== undefined && isPulling(await ofType(unit, runs))
     const { job, jobEnd } = unit
     if (job === undefined || jobEnd === undefined) return
     unit.jobEnd = undefined

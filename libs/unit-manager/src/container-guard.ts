@@ -1,49 +1,94 @@
 /**
  * A container is no child of the unit that runs it: when its client is killed, or gives up waiting, docker runs it on, and
- * the cluster would start it elsewhere a second time. So the file of such a unit gets a last command on its machine that
- * ends its containers: systemd counts the unit as stopped when they have ended, whoever stopped it, and why.
+ * the cluster would start it elsewhere a second time. So the file of such a unit is changed on its machine: its containers
+ * get a label, and a last command ends all that have it. systemd counts the unit as stopped only after that.
  */
-import { type ContainerRun, containerRuns, readOptions, runOption } from '@cluster/unit-file'
+import { containerRuns, readOptions, runOption } from '@cluster/unit-file'
+import { pullLines } from './image-pull.ts'
 
 /** How every addition to a unit's file begins. */
 export const guardHeading = '\n# Added on this machine: '
 const heading = `${guardHeading}containers end with their unit.\n`
 
 /**
- * Containers that docker itself starts again when its machine comes back, maybe long after their unit has moved: a file for
- * each while its unit runs, named after the container, with the boot and the client. Whoever manages the units ends those of
- * an earlier boot.
+ * Units whose containers docker itself starts again when its machine comes back, maybe long after the unit has moved: a
+ * file for each while it runs, named after its label, with the boot and the client.
  */
 export const returningContainers = '/var/lib/fleet/containers'
 
-/** The text of a unit with the commands that end its containers; unchanged for a unit without any. */
-export function withContainerGuard(text: string): string {
-  const options = readOptions(text)
-  const lines = (options.ok ? options.value : [])
-    .filter(({ section, name }) => section === 'Service' && name.startsWith('ExecStart'))
-    .flatMap(({ value }) => containerRuns(value.replace(/\\\n/g, ' ')))
-    // podman ends those by itself: they are in the cgroup of the unit.
-    .filter((run) => runOption(run, 'cgroups') !== 'split')
-    .flatMap(guardOf)
-  return lines.length === 0 ? text : `${text}${heading}[Service]\n${[...new Set(lines)].join('')}`
-}
+const anyClient = String.raw`(?<![\w./$}]|\w-)((?:/[\w./-]*/)?(?:docker|podman|nerdctl))`
+/** A line may go on behind a backslash. */
+const gap = String.raw`[\s\\]+`
+const clientOption = String.raw`${gap}-[^\s\\]+(?:${gap}(?!volume|network|pod|secret|compose)[^\s\\-][^\s\\]*)??`
+/** `docker run`, `podman --log-level=info container create`: the client, and all up to the place of the first option. */
+const makesContainer = new RegExp(
+  `${anyClient}(?:${clientOption})*?(?:${gap}container)?${gap}(?:run|create)(?=${gap})`,
+  'g',
+)
+/** `docker start -a web`: the client and the name. Somebody else may have made that container, so it has no label. */
+const startsContainer = new RegExp(String.raw`${anyClient} start (?:-\S+ )*([^\s;'"]+)`, 'g')
+const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
+const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 
-function guardOf(run: ContainerRun): readonly string[] {
-  const { client } = run
-  const name = runOption(run, 'name') ?? ''
-  if (!/^[\w.%${}-]+$/.test(name) || !/^[\w./-]+$/.test(client)) return []
-  // Mostly there is none left, and that is no news.
-  const stop = `${client} stop ${name} >/dev/null 2>&1`
-  if ((runOption(run, 'restart') ?? 'no') === 'no') return [`ExecStopPost=-/bin/sh -c "${stop}"\n`]
-  const file = `${returningContainers}/${name}`
-  const note = `mkdir -p ${returningContainers}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
-  // docker brings back what is to restart always, even if somebody had stopped it.
-  const end = `${client} update --restart=no ${name} >/dev/null 2>&1; ${stop}`
-  return [`ExecStartPre=-+/bin/sh -c "${note}"\n`, `ExecStopPost=-+/bin/sh -c "${end}; rm -f ${file}"\n`]
+/** The text of a unit with the commands that fetch its image and end its containers; unchanged for a unit without any. */
+export function withContainerGuard(unit: string, text: string): string {
+  const options = /docker|podman|nerdctl/.test(text) ? readOptions(text) : undefined
+  if (options?.ok !== true) return text
+  const label = unit.replaceAll('\\', '_')
+  const commands: string[] = []
+  const labelled = text.replace(startCommands, (line) => {
+    // podman ends those by itself: they are in the cgroup of the unit.
+    if (line.includes('--cgroups=split')) return line
+    commands.push(line.replaceAll('\\\n', ' '))
+    return line.replace(makesContainer, `$& --label=fleet.unit=${label}`)
+  })
+  const lines = [...pullLines(options.value), ...endLines(label, commands)]
+  // The hash of a unit is that of its own text, so the change must be one that can be undone.
+  if (lines.length === 0 || labelled.replace(addedLabel, '') !== text) return text
+  return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
 }
 
 /** The bytes of a unit's file without what was added here. */
 export function withoutGuards(file: Uint8Array): Uint8Array {
-  const at = Buffer.from(file.buffer, file.byteOffset, file.byteLength).indexOf(guardHeading)
-  return at === -1 ? file : file.subarray(0, at)
+  const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
+  const at = bytes.indexOf(guardHeading)
+  if (!bytes.includes(heading)) return at === -1 ? file : file.subarray(0, at)
+  return Buffer.from(bytes.toString('latin1', 0, at).replace(addedLabel, ''), 'latin1')
 }
+
+/** A shell script that ends the containers of a unit, so that docker does not bring them back. It fails while docker is down. */
+export const endForGoodScript = (client: string, label: string): string =>
+  `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
+
+/** When TimeoutStopSec= is over, systemd sends TERM: then the containers are killed. */
+const stopScript = (client: string): string =>
+  `hurry() { ${client} kill $ids; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
+
+function endLines(label: string, commands: readonly string[]): readonly string[] {
+  const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
+  // What ExecStartPre= starts by name may be shared with other units.
+  const starts = found(startsContainer).filter(({ input }) => input.startsWith('ExecStart='))
+  const runs = commands.flatMap((line) => containerRuns(line.slice(line.indexOf('=') + 1)))
+  const clients = new Set([...found(makesContainer), ...starts].map(([, client = '']) => client))
+  return [...clients].flatMap((client) => {
+    if (runs.some((run) => (runOption(run, 'restart') ?? 'no') !== 'no')) {
+      const [file, end] = [`${returningContainers}/${label}`, endForGoodScript(client, label)]
+      const note = `mkdir -p ${returningContainers}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
+      return [
+        // A condition runs before the unit's own commands.
+        `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
+        `ExecStopPost=-+${shell(`${end} && rm -f ${file}`)}`,
+      ]
+    }
+    // A container that ran before its unit was adopted has no label. Its name counts only if the client was killed: a
+    // client that ended by itself may have found the name taken by a stranger.
+    const list = `ids=$(${client} ps -q --filter label=fleet.unit=${label}; echo $1; [ "$EXIT_CODE" != killed ] || echo $2)`
+    const names = [starts.map(([, , name]) => name), runs.map((run) => runOption(run, 'name'))].map(
+      (all) => `"${all.filter((name = '') => /^[\w.%${}-]+$/.test(name)).join(' ')}"`,
+    )
+    return [`ExecStopPost=-${shell(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`]
+  })
+}
+
+/** It says nothing: the last lines of the log are to be those of the unit. */
+const shell = (script: string): string => `/bin/sh -c 'exec >/dev/null 2>&1; ${script.replaceAll('$', '$$$$')}'`

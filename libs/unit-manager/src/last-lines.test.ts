@@ -16,8 +16,8 @@ it('takes out what is meant for terminals', () => {
   ])
 })
 
-it('cuts long lines between characters', () => {
-  const [line = ''] = linesOf(`${'x'.repeat(198)}😀😀`)
-  expect(line).toBe(`${'x'.repeat(198)}…`)
+it('cuts the middle out of long lines, between characters', () => {
+  const [line = ''] = linesOf(`${'x'.repeat(99)}😀😀😀${'y'.repeat(98)}`)
+  expect(line).toBe(`${'x'.repeat(99)}…${'y'.repeat(98)}`)
   expect(linesOf('y'.repeat(200))).toEqual(['y'.repeat(200)])
 })

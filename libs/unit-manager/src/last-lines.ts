@@ -20,6 +20,7 @@ const controls = /[\p{Cc}\p{Bidi_Control}\u2028\u2029\ufeff]+/gu
 function plainText(line: string): string {
   const text = line.replace(sequences, '').replace(controls, ' ').trim()
   if (text.length <= lineLengthMax) return text
-  // not in the middle of a character that takes two
-  return `${text.slice(0, lineLengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`
+  // Errors often end with their cause, so the middle goes; never half of a character that takes two.
+  const head = text.slice(0, lineLengthMax / 2).replace(/[\ud800-\udbff]$/, '')
+  return `${head}…${text.slice(1 - lineLengthMax / 2).replace(/^[\udc00-\udfff]/, '')}`
 }

@@ -41,13 +41,8 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     const own = options.ok ? renderOptions(options.value) : ''
     await directory.write('web@1.service', own)
     const file = await readFile(join(folder, 'web@1.service'), 'utf8')
-    expect(file.slice(own.length)).toBe(`
-# Added on this machine: containers end with their unit.
-[Service]
-ExecStopPost=-/bin/sh -c "/usr/bin/docker stop web-%i >/dev/null 2>&1"
-ExecStartPre=-+/bin/sh -c "mkdir -p /var/lib/fleet/containers; (cat /proc/sys/kernel/random/boot_id; echo /usr/bin/docker) > /var/lib/fleet/containers/back"
-ExecStopPost=-+/bin/sh -c "/usr/bin/docker update --restart=no back >/dev/null 2>&1; /usr/bin/docker stop back >/dev/null 2>&1; rm -f /var/lib/fleet/containers/back"
-`)
+    expect(file).toContain('docker run --label=fleet.unit=web@1.service --rm')
+    expect(file).toContain('\nExecStopPost=')
     expect(await directory.read('web@1.service')).toBe(own)
     expect(await directory.list()).toEqual([
       { name: 'web@1.service', hash: hashOptions(options.ok ? options.value : []) },

@@ -83,10 +83,10 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   }
 
   function readUnit(name: string, bytes: Uint8Array): DirectoryUnit | undefined {
-    const options = readOptions(bytes)
+    const own = withoutGuards(bytes)
+    const options = readOptions(own)
     // of the file as it lies there: rules of reading may differ between the writer and us
-    if (options.ok)
-      return { name, hash: hashStored(withoutGuards(bytes)), atMostOne: readAtMostOne(name, options.value) }
+    if (options.ok) return { name, hash: hashStored(own), atMostOne: readAtMostOne(name, options.value) }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)
     return undefined
   }
@@ -110,7 +110,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
       const { handle, temporary } = await openTemporary()
       try {
         try {
-          await handle.writeFile(withContainerGuard(text))
+          await handle.writeFile(withContainerGuard(name, text))
           await handle.chmod(0o644)
           await handle.datasync()
         } finally {

@@ -122,6 +122,7 @@ async function printStatusOn(
   const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], invocation)
   // What kept the unit from starting systemd may have told fleetd only; its log is above.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
+  if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
   const { log: _, ...reason } = state?.report?.reason ?? {}
   if ('text' in reason) {
     const lines = [`fleetd: ${reason.text}`, ...detailsOf(reason, textInCluster(unit)).map((line) => `  ${line}`)]

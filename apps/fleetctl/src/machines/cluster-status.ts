@@ -59,7 +59,13 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
   const wanted = units.filter(({ targetState }) => targetState === 'launched' || targetState === 'loaded')
   const waiting = wanted.filter(({ name, options, machineId }) => machineId === undefined && !isGlobal(name, options))
   const isWanted = new Set(wanted.map(({ name }) => name))
-  const failed = states.filter(({ name, activeState }) => isWanted.has(name) && activeState === 'failed')
+  // A unit that systemd starts again and again has failed, too.
+  const failed = states.filter(
+    ({ name, activeState, report }) =>
+      isWanted.has(name) &&
+      (activeState === 'failed' || (activeState === 'activating' && report?.reason !== undefined)),
+  )
+  const pulling = new Set(states.filter(({ subState }) => subState === 'pulling').map(({ name }) => name)).size
   const running = new Set(states.filter(({ activeState }) => activeState === 'active').map(({ name }) => name))
 
   const certificates = known === 'unsupported' ? [] : known.filter(({ machineId }) => machines.has(machineId))
@@ -105,6 +111,7 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
       store: store ?? null,
       certificates,
       ...counts,
+      pulling,
       troubles,
     })
     return exitCode
@@ -118,7 +125,7 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
     ...(firstEnd === undefined
       ? []
       : [`${counted(certificates.length, 'certificate')}: good until ${minuteOf(firstEnd)} or longer`]),
-    `${counted(units.length, 'unit')}: ${running.size} running, ${waiting.length} waiting, ${failed.length} failed`,
+    `${counted(units.length, 'unit')}: ${running.size} running, ${pulling === 0 ? '' : `${pulling} pulling, `}${waiting.length} waiting, ${failed.length} failed`,
   ]
   io.stdout.write(render(head, troubles, machines))
   return exitCode

@@ -94,7 +94,7 @@ export async function takeOver({ name, files, ...before }: OwnUnit, text: string
   // Its links into targets go: from now on fleetd starts it.
   await systemctl('disable', '--no-reload', '--', name)
   try {
-    await replaceFile(join(directory, name), withContainerGuard(text), 0o644)
+    await replaceFile(join(directory, name), withContainerGuard(name, text), 0o644)
     await symlink(join(directory, name), link)
     for (const path of own) await rm(path, { force: true })
     await systemctl('daemon-reload')

@@ -89,6 +89,7 @@ export function watchStart({
   let run: { readonly sinceMs: number; readonly invocation?: string; readonly job?: string } | undefined
   let again: { readonly firstMs: number; readonly sinceMs: number; readonly invocation: string } | undefined
   let lacksSinceMs: number | undefined
+  let failedSinceMs: number | undefined
   return (state, elapsedMs) => {
     if (state.report === undefined) return targetState === 'loaded' ? { kind: 'up' } : original(state, elapsedMs)
     if (sentHash !== undefined && state.hash !== sentHash) return undefined
@@ -106,6 +107,11 @@ export function watchStart({
     if (state.report.reason !== undefined && isForWantOf(state.report.reason, together)) {
       lacksSinceMs ??= elapsedMs
       if (elapsedMs - lacksSinceMs < onItsWayMsMax) return undefined
+    }
+    // systemd has begun the next run already; why the first one failed is told a moment later.
+    if (outcome?.kind === 'failed' && state.report.reason === undefined && isActive(state)) {
+      failedSinceMs ??= elapsedMs
+      if (elapsedMs - failedSinceMs < againMsMax) return undefined
     }
     if (outcome?.kind !== 'up' || !isSilent) return outcome
     const { invocation = '', job: { kind: job } = { kind: '' } } = state.report

@@ -6,7 +6,7 @@ import type { Clock } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
 
 export type LastWords = {
-  /** The lines of a run; `undefined` while they are being read, which takes half a second at most. */
+  /** The lines of a run; `undefined` while they are being read, for half a second at most. */
   readonly of: (unit: string, invocationId: string) => readonly string[] | undefined
   /** Forgets every unit but these. */
   readonly keepOnly: (units: ReadonlyMap<string, unknown>) => void
@@ -24,23 +24,16 @@ const readEveryMs = 10_000
 export function createLastWords(units: Pick<UnitManager, 'lastLines'>, clock: Clock, onRead: () => void): LastWords {
   const known = new Map<string, Words>()
 
-  const read = async (unit: string, invocationId: string): Promise<readonly string[]> => {
+  /** On a busy machine the reason is published without its lines first, and with them when they come. */
+  const read = async (unit: string, invocationId: string, tell: (lines: readonly string[]) => void): Promise<void> => {
     const limit = new AbortController()
-    const late = clock.sleep(patienceMs, limit.signal).then((): readonly string[] => [])
-    const ask = async (): Promise<readonly string[]> => {
-      const lines = await units.lastLines(unit, invocationId)
-      if (lines.length > 0) return lines
-      await clock.sleep(againAfterMs, limit.signal)
-      return limit.signal.aborted ? [] : await units.lastLines(unit, invocationId)
-    }
-    try {
-      return await Promise.race([ask(), late])
-    } catch {
-      // A reason without last words is still a reason.
-      return []
-    } finally {
-      limit.abort()
-    }
+    void clock.sleep(patienceMs, limit.signal).then(() => limit.signal.aborted || tell([]))
+    // A reason without last words is still a reason.
+    const ask = (): Promise<readonly string[]> => units.lastLines(unit, invocationId).catch(() => [])
+    const first = await ask()
+    const lines = first.length > 0 ? first : await clock.sleep(againAfterMs, limit.signal).then(ask)
+    limit.abort()
+    tell(lines)
   }
 
   return {
@@ -50,7 +43,7 @@ export function createLastWords(units: Pick<UnitManager, 'lastLines'>, clock: Cl
       const isRecent = before?.lines !== undefined && nowMs - before.atMs < readEveryMs
       if (before !== undefined && (before.invocationId === invocationId || isRecent)) return before.lines
       known.set(unit, { invocationId, atMs: nowMs, lines: undefined })
-      void read(unit, invocationId).then((lines) => {
+      void read(unit, invocationId, (lines) => {
         if (known.get(unit)?.invocationId !== invocationId) return
         known.set(unit, { invocationId, atMs: nowMs, lines })
         onRead()

@@ -4,7 +4,7 @@
  */
 import type { UnitReason } from '@cluster/fleet-api'
 import { type Clock, createDoorbell, type Random } from '@cluster/prelude'
-import { diagnose, type UnitManager, type UnitRuntime } from '@cluster/unit-manager'
+import { diagnose, type UnitManager, type UnitRuntime, withEngineWords } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -13,6 +13,7 @@ import type { AgentWrites } from '../registry/agent-writes.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type EndedRun, encodeEndedRun, type UnitState } from '../registry/codec.ts'
 import { endToKeep, type Here } from './ended.ts'
+import { failedRuns } from './failed-runs.ts'
 import { createLastWords } from './last-words.ts'
 import type { Standing } from './presence.ts'
 import { stateOf } from './report.ts'
@@ -66,6 +67,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
   const doorbell = createDoorbell(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const lastWords = createLastWords(units, clock, doorbell.ring)
+  let failed: ReadonlyMap<string, UnitRuntime> = new Map()
   const published = new Map<string, Published>()
   /** Ends as they were last written here, until the registry shows them. */
   const writtenEnds = new Map<string, string>()
@@ -155,14 +157,15 @@ export function createPublisher(options: PublisherOptions): Publisher {
     runtime: UnitRuntime,
     view: ClusterView,
   ): { readonly reason?: UnitReason } | undefined => {
-    const reason = diagnose(unit, view.units.get(unit)?.text ?? '', runtime)
+    const text = view.units.get(unit)?.text ?? ''
+    const reason = diagnose(unit, text, runtime)
     if (reason === undefined) return {}
     const { invocationId, activeState, exit, wasStopped } = runtime
     const hasLastWords = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
     if (invocationId === undefined || !hasLastWords) return { reason }
     const log = lastWords.of(unit, invocationId)
     if (log === undefined) return undefined
-    return { reason: log.length === 0 ? reason : { ...reason, log } }
+    return { reason: log.length === 0 ? reason : { ...withEngineWords(unit, text, reason, log), log } }
   }
 
   /** Everything that is to be said of this machine's units now. */
@@ -179,7 +182,8 @@ export function createPublisher(options: PublisherOptions): Publisher {
       const runtime = runtimes.get(unit)
       const stored = view.units.get(unit)
       const knownUnit = all.get(unit)
-      const diagnosis = runtime === undefined ? {} : diagnosed(unit, runtime, view)
+      const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
+      const diagnosis = run === undefined ? {} : diagnosed(unit, run, view)
       if (diagnosis === undefined) {
         undecided.add(unit)
         continue
@@ -219,6 +223,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
     const all = known()
     const runtimes = await seen.look()
     lastWords.keepOnly(runtimes)
+    failed = failedRuns(failed, runtimes)
     const nowMs = clock.monotonicMs()
     const { states, undecided, ends } = picture(view, runtimes, all, nowMs)
     const launched = new Set(

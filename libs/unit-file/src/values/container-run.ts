@@ -14,7 +14,7 @@ export type ContainerRun = {
 export const isContainerClient = (program: string): boolean => /^(?:\S*\/)?(?:docker|podman|nerdctl)$/.test(program)
 
 const flagsWithoutValue =
-  /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi)$|^-[ditPq]+$/
+  /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi|rootfs|env-host|http-proxy|no-hosts|no-hostname|passwd|read-only-tmpfs|unsetenv-all|disable-content-trust|use-api-socket)$|^-[ditPq]+$/
 
 /** How many of the words behind `run` are options and their values; the next one is the image. */
 export function countRunOptions(words: readonly string[]): number {

@@ -1,10 +1,11 @@
 /** A registry that is only read from: docker's and podman's requests for images, answered from the folder of `image.ts`. */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
 
-/** A server that is not listening yet. */
+/** A server that is not listening yet. While the folder has a file `hold`, it keeps layers back. */
 export const createRegistry = (store: string): Server =>
-  createServer((request, response) => {
+  createServer(async (request, response) => {
     const url = request.url ?? '/'
     const send = (status: number, headers: Readonly<Record<string, string | number>>, body: string | Buffer): void => {
       response.writeHead(status, headers).end(request.method === 'HEAD' ? undefined : body)
@@ -17,6 +18,7 @@ export const createRegistry = (store: string): Server =>
     if (kind === undefined || !existsSync(file)) {
       return send(404, { 'Content-Type': 'application/json' }, '{"errors":[{"code":"MANIFEST_UNKNOWN"}]}')
     }
+    while (kind === 'blobs' && existsSync(`${store}/hold`)) await delay(100)
     const data = readFileSync(file)
     const type =
       kind === 'manifests' ? 'application/vnd.docker.distribution.manifest.v2+json' : 'application/octet-stream'

@@ -1,0 +1,22 @@
+/**
+ * systemd forgets why a run failed as soon as it begins the next one. A unit that never comes up, such as one whose image
+ * is missing, would show its reason only between two runs. So the failed run is remembered until the unit is up.
+ */
+import type { UnitRuntime } from '@cluster/unit-manager'
+
+/** By unit: the last run that failed, as it looks while it waits for the next. Pure. */
+export function failedRuns(
+  before: ReadonlyMap<string, UnitRuntime>,
+  runtimes: ReadonlyMap<string, UnitRuntime>,
+): ReadonlyMap<string, UnitRuntime> {
+  const runs = new Map<string, UnitRuntime>()
+  for (const [unit, runtime] of runtimes) {
+    const { activeState, result = 'success', job, hash } = runtime
+    if (!activeState.endsWith('activating')) continue
+    const earlier = before.get(unit)
+    if (result !== 'success') runs.set(unit, { ...runtime, activeState: 'activating', subState: 'auto-restart' })
+    // A new job, or a new text, is a new attempt.
+    else if (earlier !== undefined && earlier.hash === hash && job?.result !== 'running') runs.set(unit, earlier)
+  }
+  return runs
+}

@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest'
+import { withContainerGuard, withoutGuards } from './container-guard.ts'
+
+const label = '--label=fleet.unit=a_x2db.service'
+
+/** Every case also shows that the unit's own text comes back. */
+function guarded(lines: string): string {
+  const text = `[Service]\n${lines}\n`
+  const file = withContainerGuard('a\\x2db.service', text)
+  expect(Buffer.from(withoutGuards(Buffer.from(file))).toString()).toBe(text)
+  return file
+}
+
+it.each([
+  'ExecStart=/usr/bin/docker run§ -e A=é nginx',
+  'ExecStart=-docker \\\n  container run§\\\n  nginx run x',
+  'ExecStart=/bin/sh -c "docker start -a web || podman --log-level info run§ --name web nginx"',
+  'ExecStartPre=/usr/bin/docker create§ --name web nginx',
+  'ExecStart=/usr/bin/docker start -a web',
+])('containers: those of %j end with their unit; § is the label', (line) => {
+  const file = guarded(line.replace('§', ''))
+  expect(file).toContain(line.replace('§', ` ${label}`))
+  expect(file).toContain('\nExecStopPost=')
+})
+
+it.each([
+  'ExecStart=/usr/bin/docker volume create data',
+  'ExecStart=/usr/bin/docker --debug volume create data',
+  'ExecStart=/usr/bin/docker exec web npm run x',
+  'ExecStart=/opt/bin/systemd-docker run nginx',
+  'ExecStart=/usr/bin/docker compose run web',
+  'ExecStop=/usr/bin/docker run busybox',
+])('containers: %j stays as it is', (line) => expect(guarded(line)).toBe(`[Service]\n${line}\n`))
+
+it.each([
+  ['ExecStart=/usr/bin/docker run --name web nginx:%i', 'nginx:%i'],
+  ['ExecStart=/usr/bin/podman run --cgroups=split a.b/c\nNotifyAccess=all\nTimeoutStartSec=5', 'a.b/c'],
+  ['ExecStart=/usr/bin/docker run nginx\nTimeoutStartSec=5', undefined],
+  ['ExecStartPre=/usr/bin/docker pull nginx\nExecStart=/usr/bin/docker run nginx', undefined],
+  ['ExecStart=/usr/bin/docker run --pull=never nginx', undefined],
+  ['ExecStart=/usr/bin/docker run --of-tomorrow busybox sleep', undefined],
+  ['ExecStart=/usr/bin/docker run $OPTIONS nginx', undefined],
+])('containers: before %j, the image that is fetched is %s', (lines, image) =>
+  expect(/^ExecStartPre=.*' sh (.*)$/m.exec(guarded(lines))?.[1]).toBe(image),
+)
