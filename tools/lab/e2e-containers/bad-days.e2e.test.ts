@@ -10,8 +10,8 @@ const afterwards = (script: string): void => onTestFinished(async () => void (aw
 const pinned = (text: string): string => `${text}\n[X-Fleet]\nMachineID=${idOf('m1')}\n`
 const service = (lines: string) => ({ files: { 'box.service': pinned(`[Service]\n${lines}`) } })
 const quadlet = (lines: string) => ({ files: { 'box.container': pinned(`[Container]\n${lines}`) } })
-const agent = 'docker.io/datadog/docker-dd-agent'
-const forgetAgent = `docker rm -f dd-agent; docker rmi -f ${agent}; true`
+const agent = 'quay.io/datadog/docker-dd-agent'
+const forgetAgent = `docker rm -f dd-agent; docker rmi -f ${agent} datadog/docker-dd-agent; true`
 
 /** Starts the image as people with this engine would. */
 const start = (image: string, flags = '') =>

@@ -6,13 +6,22 @@ import type { Clock } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
 
 export type LastWords = {
-  /** The lines of a run; `undefined` while they are being read, for half a second at most. */
-  readonly of: (unit: string, invocationId: string) => readonly string[] | undefined
+  /**
+   * The lines of a run; `undefined` while they are being read, for half a second at most.
+   *
+   * @param attempt changes with the text of the unit and with each order: older lines then say nothing of this run
+   */
+  readonly of: (unit: string, invocationId: string, attempt: string) => readonly string[] | undefined
   /** Forgets every unit but these. */
   readonly keepOnly: (units: ReadonlyMap<string, unknown>) => void
 }
 
-type Words = { readonly invocationId: string; readonly atMs: number; readonly lines: readonly string[] | undefined }
+type Words = {
+  readonly attempt: string
+  readonly invocationId: string
+  readonly atMs: number
+  readonly lines: readonly string[] | undefined
+}
 
 /** The lines of a run may reach the journal after systemd has told of its end. */
 const againAfterMs = 200
@@ -37,15 +46,15 @@ export function createLastWords(units: Pick<UnitManager, 'lastLines'>, clock: Cl
   }
 
   return {
-    of(unit, invocationId) {
+    of(unit, invocationId, attempt) {
       const before = known.get(unit)
       const nowMs = clock.monotonicMs()
-      const isRecent = before?.lines !== undefined && nowMs - before.atMs < readEveryMs
+      const isRecent = before?.lines !== undefined && before.attempt === attempt && nowMs - before.atMs < readEveryMs
       if (before !== undefined && (before.invocationId === invocationId || isRecent)) return before.lines
-      known.set(unit, { invocationId, atMs: nowMs, lines: undefined })
+      known.set(unit, { attempt, invocationId, atMs: nowMs, lines: undefined })
       void read(unit, invocationId, (lines) => {
         if (known.get(unit)?.invocationId !== invocationId) return
-        known.set(unit, { invocationId, atMs: nowMs, lines })
+        known.set(unit, { attempt, invocationId, atMs: nowMs, lines })
         onRead()
       })
       return undefined

@@ -156,6 +156,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
     unit: string,
     runtime: UnitRuntime,
     view: ClusterView,
+    order: string | undefined,
   ): { readonly reason?: UnitReason } | undefined => {
     const text = view.units.get(unit)?.text ?? ''
     const reason = diagnose(unit, text, runtime)
@@ -163,7 +164,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
     const { invocationId, activeState, exit, wasStopped } = runtime
     const hasLastWords = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
     if (invocationId === undefined || !hasLastWords) return { reason }
-    const log = lastWords.of(unit, invocationId)
+    const log = lastWords.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
     return { reason: log.length === 0 ? reason : { ...withEngineWords(unit, text, reason, log), log } }
   }
@@ -183,7 +184,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
       const stored = view.units.get(unit)
       const knownUnit = all.get(unit)
       const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
-      const diagnosis = run === undefined ? {} : diagnosed(unit, run, view)
+      const diagnosis = run === undefined ? {} : diagnosed(unit, run, view, knownUnit?.order)
       if (diagnosis === undefined) {
         undecided.add(unit)
         continue

@@ -54,7 +54,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
 
 /** How the clients begin their own errors. Other lines are the container's. */
 const ofEngine =
-  /^(?:\S*docker: |Error: |Error response from daemon|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
+  /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
 /** The reason with the cause that docker or podman has named in the last lines of the unit's log, if any. */
 export function withEngineWords(unit: string, text: string, reason: UnitReason, log: readonly string[]): UnitReason {
