@@ -87,12 +87,14 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     keyLabel,
     gunzip: (bytes) => gunzipSync(bytes),
   })
+  // Without one of its values, the document would be half-applied.
+  const findings = plan.findings.map((found): Finding => (found.losesValue ? { ...found, severity: 'error' } : found))
   if (mode === 'validate') {
-    for (const finding of plan.findings) io.stdout.write(`${findingText(finding)}\n`)
-    return plan.findings.length === 0 ? 0 : 1
+    for (const finding of findings) io.stdout.write(`${findingText(finding)}\n`)
+    return findings.length === 0 ? 0 : 1
   }
-  for (const finding of plan.findings) complain(findingText(finding))
-  if (plan.findings.some(({ severity }) => severity === 'error')) {
+  for (const finding of findings) complain(findingText(finding))
+  if (findings.some(({ severity }) => severity === 'error')) {
     complain('nothing was changed: correct the document first')
     return wrongDocument
   }

@@ -107,6 +107,9 @@ it.each([
     'coreos:\n  units:\n    - name: a.service\n      command: enable\n',
     'line 5: error: invalid value enable',
   ],
+  ['a wrong type', 'hostname: a\nssh_authorized_keys: key\n', 'line 3: error: incorrect type'],
+  ['an item of a wrong type', 'coreos:\n  units: [a.service]\n', 'line 3: error: incorrect type'],
+  ['a key with two values', 'hostname: a\nhostname: b\n', 'line 3: error: "hostname" is already on line 2'],
   [
     'an address that nobody knows',
     'hostname: $public_ipv6\n',

@@ -41,6 +41,8 @@ export type Finding = {
   readonly message: string
   /** What to do, as an imperative. */
   readonly remedy: string
+  /** The steps lack a value that the document has. coreos-cloudinit only warns of that; you may want to refuse it. */
+  readonly losesValue?: true
 }
 
 export type Report = (finding: Finding) => void

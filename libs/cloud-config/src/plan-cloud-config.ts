@@ -49,8 +49,8 @@ export type Plan = {
 export function planCloudConfig(userData: string | Uint8Array, machine: Machine = {}): Plan {
   const { addresses = {} } = machine
   const findings: Finding[] = []
-  const report: Report = ({ line, severity, kind, message, remedy }) =>
-    findings.push({ line, severity, kind, message, remedy })
+  const report: Report = ({ line, severity, kind, message, remedy, losesValue }) =>
+    findings.push({ line, severity, kind, message, remedy, ...(losesValue && { losesValue }) })
   const source = typeof userData === 'string' ? userData : decodeBytes(userData)
   const { text, unknown } = substituteAddresses(source, addresses)
   const kind = recognizeUserData(text)

@@ -93,7 +93,8 @@ class Reader implements Places {
       into[name] = [...(Array.isArray(held) ? held : []), ...read]
     } else {
       const value = node.kind === 'scalar' ? scalarFor(field.takes, node) : undefined
-      if (value === undefined || !suits(field.takes, node)) this.#reportType(name, field, node, line)
+      if (value === undefined || !suits(field.takes, node))
+        this.#reportType(name, field, node, line, value === undefined && !isNull ? loss : {})
       if (value !== undefined) into[name] = value
     }
   }
@@ -115,7 +116,7 @@ class Reader implements Places {
       if (isNull) this.#reportItem(name, 'string', item.line)
       return [isNull ? '' : item.text]
     }
-    this.#reportItem(name, field.takes === 'texts' ? 'string' : 'struct', item.line)
+    this.#reportItem(name, field.takes === 'texts' ? 'string' : 'struct', item.line, loss)
     return []
   }
 
@@ -132,7 +133,7 @@ class Reader implements Places {
     return this.#valuesLeft < 0
   }
 
-  #reportType(name: string, field: Field, node: YamlNode, line: number): void {
+  #reportType(name: string, field: Field, node: YamlNode, line: number, more: Partial<typeof loss>): void {
     const [type, remedy] = expectations[field.takes]
     this.#report({
       line,
@@ -140,28 +141,32 @@ class Reader implements Places {
       kind: 'wrong-type',
       message: `incorrect type for ${goQuote(name)} (want ${type})`,
       remedy: spelling(field, node) ?? remedy,
+      ...more,
     })
   }
 
-  #reportItem(name: string, type: 'string' | 'struct', line: number): void {
+  #reportItem(name: string, type: 'string' | 'struct', line: number, more: Partial<typeof loss> = {}): void {
     this.#report({
       line,
       severity: 'warning',
       kind: 'wrong-type',
       message: `incorrect type for ${goQuote(name)} (want ${type})`,
       remedy: type === 'string' ? 'write one text behind the “-”' : 'write keys behind the “-”, such as “- name: …”',
+      ...more,
     })
   }
 
   #reportTwice(name: string, field: Field, before: number, line: number): void {
     const isList = field.takes === 'texts' || field.takes === 'sections'
-    const outcome = isList || field.takes === 'section' ? 'both are joined' : 'the last one counts'
+    const isJoined = isList || field.takes === 'section'
+    const outcome = isJoined ? 'both are joined' : 'the last one counts'
     this.#report({
       line,
       severity: 'warning',
       kind: 'duplicate-key',
       message: `${goQuote(name)} is already on line ${before}: ${outcome}`,
       remedy: 'write the key once',
+      ...(!isJoined && loss),
     })
   }
 
@@ -233,3 +238,5 @@ const isSection = (value: Value | undefined): value is Section => typeof value =
 
 const isUnset = (value: Value): boolean =>
   value === '' || value === 0 || value === false || (typeof value === 'object' && Object.keys(value).length === 0)
+
+const loss = { losesValue: true } as const

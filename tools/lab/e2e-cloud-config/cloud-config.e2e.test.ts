@@ -2,7 +2,7 @@
  * Machines that nothing has been set up on but the units of docs/cloud-config.md: documents make a cluster of them. Those of
  * CoreOS's users are taken word for word, but for addresses, the discovery registry and the certificates.
  */
-import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { blocksOf } from '../../../test-support/guide-blocks.ts'
 import { bringUpCluster } from '../src/cluster.ts'
@@ -26,7 +26,7 @@ const scripts = {
   fleetd: script('fleetd').replace('"$@"', '--config=/dev/null "$@"'),
   flanneld: script('flanneld'),
   kvd: script('kvd'),
-  etcd: '#!/bin/sh\nexec /opt/cluster/etcd "$@"\n',
+  cactl: script('cactl'),
 }
 
 async function write(machine: string, path: string, text: string, mode = '644'): Promise<void> {
@@ -43,14 +43,17 @@ async function forget(machine: string): Promise<void> {
 }
 
 /** A registry of its own for each cluster; gives its address. */
-async function newRegistry(token: string): Promise<string> {
-  const url = `${storeUrl}/v2/keys/discovery/${token}`
-  const block = blocks.get('procedure:registry') ?? ''
-  await lab.run('m1', ['bash', '-e'], { input: `REGISTRY=${url}\n${block}` })
-  return url
-}
+const newRegistry = async (): Promise<string> =>
+  (await lab.run('m1', ['bash', '-e'], { input: `REGISTRY=${storeUrl}\n${blocks.get('procedure:registry')}` })).trim()
 
 const cloudinit = (machine: string, path: string) => lab.exec(machine, ['cloudinit', `--from-file=${path}`])
+
+/** Applies a document, and again: the second time there is nothing to do. */
+async function apply(machine: string, text: string): Promise<void> {
+  await write(machine, '/root/document.yaml', text)
+  expect(await cloudinit(machine, '/root/document.yaml')).toMatchObject({ code: 0 })
+  expect(await cloudinit(machine, '/root/document.yaml')).toMatchObject({ code: 0, stdout: 'nothing to change\n' })
+}
 
 /** What a member or a proxy knows of the cluster. */
 const membersSeenBy = async (machine: string): Promise<number> => {
@@ -70,9 +73,7 @@ beforeAll(async () => {
   const options = { machines: 5, programs, environment: process.env, engine: 'docker', ownerPid: process.pid } as const
   lab = await bringUpCluster(names, options, progress)
   const folder = `${names.runtimeFolder}/programs`
-  copyFileSync('/usr/bin/etcd', `${folder}/etcd`)
-  chmodSync(`${folder}/etcd`, 0o755)
-  cpSync(`${repositoryFolder}/apps/cloudinit/dist`, folder, { recursive: true })
+  for (const app of ['cloudinit', 'cactl']) cpSync(`${repositoryFolder}/apps/${app}/dist`, folder, { recursive: true })
   for (const { name } of lab.machines) {
     // The lab's own cluster goes, and its way to the store.
     await lab.run(name, ['systemctl', 'stop', 'fleetd', 'etcd2.socket', 'etcd2.service'])
@@ -89,7 +90,6 @@ afterAll(async () => {
 })
 
 it('cloud-config: the blocks of docs/cloud-config.md make a cluster of one machine, and the second time nothing', async () => {
-  await newRegistry('guide')
   await write('m5', '/root/first.yaml', blocks.get('document:first.yaml') ?? '')
   const script = `cd /root\n${blocks.get('procedure:apply')}`
   const { code, stdout, stderr } = await lab.exec('m5', ['bash', '-e'], { input: script })
@@ -99,12 +99,11 @@ it('cloud-config: the blocks of docs/cloud-config.md make a cluster of one machi
   await forget('m5')
 })
 
-it('cloud-config: three members by a list, with kvd where there is no etcd', async () => {
+it('cloud-config: three members by a list', async () => {
   // The guide's network is a private one; the lab has its own.
   const text = (blocks.get('document:member.yaml') ?? '').replaceAll('10.0.0.', '172.30.0.')
   await Promise.all(
     members.map(async (name) => {
-      await lab.run(name, ['rm', '/usr/bin/etcd'])
       await write(name, '/root/list.yaml', text)
       expect(await cloudinit(name, '/root/list.yaml')).toMatchObject({ code: 0, stderr: '' })
     }),
@@ -113,19 +112,18 @@ it('cloud-config: three members by a list, with kvd where there is no etcd', asy
     await eventually(`three members seen by ${name}`, () => membersSeenBy(name), 3)
     await eventually(`three machines seen by ${name}`, () => machinesSeenBy(name), 3)
   }
-  for (const name of members) {
-    await forget(name)
-    await write(name, '/usr/bin/etcd', scripts.etcd, '755')
-  }
+  for (const name of members) await forget(name)
 })
 
 describe.skipIf(!existsSync(classic))("documents of CoreOS's users", () => {
   const addresses = (text: string): string => text.replaceAll(/172\.17\.8\.10(\d)/g, '172.30.0.1$1')
-  const document = async (file: string, registry = ''): Promise<string> =>
+  let registry = ''
+  const document = (file: string): string =>
     addresses(readFileSync(`${classic}/${file}`, 'utf8')).replace(/https:\/\/discovery\.etcd\.io\/\w+/, registry)
 
   it('cloud-config: three machines find each other, and run fleet, flannel and a container', async () => {
-    const text = await document('1-discovery-flannel-redis.yaml', await newRegistry('classic'))
+    registry = await newRegistry()
+    const text = document('1-discovery-flannel-redis.yaml')
     for (const name of members) await write(name, '/var/lib/coreos-install/user_data', text)
     // As at the boot.
     await Promise.all(members.map((name) => lab.run(name, ['systemctl', 'start', 'cloudinit'])))
@@ -145,41 +143,52 @@ describe.skipIf(!existsSync(classic))("documents of CoreOS's users", () => {
 
   it('cloud-config: a fourth member joins, and workers reach the store through a proxy', async () => {
     await lab.run('m1', ['etcdctl', 'member', 'add', 'core-04', 'http://172.30.0.14:2380'])
-    await write('m4', '/root/join.yaml', await document('4-join-existing.yaml'))
-    expect((await cloudinit('m4', '/root/join.yaml')).code).toBe(0)
+    await apply('m4', document('4-join-existing.yaml'))
     await eventually('four members seen by m4', () => membersSeenBy('m4'), 4)
-    await write('m5', '/root/worker.yaml', await document('2-worker-static-proxy.yaml'))
-    expect((await cloudinit('m5', '/root/worker.yaml')).code).toBe(0)
+    await apply('m5', document('2-worker-static-proxy.yaml'))
     await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
     expect(await lab.run('m1', ['fleetctl', 'list-machines'])).toContain('role=services')
   })
 
   it('cloud-config: who comes after the last member is a proxy', async () => {
     await forget('m5')
-    await write(
-      'm5',
-      '/root/late.yaml',
-      await document('3-worker-discovery-proxy.yaml', `${storeUrl}/v2/keys/discovery/classic`),
-    )
-    expect((await cloudinit('m5', '/root/late.yaml')).code).toBe(0)
+    await apply('m5', document('3-worker-discovery-proxy.yaml'))
     await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
   })
 
-  it('cloud-config: a member of its own, with certificates and a drop-in among the files', async () => {
+  it('cloud-config: a member of its own, with a drop-in among the files', async () => {
     await forget('m5')
-    await write('m5', '/root/secure.yaml', await document('5-secure.yaml'))
-    expect((await cloudinit('m5', '/root/secure.yaml')).code).toBe(0)
+    await apply('m5', document('5-secure.yaml'))
     await until(() => lab.exec('m5', ['curl', '--silent', 'http://172.30.0.15:2379/health']), {
       what: 'a member that is well',
       timeoutMs: 60_000,
       is: ({ stdout }) => stdout.includes('true'),
     })
     expect(await lab.run('m5', ['systemctl', 'show', '--property=Environment', 'etcd2'])).toContain('ETCD_NAME=core-01')
-    expect((await cloudinit('m5', '/root/secure.yaml')).stdout).toBe('nothing to change\n')
+  })
+
+  it('cloud-config: the same with real certificates and https lets in only clients that have one', async () => {
+    await forget('m5')
+    const make = `cd /root; cactl init --passphrase ''; cactl new-cert --passphrase '' --ip 172.30.0.15 m5; cactl sign --passphrase '' m5
+      cactl export --insecure --passphrase '' m5 | tar xf -; cactl chain > ca.crt`
+    await lab.run('m5', ['sh', '-ec', make])
+    let text = document('5-secure.yaml').replaceAll('client-urls: http:', 'client-urls: https:')
+    for (const file of ['ca.crt', 'm5.crt', 'm5.key.insecure']) {
+      const pem = await lab.run('m5', ['cat', `/root/${file}`])
+      text = text.replace(/-----BEGIN.*\n +-----END.*/, pem.trim().replaceAll('\n', '\n      '))
+    }
+    await apply('m5', text)
+    const ask = (...more: readonly string[]) =>
+      lab.exec('m5', ['curl', '--fail', '--cacert', '/root/ca.crt', ...more, 'https://172.30.0.15:2379/v2/keys'])
+    await until(() => ask('--cert', '/root/m5.crt', '--key', '/root/m5.key.insecure'), {
+      what: 'an answer over TLS',
+      is: ({ code }) => code === 0,
+    })
+    expect((await ask()).code).not.toBe(0)
   })
 
   it('cloud-config: a drop-in for docker restarts it once', async () => {
-    await write('m5', '/root/docker.yaml', await document('6-docker-proxy-dropin.yaml'))
+    await write('m5', '/root/docker.yaml', document('6-docker-proxy-dropin.yaml'))
     expect(await cloudinit('m5', '/root/docker.yaml')).toMatchObject({
       code: 0,
       stdout: expect.stringContaining('restart docker.service\n'),

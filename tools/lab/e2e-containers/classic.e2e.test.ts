@@ -69,14 +69,16 @@ describe.skipIf(!existsSync(folder))('units of old start as they stand', () => {
   })
 
   it('apache by port, announced by a sidekick that checks first, and one that excludes others', async () => {
-    const units = ['apacheupdateetcd@8001', 'apachet@8002', 'apachet-discovery@8002', 'hello-conflicts']
+    const units = ['apacheupdateetcd@8001', 'apachet@8002', 'apachet-discovery@8002']
     await fleetctlDone(`start ${units.join(' ')}`, { files })
     const names = units.map((name) => `${name}.service`)
     await untilPlaces(names, 'each on one machine', eachOnOne, 60_000)
     const address = addressOf(await theOnePlaceOf('apachet.8002'))
     expect(await storedAt(`/services/apachet/${address}`)).toContain(`"ipv4_addr": ${address}`)
-    // It writes lines as fast as it can, and takes no notice of being told to stop.
-    await fleetctlDone('destroy hello-conflicts')
+    // It writes lines as fast as it can and ignores TERM. Its client passes them on until systemd's 90 seconds are over.
+    await fleetctlDone('start hello-conflicts', { files })
+    await theOnePlaceOf('busybox1')
+    await fleetctlDone('destroy hello-conflicts', { timeoutMs: 240_000 })
   })
 
   it('a socket in front of docker, a link that is taken down, the daemon itself as a unit of the machine', async () => {
