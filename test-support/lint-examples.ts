@@ -556,6 +556,10 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
       ),
     ],
   },
+  UF124: {
+    bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --restart=always web\n`)],
+    good: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --restart=no web\n`)],
+  },
   UF130: {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm db\n[X-Fleet]\nAtMostOne=true\n`)],
     good: [

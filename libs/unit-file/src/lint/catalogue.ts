@@ -138,6 +138,7 @@ export const lintCatalogue = [
   entry('UF121', 'W', 'image pulled within the default time limit of a start'),
   entry('UF122', 'W', 'container whose name stays taken when it has ended'),
   entry('UF123', 'W', '--link without MachineOf='),
+  entry('UF124', 'W', 'a container that its engine restarts'),
   entry('UF130', 'W', 'AtMostOne= in a unit that cannot be ended in time'),
 ] as const
 

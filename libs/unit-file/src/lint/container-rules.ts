@@ -1,4 +1,4 @@
-/** Containers that a unit runs: UF121 to UF123. What goes wrong with them on one machine goes wrong on each that gets the unit. */
+/** Containers that a unit runs: UF121 to UF124. What goes wrong with them on one machine goes wrong on each that gets the unit. */
 import { baseName } from '../names/path-text.ts'
 import { type ContainerRun, containerRuns, isContainerClient, runOption } from '../values/container-run.ts'
 import type { Complaint } from './finding.ts'
@@ -75,9 +75,25 @@ function* linksWithoutPeer(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
+/** docker starts such a container at the boot, before fleetd can tell it that the unit has moved. */
+function* restartsByEngine(unit: LintedUnit): Iterable<Complaint> {
+  for (const { run, assignment } of runsOf(unit)) {
+    const [first] = placedCommands(assignment.block)
+    if ((runOption(run, 'restart') ?? 'no') === 'no' || first === undefined) continue
+    yield {
+      id: 'UF124',
+      path: assignment.path,
+      range: wordRange(first.first),
+      message: '--restart brings the container back after a power cut, while its unit may run on another machine',
+      remedy: 'remove --restart, and add Restart=always to [Service]',
+    }
+  }
+}
+
 /** What is said of units that run containers. */
 export const containerRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF121'], check: pullsWithLimit },
   { kind: 'unit', ids: ['UF122'], check: takenNames },
   { kind: 'unit', ids: ['UF123'], check: linksWithoutPeer },
+  { kind: 'unit', ids: ['UF124'], check: restartsByEngine },
 ]
