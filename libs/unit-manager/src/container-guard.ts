@@ -60,9 +60,9 @@ export function withoutGuards(file: Uint8Array): Uint8Array {
 export const endForGoodScript = (client: string, label: string): string =>
   `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
 
-/** When TimeoutStopSec= is over, systemd sends TERM: then the containers are killed. */
+/** When TimeoutStopSec= is over, systemd sends TERM: then the containers are killed. That signal may hit the first tries. */
 const stopScript = (client: string): string =>
-  `hurry() { ${client} kill $ids; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
+  `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
 
 function endLines(label: string, commands: readonly string[]): readonly string[] {
   const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
@@ -70,6 +70,9 @@ function endLines(label: string, commands: readonly string[]): readonly string[]
   const starts = found(startsContainer).filter(({ input }) => input.startsWith('ExecStart='))
   const runs = commands.flatMap((line) => containerRuns(line.slice(line.indexOf('=') + 1)))
   const clients = new Set([...found(makesContainer), ...starts].map(([, client = '']) => client))
+  // No client passes systemd's signal on to a detached container.
+  const isDetached = runs.some(({ options }) => options.some((word) => /^(?:--detach|-[it]*d[it]*)$/.test(word)))
+  const atEnd = (command: string) => [...(isDetached ? [`ExecStop=${command}`] : []), `ExecStopPost=${command}`]
   return [...clients].flatMap((client) => {
     if (runs.some((run) => (runOption(run, 'restart') ?? 'no') !== 'no')) {
       const [file, end] = [`${returningContainers}/${label}`, endForGoodScript(client, label)]
@@ -77,7 +80,7 @@ function endLines(label: string, commands: readonly string[]): readonly string[]
       return [
         // A condition runs before the unit's own commands.
         `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
-        `ExecStopPost=-+${shell(`${end} && rm -f ${file}`)}`,
+        ...atEnd(`-+${shell(`${end} && rm -f ${file}`)}`),
       ]
     }
     // A container that ran before its unit was adopted has no label. Its name counts only if the client was killed: a
@@ -86,7 +89,7 @@ function endLines(label: string, commands: readonly string[]): readonly string[]
     const names = [starts.map(([, , name]) => name), runs.map((run) => runOption(run, 'name'))].map(
       (all) => `"${all.filter((name = '') => /^[\w.%${}-]+$/.test(name)).join(' ')}"`,
     )
-    return [`ExecStopPost=-${shell(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`]
+    return atEnd(`-${shell(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`)
   })
 }
 

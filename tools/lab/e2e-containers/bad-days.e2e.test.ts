@@ -75,7 +75,7 @@ it('containers: a disk that is full while the image is fetched; with room the ne
 
 it('containers: a name or a port that is taken; the stranger runs on', async () => {
   afterwards('docker rm -f stranger')
-  const run = 'docker run -d --cgroup-parent=machine.slice --name stranger -p 8077:80 nginx'
+  const run = 'docker run -d --name stranger -p 8077:80 nginx'
   await onM1(`systemd-run --wait --quiet -p KillMode=process env -u INVOCATION_ID ${run}`)
   await fleetctl('start box', service('ExecStart=/usr/bin/docker run --rm --name stranger nginx'))
   await untilSaid(/another container on this machine has its name/)
