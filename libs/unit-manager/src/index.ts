@@ -19,7 +19,13 @@ export type { JobKind, LoadableUnit, Permit, UnitExit, UnitJob, UnitManager, Uni
 // For packages that implement the port.
 
 export { type ChangeHub, createChangeHub } from './change-hub.ts'
-export { endForGoodScript, guardHeading, returningContainers, withContainerGuard, withoutGuards } from './container-guard.ts'
+export {
+  endForGoodScript,
+  guardHeading,
+  returningContainers,
+  withContainerGuard,
+  withoutGuards,
+} from './container-guard.ts'
 export { withEngineWords } from './diagnose/engine-words.ts'
 export { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './diagnose/problem-words.ts'
 export { nameTaken } from './errors.ts'
