@@ -32,9 +32,11 @@ export async function composeKvd(config: KvdConfig, surroundings: Surroundings):
   const { log, metrics, clock, workerFile, processFacts, setDebug, signal, onFatal } = surroundings
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
-  const tls = await readTls(clientFiles)
+  const hasHttps = config.listenClientUrls.some((url) => url.startsWith('https:'))
+  // As in etcd, files that no listener uses are not read.
+  const tls = hasHttps ? await readTls(clientFiles) : undefined
   const peerTls = await readPeerTls(peerFiles)
-  if (config.listenClientUrls.some((url) => url.startsWith('https:'))) {
+  if (hasHttps) {
     for (const warning of await tlsWarnings(clientFiles, httpsNames(config), clock.nowMs())) log.warn(warning)
   }
   const { dataDirectory: directory, name, peerUrls, source, intent } = config

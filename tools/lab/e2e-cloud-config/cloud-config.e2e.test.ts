@@ -169,8 +169,8 @@ describe.skipIf(!existsSync(classic))("documents of CoreOS's users", () => {
 
   it('cloud-config: the same with real certificates and https lets in only clients that have one', async () => {
     await forget('m5')
-    const make = `cd /root; cactl init --passphrase ''; cactl new-cert --passphrase '' --ip 172.30.0.15 m5; cactl sign --passphrase '' m5
-      cactl export --insecure --passphrase '' m5 | tar xf -; cactl chain > ca.crt`
+    const make = `cd /root; export CACTL_PASSPHRASE=lab; cactl init; cactl new-cert --ip 172.30.0.15 m5; cactl sign m5
+      cactl export --insecure m5 | tar xf -; cactl chain > ca.crt`
     await lab.run('m5', ['sh', '-ec', make])
     let text = document('5-secure.yaml').replaceAll('client-urls: http:', 'client-urls: https:')
     for (const file of ['ca.crt', 'm5.crt', 'm5.key.insecure']) {
