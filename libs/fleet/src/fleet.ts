@@ -2,6 +2,7 @@
  * fleetd as a library: connects presence, agent, publisher, engine and API of one machine with a store and a unit
  * manager. Several of them in one process form a cluster, as in the tests.
  */
+import { setMaxListeners } from 'node:events'
 import type { Handler } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
@@ -312,6 +313,8 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       // If one part ends with an error the others end too: a daemon that does half of its work is worse than none.
       const stop = new AbortController()
       const both = AbortSignal.any([signal, stop.signal])
+      // Each request to the store listens to it.
+      setMaxListeners(0, both)
       const part = async (work: Promise<void>): Promise<void> => {
         try {
           await work

@@ -409,3 +409,13 @@ describe('a unit that systemd refuses', () => {
     expect(cluster.machine(0).systemd.textOf('slow.service')).toBeUndefined()
   })
 })
+
+it('an engine keeps its lease while it writes a plan that takes longer than the lease lives', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  for (let at = 0; at < 30; at++) await cluster.put(`u${at}.service`, service('MachineOf=main.service'))
+  cluster.machine(0).kv.setSlow(500)
+  await cluster.put('main.service', service())
+  await cluster.clock.advance(30_000)
+  expect(cluster.machines.flatMap(({ systemd }) => systemd.upNames())).toHaveLength(31)
+  expect(cluster.machine(0).log.map(({ message }) => message)).not.toContain('engine leads no more')
+})

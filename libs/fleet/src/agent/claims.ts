@@ -4,6 +4,7 @@
  *
  * @see docs/decisions/020-at-most-one.md
  */
+import { setMaxListeners } from 'node:events'
 import { type Clock, createDoorbell, type Doorbell, type Random } from '@cluster/prelude'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
@@ -52,6 +53,7 @@ export function createClaims(options: ClaimsOptions): Claims {
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
   const [closing, givingUp] = [new AbortController(), new AbortController()]
+  setMaxListeners(0, closing.signal, givingUp.signal)
   const isPermitted = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
 
   observed.onChange(({ meanings }) => {

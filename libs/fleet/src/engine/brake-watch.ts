@@ -47,6 +47,9 @@ export type BrakeWatch = {
 /** So many losses are remembered, the latest; more only matter for machines that never return and keep their units. */
 const lossesMax = 10_000
 
+/** While units are held anyway, a preview only counts them. Machines that return one by one must not cost a plan each. */
+const previewEveryMs = 10_000
+
 /** @param policy `off`: nothing is ever held back */
 export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
   const up = new Set<string>()
@@ -57,6 +60,7 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
   let returnedAtMs: number | undefined
   /** Lost, and not held back: what they still have fits nowhere so far. */
   let gone = new Set<string>()
+  let previewed: { readonly tasks: readonly ClusterTask[]; readonly atMs: number } | undefined
 
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
 
@@ -110,11 +114,14 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
         liveMachines: new Set(view.machines.keys()),
         history: { lostAtMs: withStanding(lostAtMs, { released, held, nowMs }), movedAtMs },
       }
+      const isAsBefore = isStanding && braked.every((id) => held.has(id))
+      if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
+        previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
+      }
       // What was released counts neither as a move nor as a loss of this time.
-      const tasks =
-        braked.length === 0
-          ? []
-          : preview().filter(({ kind, machine }) => kind === 'schedule' || !released.has(machine))
+      const tasks = (previewed?.tasks ?? []).filter(
+        ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
+      )
       const decision = brake(tasks, situation, policy)
       if (decision.kind === 'held' || isStanding) {
         const reason: BrakeReason =

@@ -149,6 +149,8 @@ export function createEngine(options: EngineOptions): Engine {
       wrote(outcome.revision)
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
+      // Thousands of tasks take longer than the lease lives.
+      await leadership.renew(signal)
     }
     bouncedBefore = bounced
     await tellBrake(view, verdict, placed.on, signal)

@@ -20,6 +20,8 @@ export type Leadership = {
     isLost: (machine: string) => boolean,
     signal: AbortSignal,
   ) => Promise<'leads' | 'follows'>
+  /** Renews the lease, if it is held and that is due. */
+  readonly renew: (signal: AbortSignal) => Promise<void>
   /** Whether the lease is certainly still held; asked before every write. */
   readonly holds: () => boolean
   /** Gives the lease back, if it is held. */
@@ -71,15 +73,20 @@ export function createLeadership({
     return held !== undefined && now < held.untilMs && now >= actsFromMs
   }
 
+  const renew = async (signal: AbortSignal): Promise<void> => {
+    if (held !== undefined && clock.monotonicMs() - held.renewedMs >= renewEveryMs)
+      await replace(held.revision, ttlSeconds, signal)
+  }
+
   return {
     holds,
+    renew,
     async campaign(view, isLost, signal) {
       const { lease } = view
       // Somebody has taken the lease, or removed it, since our last write of it.
       if (held !== undefined && view.revision >= held.revision && lease?.machine !== machine) held = undefined
       if (held !== undefined) {
-        const isDue = clock.monotonicMs() - held.renewedMs >= renewEveryMs
-        if (isDue) await replace(held.revision, ttlSeconds, signal)
+        await renew(signal)
       } else if (lease === undefined) {
         const askedMs = clock.monotonicMs()
         const outcome = await registry.takeLease(machine, ttlSeconds, undefined, signal)
