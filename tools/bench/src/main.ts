@@ -40,6 +40,7 @@ agents     what idle machines of a large cluster ask of the store and of systemd
 scale      a large cluster of whole daemons: start, idle, a lost machine, a power cut of all
   --only PART     virtual (time), real (time, on kvd), whole (virtual, a tenth of the size, without slices)
   --machines N, --units N   as above
+  --ttl N         agent_ttl in seconds; raise it on a slow or busy computer (5)
 reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
   --only PART     ${reactionParts.join(', ')}; CLUSTER_LAB_STORE chooses the store
   --rounds N      as above
@@ -59,7 +60,7 @@ units      reading and writing unit files, compared with npm's ini
 
 type Numbers = Readonly<
   Record<
-    'rounds' | 'seconds' | 'connections' | 'keys' | 'watchers' | 'clients' | 'machines' | 'units' | 'members',
+    'rounds' | 'seconds' | 'connections' | 'keys' | 'watchers' | 'clients' | 'machines' | 'units' | 'members' | 'ttl',
     number
   >
 >
@@ -100,8 +101,8 @@ const benches: Readonly<Record<string, Bench>> = {
   scale: {
     title: 'scale: a large cluster of whole daemons',
     parts: scaleParts,
-    run: (only, { machines, units }, context) =>
-      benchScale({ parts: chosen(scaleParts, only), machines, units }, context),
+    run: (only, { machines, units, ttl }, context) =>
+      benchScale({ parts: chosen(scaleParts, only), machines, units, ttl }, context),
   },
   reaction: {
     title: 'reaction: starts and failovers on systemd machines',
@@ -145,6 +146,7 @@ async function main(): Promise<number> {
       clients: { type: 'string', default: '5000' },
       machines: { type: 'string', default: '1000' },
       units: { type: 'string', default: '10000' },
+      ttl: { type: 'string', default: '5' },
       members: { type: 'string', default: '1' },
       folder: { type: 'string' },
       tls: { type: 'boolean', default: false },
@@ -166,6 +168,7 @@ async function main(): Promise<number> {
     clients: Number(values.clients),
     machines: Number(values.machines),
     units: Number(values.units),
+    ttl: Number(values.ttl),
     members: Number(values.members),
   }
   const unknown = values.only.find((part) => !bench?.parts.includes(part))

@@ -10,6 +10,8 @@ export type GroupPlan = {
   readonly count: number
   readonly agentView: 'cluster' | 'slice'
   readonly bootId: string
+  /** Absent: fleetd's default. */
+  readonly agentTtlSeconds: number | undefined
   /** They boot one after the other within this time. */
   readonly withinMs: number
 }
@@ -30,7 +32,7 @@ export type Group = {
 }
 
 export function bootGroup(
-  { first, count, agentView, bootId, withinMs }: GroupPlan,
+  { first, count, agentView, agentTtlSeconds, bootId, withinMs }: GroupPlan,
   connect: () => Kv,
   clock: Clock,
 ): Group {
@@ -56,7 +58,7 @@ export function bootGroup(
         units: systemd.open(),
         machine: { id, bootId, publicIp: '', metadata: {} },
         version: '1.0.0',
-        config: { agentView },
+        config: { agentView, agentTtlSeconds },
         clock,
         random: seededRandom(first + at + 1),
         log: silentLogger,

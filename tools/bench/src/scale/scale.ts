@@ -16,6 +16,8 @@ export type ScaleOptions = {
   readonly parts: readonly (typeof scaleParts)[number][]
   readonly machines: number
   readonly units: number
+  /** `agent_ttl` in seconds, for a computer that cannot make all heartbeats in time. Absent: fleetd's default. */
+  readonly ttl?: number | undefined
 }
 
 export type Phase = Work & {
@@ -27,12 +29,11 @@ export type Phase = Work & {
 }
 
 const engines = 3
-const bootWithinMs = 30_000
 const idleMs = 20_000
-const giveUpMs = 300_000
+const giveUpMs = 600_000
 const counts = ['placements', 'starts', 'reads', 'writes', 'events'] as const
 
-export async function benchScale({ parts, ...size }: ScaleOptions, context: BenchContext): Promise<string> {
+export async function benchScale({ parts, ttl, ...size }: ScaleOptions, context: BenchContext): Promise<string> {
   const reports: string[] = []
   for (const part of parts) {
     await using site = part === 'real' ? await openRealSite(context) : openVirtualSite()
@@ -40,7 +41,12 @@ export async function benchScale({ parts, ...size }: ScaleOptions, context: Benc
     const share = part === 'whole' ? 0.1 : 1
     const [machines, units] = [Math.max(engines + 2, Math.ceil(size.machines * share)), Math.ceil(size.units * share)]
     const rows: (readonly string[])[] = []
-    for await (const phase of playScale(site, { machines, units, agentView: part === 'whole' ? 'cluster' : 'slice' })) {
+    for await (const phase of playScale(site, {
+      machines,
+      units,
+      ttl,
+      agentView: part === 'whole' ? 'cluster' : 'slice',
+    })) {
       const time = phase.seconds === undefined ? `NOT DONE after ${giveUpMs / 1000} s` : `${phase.seconds.toFixed(1)} s`
       const row = [phase.name, time, ...counts.map((count) => `${phase[count]}`), ...phase.costs.values()]
       context.say(`${part}: ${row.join(' | ')}`)
@@ -48,7 +54,7 @@ export async function benchScale({ parts, ...size }: ScaleOptions, context: Benc
     }
     const heads = ['', 'time', ...counts, ...site.processes().keys()]
     reports.push(
-      `**${part}: ${machines} machines, ${units} units; for processes: processor time, memory**\n\n${table(heads, rows)}`,
+      `**${part}: ${machines} machines, ${units} units, agent_ttl ${ttl ?? 'as by default'}; for processes: processor time, memory**\n\n${table(heads, rows)}`,
     )
   }
   return reports.join('\n\n')
@@ -57,14 +63,29 @@ export async function benchScale({ parts, ...size }: ScaleOptions, context: Benc
 /** The life of a cluster. A phase ends when every machine is registered and every unit runs exactly once. */
 export async function* playScale(
   site: Site,
-  { machines, units, agentView }: Omit<ScaleOptions, 'parts'> & { readonly agentView: 'cluster' | 'slice' },
+  { machines, units, ttl, agentView }: Omit<ScaleOptions, 'parts'> & { readonly agentView: 'cluster' | 'slice' },
 ): AsyncGenerator<Phase> {
+  const { bootWithinMs } = site
   let groups: readonly Group[] = []
   const boot = async (bootId: string): Promise<void> => {
     const count = machines - engines
     groups = [
-      site.boot(`${engines} engines`, { first: 0, count: engines, agentView: 'cluster', bootId, withinMs: 0 }),
-      site.boot(`${count} agents`, { first: engines, count, agentView, bootId, withinMs: bootWithinMs }),
+      site.boot(`${engines} engines`, {
+        first: 0,
+        count: engines,
+        agentView: 'cluster',
+        agentTtlSeconds: ttl,
+        bootId,
+        withinMs: 0,
+      }),
+      site.boot(`${count} agents`, {
+        first: engines,
+        count,
+        agentView,
+        agentTtlSeconds: ttl,
+        bootId,
+        withinMs: bootWithinMs,
+      }),
     ]
   }
   const census = (): Promise<readonly Census[]> => Promise.all(groups.map((group) => group.census()))

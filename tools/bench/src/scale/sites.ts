@@ -14,6 +14,8 @@ import { bootGroup, type Census, type Group, type GroupPlan } from './machines.t
 export type Site = AsyncDisposable & {
   /** Until the power cut. */
   readonly kv: Kv
+  /** How long it takes until the last machine has booted. */
+  readonly bootWithinMs: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
   readonly boot: (name: string, plan: GroupPlan) => Group
@@ -33,6 +35,7 @@ export function openVirtualSite(): Site {
   }
   return {
     kv,
+    bootWithinMs: 30_000,
     nowMs: clock.monotonicMs,
     async pass(ms) {
       for (let passedMs = 0; passedMs < ms; passedMs += 50) {
@@ -65,6 +68,8 @@ export async function openRealSite({ root, folder: parent }: BenchContext): Prom
   }
   return {
     kv,
+    // One processor does the work of all machines.
+    bootWithinMs: 120_000,
     nowMs: systemClock.monotonicMs,
     pass: systemClock.sleep,
     boot(name, plan) {
