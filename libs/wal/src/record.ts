@@ -76,9 +76,9 @@ export function markBatchEnd(bytes: Uint8Array, view: DataView, at: number, seed
   view.setUint32(at + 28, crc32(bytes, at, at + 28, seed), true)
 }
 
-/** The header at `at` if it is one of this version and passes its checksum with this seed. The payload is not looked at. */
+/** The header at `at` if it passes its checksum with this seed, whatever its version. The payload is not looked at. */
 export function readHeader(bytes: Uint8Array, view: DataView, at: number, seed: number): RecordHeader | undefined {
-  if (at + headerBytes > bytes.length || versionAt(bytes, at) !== formatVersion) return undefined
+  if (at + headerBytes > bytes.length || versionAt(bytes, at) === undefined) return undefined
   if (crc32(bytes, at, at + 28, seed) !== view.getUint32(at + 28, true)) return undefined
   const sequence = view.getUint32(at + 20, true) * 0x1_0000_0000 + view.getUint32(at + 16, true)
   return {

@@ -80,7 +80,9 @@ export function walkSegment(
       if (header !== undefined && header.place > 0) break
     }
     if (header === undefined || header.sequence !== sequence) break
-    if (!payloadHolds(bytes, at, header, recordSeed)) break
+    // A newer release goes on in the same segment. Its records must not be taken for a torn write.
+    complaint = newerVersionAt(bytes, at)
+    if (complaint !== undefined || !payloadHolds(bytes, at, header, recordSeed)) break
     if (header.type > recordTypeMax || header.type === 0) {
       const what = `record type ${header.type}, which version ${formatVersion} does not have`
       complaint = { kind: 'newer-version', offset: at, what }
@@ -115,16 +117,20 @@ function unreadable(problem: SegmentProblem): SegmentWalk {
   return { info: undefined, firstSequence: 0, nextSequence: 0, endOffset: 0, flushOffset: 0, lastType: 0, problem }
 }
 
+function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {
+  const version = versionAt(bytes, at) ?? 0
+  if (version <= formatVersion) return undefined
+  return { kind: 'newer-version', offset: at + 3, what: `format version ${version}, newer than ${formatVersion}` }
+}
+
 /** Why the first record cannot be read: damage, a newer version, or no log at all. */
 function judgeStart(bytes: Buffer): SegmentProblem {
-  const version = versionAt(bytes, 0)
-  if (version !== undefined && version > formatVersion) {
+  const newer = newerVersionAt(bytes, 0)
+  if (newer !== undefined) {
     // A flipped bit in the version is damage, not the future: with the right one in its place the record passes.
     const repaired = Buffer.from(bytes.subarray(0, headerBytes))
     repaired[3] = formatVersion
-    if (readHeader(repaired, viewOf(repaired), 0, 0) === undefined) {
-      return { kind: 'newer-version', offset: 3, what: `format version ${version}, newer than ${formatVersion}` }
-    }
+    if (readHeader(repaired, viewOf(repaired), 0, 0) === undefined) return newer
   }
   if (bytes.length > 0 && bytes.indexOf(recordMagic) < 0 && !isZero(bytes, 0)) {
     return { kind: 'not-a-log', offset: 0, what: 'no record of a log anywhere in it' }
