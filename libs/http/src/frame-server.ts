@@ -149,6 +149,8 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
       clearTimeout(timer)
       socket.on('error', () => socket.destroy())
       socket.on('close', onClose)
+      // Nothing comes back that would carry an acknowledgement: a small frame would wait 40 ms for it.
+      socket.setNoDelay()
       if (secure !== undefined && socket instanceof TLSSocket) followCertificates(socket, url, secure, first?.cert)
       // Nothing comes this way; but reading is how the end is noticed.
       socket.resume()

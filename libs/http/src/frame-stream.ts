@@ -3,10 +3,7 @@ import type { Duplex } from 'node:stream'
 
 /** The sending end. */
 export interface FrameSender {
-  /**
-   * Sends the pieces as one frame. False: the stream is closed, or the other end reads too slowly; then nothing was sent.
-   * The pieces must not change afterwards.
-   */
+  /** Sends the pieces as one frame. False: the stream is closed, or the other end reads too slowly; then nothing was sent. */
   readonly send: (pieces: readonly Uint8Array[]) => boolean
   readonly close: () => void
 }
@@ -14,6 +11,7 @@ export interface FrameSender {
 /** More than this waits for nobody who reads. */
 const waitingBytesMax = 64 * 1024 * 1024
 const lengthBytes = 4
+const noLength = Buffer.alloc(lengthBytes)
 /** Room for the beginning of a frame. */
 const firstBytes = 1024 * 1024
 
@@ -32,10 +30,10 @@ export function createFrameSender(socket: Duplex): FrameSender {
         socket.cork()
         process.nextTick(uncork)
       }
-      const length = Buffer.allocUnsafe(lengthBytes)
-      length.writeUInt32LE(pieces.reduce((sum, piece) => sum + piece.length, 0))
-      socket.write(length)
-      for (const piece of pieces) if (piece.length > 0) socket.write(piece)
+      // One copy costs less than a write for each piece.
+      const frame = Buffer.concat([noLength, ...pieces])
+      frame.writeUInt32LE(frame.length - lengthBytes)
+      socket.write(frame)
       return true
     },
     close: () => {

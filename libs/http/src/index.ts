@@ -58,7 +58,13 @@ export { hostOf, isIpAddress } from './address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
 export { openConnectionTls } from './connection-tls.ts'
 export { errnoOf, toHttpError } from './errors.ts'
-export { type FrameReception, type FrameServerOptions, openFrames, serveFrames } from './frame-server.ts'
+export {
+  type FrameClientOptions,
+  type FrameReception,
+  type FrameServerOptions,
+  openFrames,
+  serveFrames,
+} from './frame-server.ts'
 export type { FrameSender } from './frame-stream.ts'
 export { statusText } from './handler.ts'
 export { exchangeLimits, processLimits, serveLimits } from './limits.ts'
