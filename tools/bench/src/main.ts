@@ -7,7 +7,8 @@ import { agentParts, benchAgents } from './agents/agents.ts'
 import { type BenchContext, reportHead } from './bench.ts'
 import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
-import { benchKv, kvParts } from './kv/kv.ts'
+import { benchKv, kvParts, kvPartsFor } from './kv/kv.ts'
+import { benchSteady } from './kv/steady.ts'
 import { benchOverlay, overlayParts } from './overlay/overlay.ts'
 import { benchReaction, reactionParts } from './reaction/reaction.ts'
 import { benchScale, scaleParts } from './scale/scale.ts'
@@ -27,7 +28,10 @@ kv         kvd and etcd 3.4 in turns: durable writes and reads through the v2 AP
   --keys N        keys in the part "million" (1000000)
   --watchers N    watchers in the part "watchers" (10000)
   --tls           clients connect over TLS; not with --members
-  --members N     clusters of N members; clients connect to the leader (1)
+  --members N     clusters of N members; clients connect to the leader (1). "million" needs 1, "failover" 3 or more
+steady     three kvd with many keys at 80 % of their highest load: is there an election?
+  --minutes N     (10)
+  --keys N, --connections N   as above
 hostile    kvd while thousands of clients send without end, do not read, or leave TLS handshakes open
   --only PART     ${attackNames.join(', ')}
   --clients N     clients of each kind (5000)
@@ -60,7 +64,17 @@ units      reading and writing unit files, compared with npm's ini
 
 type Numbers = Readonly<
   Record<
-    'rounds' | 'seconds' | 'connections' | 'keys' | 'watchers' | 'clients' | 'machines' | 'units' | 'members' | 'ttl',
+    | 'rounds'
+    | 'seconds'
+    | 'connections'
+    | 'keys'
+    | 'watchers'
+    | 'clients'
+    | 'machines'
+    | 'units'
+    | 'members'
+    | 'ttl'
+    | 'minutes',
     number
   >
 >
@@ -84,7 +98,12 @@ const benches: Readonly<Record<string, Bench>> = {
   kv: {
     title: 'kv: kvd and etcd 3.4',
     parts: kvParts,
-    run: (only, numbers, context) => benchKv({ ...numbers, parts: chosen(kvParts, only) }, context),
+    run: (only, numbers, context) => benchKv({ ...numbers, parts: chosen(kvPartsFor(numbers.members), only) }, context),
+  },
+  steady: {
+    title: 'steady: three kvd under load',
+    parts: [],
+    run: (_, numbers, context) => benchSteady(numbers, context),
   },
   hostile: {
     title: 'hostile: kvd under attack by its clients',
@@ -148,6 +167,7 @@ async function main(): Promise<number> {
       units: { type: 'string', default: '10000' },
       ttl: { type: 'string', default: '5' },
       members: { type: 'string', default: '1' },
+      minutes: { type: 'string', default: '10' },
       folder: { type: 'string' },
       tls: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
@@ -170,12 +190,14 @@ async function main(): Promise<number> {
     units: Number(values.units),
     ttl: Number(values.ttl),
     members: Number(values.members),
+    minutes: Number(values.minutes),
   }
   const unknown = values.only.find((part) => !bench?.parts.includes(part))
   if (
     bench === undefined ||
     more.length > 0 ||
     unknown !== undefined ||
+    (name === 'kv' && chosen(kvPartsFor(numbers.members), values.only).length < new Set(values.only).size) ||
     (values.tls && numbers.members > 1) ||
     Object.values(numbers).some((one) => !(one >= 1))
   ) {

@@ -2,11 +2,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { BenchContext } from '../bench.ts'
+import { median } from '../statistics.ts'
 import { table } from '../table.ts'
+import { measureFailoverMs } from './failover.ts'
 import { measureMillion } from './million.ts'
 import { type Peer, peerCommands, startPeer } from './peer.ts'
 import type { KeySpace } from './requests.ts'
-import { measureThroughput, medianRound, type Round } from './throughput.ts'
+import { measureThroughput, medianRound, operations, type Round } from './throughput.ts'
 import { measureWatchers } from './watchers.ts'
 
 export type KvOptions = {
@@ -22,8 +24,12 @@ export type KvOptions = {
   readonly members: number
 }
 
-export const kvParts = ['throughput', 'latency', 'million', 'watchers'] as const
+export const kvParts = ['throughput', 'latency', 'million', 'watchers', 'failover'] as const
 export type KvPart = (typeof kvParts)[number]
+
+/** The parts that clusters of this size can be measured in. */
+export const kvPartsFor = (members: number): readonly KvPart[] =>
+  kvParts.filter((part) => (part === 'failover' ? members >= 3 : part !== 'million' || members === 1))
 
 const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
 
@@ -75,6 +81,21 @@ export async function benchKv(options: KvOptions, { root, folder, say }: BenchCo
       `**${options.watchers} watchers of one key**\n\n${table(['server', 'memory each', 'first gets the event', 'last gets the event'], rows)}`,
     )
   }
+  if (options.parts.includes('failover')) {
+    const found = { etcd: [] as number[], kvd: [] as number[] }
+    for (let round = 1; round <= options.rounds; round += 1) {
+      await withPeers(async (peers) => {
+        for (const peer of peers) found[peer.name].push(await measureFailoverMs(peer))
+      })
+      say(`round ${round} of killed leaders`)
+    }
+    const rows = Object.entries(found).map(([name, all]) => [
+      name,
+      ...[Math.min(...all), median(all), Math.max(...all)].map(ms),
+    ])
+    const title = `First write after kill -9 of the leader, ${options.rounds} rounds`
+    sections.push(`**${title}**\n\n${table(['server', 'shortest', 'median', 'longest'], rows)}`)
+  }
   return sections.join('\n\n')
 }
 
@@ -109,11 +130,11 @@ async function millionSection(
 
 function throughputSection(rounds: readonly Round[], what: string): string {
   const failures = rounds.reduce((sum, one) => sum + one.failures, 0)
-  const rows = (['put', 'get'] as const).flatMap((operation) => {
+  const rows = operations.flatMap((operation) => {
     const [etcd, kvd] = (['etcd', 'kvd'] as const).map((peer) => medianRound(rounds, peer, operation))
     if (etcd === undefined || kvd === undefined) return []
     return [etcd, kvd].map((one) => [
-      operation.toUpperCase(),
+      operation,
       one.peer,
       String(Math.round(one.perSecond)),
       one === etcd ? '1' : (kvd.perSecond / etcd.perSecond).toFixed(2),

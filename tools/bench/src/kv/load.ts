@@ -8,6 +8,8 @@ import { connect as connectTls } from 'node:tls'
 export type Target = {
   readonly host: string
   readonly port: number
+  /** A unix socket, in place of both. */
+  readonly path?: string
   /** With it, TLS is spoken: the certificate of the server's authority. */
   readonly ca?: string | undefined
 }
@@ -31,10 +33,19 @@ export type LoadOptions = {
   /** Ends after this many seconds, or after `requestsMax` requests. */
   readonly seconds: number
   readonly requestsMax?: number
+  /** On average: what a pause has held up is made up for. Default: as many as the server takes. */
+  readonly perSecond?: number
 }
 
 /** Sends requests over all connections until the time or the number is over. */
-export function runLoad({ target, connections, make, seconds, requestsMax }: LoadOptions): Promise<LoadResult> {
+export function runLoad({
+  target,
+  connections,
+  make,
+  seconds,
+  requestsMax,
+  perSecond,
+}: LoadOptions): Promise<LoadResult> {
   const limit = requestsMax ?? Number.POSITIVE_INFINITY
   let startMs = performance.now()
   let endMs = Number.POSITIVE_INFINITY
@@ -91,7 +102,9 @@ export function runLoad({ target, connections, make, seconds, requestsMax }: Loa
           leave()
           return
         }
-        wire.write(make(sent++))
+        const earlyMs = perSecond === undefined ? 0 : startMs + (1000 * sent) / perSecond - beganMs
+        if (earlyMs > 0) setTimeout(() => wire.destroyed || next(wire), earlyMs)
+        else wire.write(make(sent++))
       }
     }
   })
@@ -140,8 +153,9 @@ type WireEvents = {
 
 const headEnd = Buffer.from('\r\n\r\n')
 
-function connectWire({ host, port, ca }: Target, { onOpen, onAnswer, onBroken }: WireEvents): void {
-  const socket = ca === undefined ? connect({ host, port }) : connectTls({ host, port, ca })
+function connectWire(target: Target, { onOpen, onAnswer, onBroken }: WireEvents): void {
+  const { host, port, ca } = target
+  const socket = ca === undefined ? connect(target) : connectTls({ host, port, ca })
   socket.setNoDelay()
   let pending: Buffer | undefined
   let broken = new Error(`${host}:${port} closed the connection`)

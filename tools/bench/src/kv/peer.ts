@@ -19,6 +19,8 @@ export type Peer = {
   readonly name: PeerName
   readonly pid: number
   readonly target: Target
+  /** Client URLs of the other members. */
+  readonly followerUrls: readonly string[]
   /** SIGTERM and its end. */
   readonly stop: () => Promise<void>
 }
@@ -47,7 +49,7 @@ export async function startPeer({ name, command, isSecure, members }: PeerComman
   const secure = isSecure ? await secureListener(folder) : undefined
   const { pid, host, port, clientUrl, stop } = await startServer({ command, folder, ...secure?.options })
   await (await fetch(`${clientUrl}/v2/keys${probeKey}`, { method: 'PUT' })).text()
-  return { name, pid, target: secure?.target ?? { host, port }, stop }
+  return { name, pid, target: secure?.target ?? { host, port }, followerUrls: [], stop }
 }
 
 async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): Promise<Peer> {
@@ -61,7 +63,8 @@ async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): 
   }
   const { pid, host, port, clientUrl } = found
   await (await fetch(`${clientUrl}/v2/keys${probeKey}`, { method: 'PUT' })).text()
-  return { name, pid, target: { host, port }, stop }
+  const followerUrls = servers.map((server) => server.clientUrl).filter((url) => url !== clientUrl)
+  return { name, pid, target: { host, port }, followerUrls, stop }
 }
 
 /** A second port of the server, with a certificate of its own. */

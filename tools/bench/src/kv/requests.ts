@@ -25,10 +25,10 @@ export function putRequests(target: Target, space: KeySpace): RequestMaker {
     )
 }
 
-export function getRequests(target: Target, space: KeySpace): RequestMaker {
+export function getRequests(target: Target, space: KeySpace, query = ''): RequestMaker {
   return (n) =>
     Buffer.from(
-      `GET /v2/keys${keyPath(spread(n, space.keys), space)} HTTP/1.1\r\nHost: ${target.host}:${target.port}\r\n\r\n`,
+      `GET /v2/keys${keyPath(spread(n, space.keys), space)}${query} HTTP/1.1\r\nHost: ${target.host}:${target.port}\r\n\r\n`,
       'latin1',
     )
 }

@@ -1,5 +1,6 @@
 /**
- * Claim: PUT at least 1.2 times, GET at least 1.0 times what etcd 3.4 does, on the same disk with the same client.
+ * Claim: PUT at least 1.7 times, GET at least 1.4 times what etcd 3.4 does, on the same disk with the same client; with three
+ * members, PUT and quorum GET at least as many.
  * Rounds are interleaved, so that what else the machine does meets both; medians are compared.
  */
 
@@ -9,9 +10,18 @@ import { type LoadResult, percentile, type RequestMaker, runLoad } from './load.
 import type { Peer, PeerName } from './peer.ts'
 import { fillRequests, getRequests, type KeySpace, prepared, putRequests } from './requests.ts'
 
+export const operations = ['PUT', 'GET', 'quorum GET'] as const
+type Operation = (typeof operations)[number]
+
+const requestsOf: Readonly<Record<Operation, typeof putRequests>> = {
+  PUT: putRequests,
+  GET: getRequests,
+  'quorum GET': (target, space) => getRequests(target, space, '?quorum=true'),
+}
+
 export type Round = {
   readonly peer: PeerName
-  readonly operation: 'put' | 'get'
+  readonly operation: Operation
   readonly connections: number
   readonly perSecond: number
   readonly p50Ms: number
@@ -32,7 +42,7 @@ export type ThroughputOptions = {
   readonly say: (line: string) => void
 }
 
-/** Fills the key space, warms both up, then measures PUT and GET in interleaved rounds. */
+/** Fills the key space, warms both up, then measures each operation in interleaved rounds. */
 export async function measureThroughput(options: ThroughputOptions): Promise<readonly Round[]> {
   const { peers, space, connections, seconds, rounds, say } = options
   for (const { name, target } of peers) {
@@ -44,15 +54,14 @@ export async function measureThroughput(options: ThroughputOptions): Promise<rea
       seconds: 600,
       requestsMax: space.keys,
     })
-    await runLoad({ target, connections, make: putRequests(target, space), seconds: 2 })
-    await runLoad({ target, connections, make: getRequests(target, space), seconds: 2 })
+    for (const operation of operations)
+      await runLoad({ target, connections, make: requestsOf[operation](target, space), seconds: 2 })
   }
   const found: Round[] = []
   for (let round = 1; round <= rounds; round += 1) {
-    for (const operation of ['put', 'get'] as const) {
+    for (const operation of operations) {
       for (const peer of peers) {
-        const requests = operation === 'put' ? putRequests(peer.target, space) : getRequests(peer.target, space)
-        const make = prepared(requests, space)
+        const make = prepared(requestsOf[operation](peer.target, space), space)
         const one = await measureRound(peer, operation, make, connections, seconds)
         found.push(one)
         say(`round ${round} ${operation} ${peer.name}: ${Math.round(one.perSecond)}/s, p99 ${one.p99Ms.toFixed(2)} ms`)
@@ -64,7 +73,7 @@ export async function measureThroughput(options: ThroughputOptions): Promise<rea
 
 async function measureRound(
   { name, pid, target }: Peer,
-  operation: 'put' | 'get',
+  operation: Operation,
   make: RequestMaker,
   connections: number,
   seconds: number,
@@ -88,11 +97,7 @@ async function measureRound(
 }
 
 /** The medians of the rounds of one peer and operation. */
-export function medianRound(
-  rounds: readonly Round[],
-  peer: PeerName,
-  operation: 'put' | 'get',
-): Omit<Round, 'failures'> {
+export function medianRound(rounds: readonly Round[], peer: PeerName, operation: Operation): Omit<Round, 'failures'> {
   const own = rounds.filter((one) => one.peer === peer && one.operation === operation)
   const of = (pick: (round: Round) => number): number => median(own.map(pick))
   return {

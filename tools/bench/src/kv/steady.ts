@@ -1,0 +1,48 @@
+/** `bench steady`. Claim: three kvd with a million keys hold no election at 80 % of their highest load. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { kvdCommand } from '@cluster/conformance/server-process'
+import type { BenchContext } from '../bench.ts'
+import { processFigures } from '../process-figures.ts'
+import { table } from '../table.ts'
+import { type LoadOptions, percentile, runLoad } from './load.ts'
+import { type Peer, probeKey, startPeer } from './peer.ts'
+import { fillRequests, putRequests } from './requests.ts'
+
+export type SteadyOptions = { readonly keys: number; readonly minutes: number; readonly connections: number }
+
+/** The report as Markdown. */
+export async function benchSteady(options: SteadyOptions, { root, folder, say }: BenchContext): Promise<string> {
+  const base = mkdtempSync(join(folder, 'bench-steady-'))
+  try {
+    const peer = await startPeer({ name: 'kvd', command: kvdCommand(root), isSecure: false, members: 3 }, base)
+    return await measure(peer, options, say).finally(peer.stop)
+  } finally {
+    rmSync(base, { recursive: true, force: true })
+  }
+}
+
+async function measure({ target, pid }: Peer, { keys, minutes, connections }: SteadyOptions, say: BenchContext['say']) {
+  const space = { keys, valueBytes: 256, perDirectory: 1000 }
+  const readTerm = async (): Promise<number> => {
+    const answer = await fetch(`http://${target.host}:${target.port}/v2/keys${probeKey}?quorum=true`)
+    await answer.text()
+    return Number(answer.headers.get('x-raft-term') ?? Number.NaN)
+  }
+  const rows: (readonly string[])[] = []
+  const phase = async (name: string, load: Omit<LoadOptions, 'target' | 'connections'>): Promise<number> => {
+    say(`${name} …`)
+    const termBefore = await readTerm()
+    const { requests, seconds, failures, latenciesMs } = await runLoad({ target, connections, ...load })
+    const waits = [percentile(latenciesMs, 0.99), percentile(latenciesMs, 1)]
+    const figures = [seconds, requests / seconds, ...waits, processFigures(pid).rssBytes / 1e6, failures]
+    rows.push([name, ...[...figures, (await readTerm()) - termBefore].map((figure) => figure.toFixed(0))])
+    return requests / seconds
+  }
+  const make = putRequests(target, space)
+  await phase('filling', { make: fillRequests(target, space), seconds: 3600, requestsMax: keys })
+  const highest = await phase('highest load', { make, seconds: 3 * minutes })
+  await phase('80 % of it', { make, seconds: 60 * minutes, perSecond: 0.8 * highest })
+  const heads = ['', 'seconds', 'writes per s', 'p99 ms', 'longest ms', 'leader MB', 'failures', 'elections']
+  return `**${keys} keys of 256 bytes, ${connections} connections**\n\n${table(heads, rows)}`
+}
