@@ -29,6 +29,11 @@ function looks(...states: readonly FleetStore[]): void {
 }
 
 describe('store status', () => {
+  it('shows what a member says is wrong', async () => {
+    world.cluster.store = { mayFail: 1, members: [member(1), member(2, { problems: ['slow disk'] }), member(3)] }
+    expect((await store()).stdout).toContain(`${member(2).peerUrls[0]} says: slow disk\n`)
+  })
+
   it('shows the members, how far each follows, and what may fail', async () => {
     expect(await store()).toMatchObject({ exit: 0, stderr: '' })
     expect((await store('status')).stdout).toMatchSnapshot()

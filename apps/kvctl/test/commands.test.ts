@@ -322,6 +322,14 @@ describe('S2: what the server says of itself', () => {
       `member a1 is unhealthy: got unhealthy result from ${store.url}${because}\ncluster is unhealthy\n`,
     ])
   })
+
+  it('comes with the problems that a member names', async () => {
+    await using store = await startFakeStore()
+    store.answers.set('GET /status', [200, '{"problems":["slow disk"]}'])
+    const said = async (program: 'kvctl' | 'etcdctl') =>
+      (await run(['cluster-health'], { url: store.url, program })).stderr
+    expect([await said('kvctl'), await said('etcdctl')]).toEqual([`  ${store.url} says: slow disk\n`, ''])
+  })
 })
 
 describe('S4: a deadline', () => {

@@ -205,6 +205,7 @@ const storeSchema = v.pipe(
           votes: v.boolean(),
           leads: v.boolean(),
           behind: v.optional(v.number()),
+          problems: v.optional(v.array(v.string())),
         }),
         v.transform(({ peerURLs, ...rest }): FleetStoreMember => ({ ...rest, peerUrls: peerURLs })),
       ),
@@ -511,12 +512,13 @@ export const encodeBrake = (brake: FleetBrake): JsonValue =>
 
 export const encodeStore = ({ mayFail, members }: FleetStore): JsonValue => ({
   mayFail,
-  members: members.map(({ id, name, peerUrls, votes, leads, behind }) => ({
+  members: members.map(({ id, name, peerUrls, votes, leads, behind, problems }) => ({
     behind,
     id,
     leads,
     name,
     peerURLs: peerUrls,
+    problems,
     votes,
   })),
 })

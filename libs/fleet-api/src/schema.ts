@@ -157,6 +157,8 @@ export type FleetStoreMember = {
   readonly leads: boolean
   /** How many changes it lacks. Absent: it does not answer. */
   readonly behind?: number | undefined
+  /** What it says is wrong, a sentence each. Absent: nothing. */
+  readonly problems?: readonly string[] | undefined
 }
 
 /** Who may use the API for what. An addition of ours. */

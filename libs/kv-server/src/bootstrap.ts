@@ -71,7 +71,7 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
  *
  * @throws KvServerError `kv-server/start-failed`
  */
-export async function bootstrap(replica: Replica, settings: MemberSettings): Promise<void> {
+export async function bootstrap(replica: Replica, settings: MemberSettings, signal?: AbortSignal): Promise<void> {
   const { store, status } = replica
   const { memberId } = status
   // Those of another cluster, whose data this is.
@@ -96,7 +96,9 @@ export async function bootstrap(replica: Replica, settings: MemberSettings): Pro
     await write(replica, updateMemberCommand(memberId, peerUrls))
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
-  await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }))
+  // The others may be away just now. This write does no harm if it is applied twice.
+  const isPatient = (): boolean => replica.members.length > 1 && signal?.aborted !== true
+  await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }), isPatient)
   if (clusterVersionOf(store) !== undefined) return
   // Each of several founders tries, and the first one wins: the first leader may be gone before it gets here.
   const version = clusterVersionCommand(settings.clusterVersion)
@@ -104,10 +106,13 @@ export async function bootstrap(replica: Replica, settings: MemberSettings): Pro
   else await commit(replica, { ...version, kind: 'create' })
 }
 
-function write(replica: Replica, command: Command): Promise<void> {
+function write(replica: Replica, command: Command, isPatient = () => false): Promise<void> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
       if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return resolve()
+      if (settled.kind === 'failed' && settled.failure.startsWith('timeout') && isPatient())
+        // Not at once: the replica is just going through those who wait.
+        return resolve(Promise.resolve().then(() => write(replica, command, isPatient)))
       const why = settled.kind === 'failed' ? settled.failure : `error ${codeOf(settled.outcome)}`
       reject(
         new KvServerError('kv-server/start-failed', `the store cannot register its member: ${why}`, {

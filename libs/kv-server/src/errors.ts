@@ -10,6 +10,10 @@ export type KvServerErrorCode =
   | 'kv-server/unknown-entry'
   /** The data directory belongs to another member or cluster than asked for. */
   | 'kv-server/wrong-identity'
+  /** The data directory is a copy of that of another member of the same cluster. */
+  | 'kv-server/other-member'
+  /** The state of this member has another hash than that of the majority. */
+  | 'kv-server/wrong-state'
   /** A thread of the store ended: nothing more is acknowledged. */
   | 'kv-server/thread-died'
   /** The file of the worker threads cannot be started. */
@@ -43,6 +47,8 @@ const sharedWithReplica = [
   'unknown-snapshot',
   'unknown-entry',
   'wrong-identity',
+  'other-member',
+  'wrong-state',
   'thread-died',
   'removed',
   'not-committed',

@@ -16,6 +16,8 @@ export type MemberState = ListedMember & {
   readonly leads: boolean
   /** How many entries it lacks. Absent: it does not answer. */
   readonly behind?: number | undefined
+  /** What it says is wrong. Absent: nothing. */
+  readonly problems?: readonly string[] | undefined
 }
 
 const answerMs = 3000
@@ -35,7 +37,8 @@ export async function readMemberStates(
     const status = said[at]
     const votes = latest?.voters.includes(id) ?? name !== ''
     const leads = status !== undefined && latest?.leader === id
-    return { id, name, peerUrls, votes, leads, behind: status && commit - status.commit }
+    const problems = status?.problems?.length ? status.problems : undefined
+    return { id, name, peerUrls, votes, leads, behind: status && commit - status.commit, problems }
   })
 }
 

@@ -174,6 +174,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       entryBytesMax,
       codec: createBufferLatin1(),
       storeOptions: { codec: createBufferLatin1(), hashSeed: randomInt(2 ** 32) },
+      configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
       proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
       signal: options.signal,
@@ -187,7 +188,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     let graceMs = 1000
     closers.push(() => replica.close(graceMs))
     const addresses = options.listen.map(({ address, tls }) => urlOf(address, tls !== undefined))
-    await bootstrap(replica, { ...defaultMember, clientUrls: addresses, ...options.member })
+    await bootstrap(replica, { ...defaultMember, clientUrls: addresses, ...options.member }, options.signal)
     const refusals = createRefusalLog(log, () =>
       options.listen.map(({ address }) => renderListenAddress(address)).join(', '),
     )

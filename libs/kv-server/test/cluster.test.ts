@@ -344,11 +344,10 @@ describe('three members', () => {
   })
 
   it('talk over sockets, and only to their own cluster', async () => {
-    const said: string[] = []
     const open = () =>
       openSocketPeers({
         listen: [{ address: { kind: 'tcp', host: '127.0.0.1', port: 0 } }],
-        say: (text) => void said.push(text),
+        say: () => undefined,
       })
     const peers = new Map(await Promise.all(ids.map(async (id) => [id, await open()] as const)))
     const of = (id: string): SocketPeers => {
@@ -382,7 +381,7 @@ describe('three members', () => {
     }
     stranger.know(news, () => ({ term: 1, commit: 2, lastIndex: 2, voters: [] }))
     stranger.send({ type: 'timeout-now', from: 'd4', to: 'a1', term: 99 })
-    await until(() => said.join().includes('this member belongs to cluster c1'))
+    await until(() => JSON.stringify(stranger.problems?.()).includes('this member belongs to cluster c1'))
     await settle(Promise.all(members.map((member) => member.close(20))))
     await Promise.all([...peers.values(), stranger].map((one) => one.close()))
   })

@@ -61,6 +61,8 @@ export function createMemoryReplica({
         memberId,
         clusterId: 'cdf818194e3a8c32',
         leaderId: replica.leaderId,
+        problems: [],
+        comparedIndex: 0,
         leaderSinceMs: startedMs,
         startedMs,
         isLeader: replica.leaderId === memberId,

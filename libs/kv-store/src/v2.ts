@@ -10,6 +10,7 @@ export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } fro
 export { storeLimits } from './v2/limits.ts'
 export { createRestore, type Restore } from './v2/restore.ts'
 export { shownPath } from './v2/shown-path.ts'
+export { writtenVersion as snapshotVersion } from './v2/snapshot-format.ts'
 export { continueStore, createStore, type GivenNode, type StoreOptions } from './v2/store.ts'
 export type {
   AppliedAt,

@@ -45,6 +45,9 @@ export function writeEntryDataHead(
   view.setFloat64(offset + 8, timeMs, true)
 }
 
+/** Its place among the proposals of its process, from 0. */
+export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
+
 /** When an entry was proposed, by the store's time. */
 export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
 

@@ -11,6 +11,10 @@ export type ReplicaErrorCode =
   | 'replica/unknown-entry'
   /** The data directory belongs to another member or cluster. */
   | 'replica/wrong-identity'
+  /** The data directory is a copy of that of another member of the same cluster. */
+  | 'replica/other-member'
+  /** The state of this member has another hash than that of the majority. */
+  | 'replica/wrong-state'
   /** A thread ended: nothing more is acknowledged. */
   | 'replica/thread-died'
   /** This member was removed from its cluster. */

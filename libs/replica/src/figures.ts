@@ -11,6 +11,7 @@ export interface ReplicaFigures {
     readonly appliedIndex: number
     readonly term: number
     readonly pending: number
+    readonly problems: number
     readonly hasRoom: boolean
     /** Undefined: nobody measures it. */
     readonly loopDelaySeconds: number | undefined
@@ -27,6 +28,7 @@ export function createReplicaFigures(meter: Meter, prefix: string): ReplicaFigur
   const applied = meter.gauge(`${prefix}_applied_index`, 'The last applied entry of the log')
   const term = meter.gauge(`${prefix}_term`, 'The term of the last applied entry')
   const pending = meter.gauge(`${prefix}_pending_proposals`, 'Proposals that wait for the log')
+  const problems = meter.gauge(`${prefix}_problems`, 'Problems that the status of this member names')
   const room = meter.gauge(`${prefix}_disk_has_room`, '1 while the disk has room for writes of clients')
   const delay = meter.gauge(`${prefix}_loop_delay_seconds`, 'The longest delay of the event loop in the last second')
   return {
@@ -40,6 +42,7 @@ export function createReplicaFigures(meter: Meter, prefix: string): ReplicaFigur
       applied.set(state.appliedIndex)
       term.set(state.term)
       pending.set(state.pending)
+      problems.set(state.problems)
       room.set(state.hasRoom ? 1 : 0)
       if (state.loopDelaySeconds !== undefined) delay.set(state.loopDelaySeconds)
     },

@@ -30,12 +30,12 @@ export type ProposalsOptions<Command> = {
   readonly entryBytesMax: number
   /** How long a proposal waits at most for its commit. */
   readonly timeoutMs: number
-  readonly hasLeader: () => boolean
+  /** Told twice a second while a proposal has waited for more than `slowSeconds`. */
+  readonly onSlow: () => void
   /** Told of each proposal that is given back before it is in the log. */
   readonly onFailed: (failure: ProposalFailure) => void
 }
 
-/** A write that waits for longer than this is told of: the disk is slow. */
 export const slowSeconds = 1
 const sweepMs = 500
 
@@ -46,7 +46,6 @@ export class Proposals<Command, Outcome> {
   #unwritten = 0
   #writtenBytes = 0
   #cancelSweep: (() => void) | undefined
-  #saidSlow = false
 
   constructor(options: ProposalsOptions<Command>) {
     this.#options = options
@@ -120,11 +119,6 @@ export class Proposals<Command, Outcome> {
     return bytes
   }
 
-  /** The disk has done something: the next write that waits for long is news. */
-  flushed(): void {
-    this.#saidSlow = false
-  }
-
   /** Tells everybody that the store has ended. */
   end(): void {
     this.#cancelSweep?.()
@@ -177,18 +171,13 @@ export class Proposals<Command, Outcome> {
   }
 
   #sweepLater(): void {
-    const { timers, nowMs, timeoutMs, log, hasLeader } = this.#options
+    const { timers, nowMs, timeoutMs, onSlow } = this.#options
     this.#cancelSweep = timers.after(sweepMs, () => {
       this.#cancelSweep = undefined
       this.#waiters.expire(nowMs() - timeoutMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return
-      const waitedSeconds = (nowMs() - oldestTimeMs) / 1000
-      if (waitedSeconds > slowSeconds && !this.#saidSlow) {
-        this.#saidSlow = true
-        const why = hasLeader() ? 'slow disk' : 'no leader'
-        log.warn(`${why}: a write waits`, { waitedSeconds, waiting: this.#waiters.count })
-      }
+      if (nowMs() - oldestTimeMs > slowSeconds * 1000) onSlow()
       this.#sweepLater()
     })
   }

@@ -14,12 +14,13 @@ import {
   type Role,
 } from '@cluster/raft'
 import { createDiskRoom } from './disk-room.ts'
-import { entryDataHeadBytes, entryKind, timeOfEntry } from './entry.ts'
+import { entryDataHeadBytes, entryKind, numberOfEntry, timeOfEntry } from './entry.ts'
 import { foreignData, NotCommitted, ReplicaError } from './errors.ts'
 import { createExpiry, type Expiry } from './expiry.ts'
 import { createReplicaFigures } from './figures.ts'
 import { alone, decodeFounders, foundingConfiguration } from './founding.ts'
 import { type MembersChange, type Roster, ticketedChangeOf, toConfigurationChange } from './member-changes.ts'
+import { clockFindings, type Findings, flood, Problems, slowDisk } from './problems.ts'
 import { Proposals, slowSeconds, type WaitingLimits } from './proposals.ts'
 import { readSnapshot } from './read-snapshot.ts'
 import type { ProposalFailure, ReplicaPort, ReplicaStatus, Settled } from './replica.ts'
@@ -31,10 +32,11 @@ import {
   type SnapshotPosition,
   type Snapshotter,
 } from './snapshotter.ts'
+import { StateHashes } from './state-hashes.ts'
 import type { InPlaceCodec, StateMachine } from './state-machine.ts'
 import { createStoreTime } from './store-time.ts'
 import type { Opened, Release } from './threads/opened.ts'
-import type { Exclusion, MembersNews } from './threads/peers.ts'
+import type { Exclusion, MembersNews, Report, StateHash } from './threads/peers.ts'
 import type { Pipeline } from './threads/pipeline.ts'
 import { decodeText, encodeText, entryHeadBytes, recordKind } from './threads/records.ts'
 import {
@@ -69,6 +71,8 @@ export type ReplicaOptions<Command, Outcome> = {
   readonly entryBytesMax: number
   /** Whatever the log says, this member is alone from now on. */
   readonly isForcedNewCluster?: boolean | undefined
+  /** Who this member is by its settings. If the data directory knows these as another member's, it is refused. */
+  readonly configured?: { readonly name: string; readonly peerUrls: readonly string[] }
   /** Gives up the start. */
   readonly signal?: AbortSignal | undefined
   /** How long a proposal waits at most for its commit. */
@@ -97,6 +101,9 @@ const figuresMs = 1000
 const retryMs = 10
 const changeRetryMs = 100
 const removedAfterMs = 1000
+/** For the hash of a member that ends because of it: the others shall name that member, too. */
+const lastWordsMs = 100
+const slowFlushSeconds = 0.1
 
 /**
  * Reads what the log holds and begins to serve: resolves when there is a leader and everything before its term is applied.
@@ -119,6 +126,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readonly #machine: StateMachine<Command, Outcome>
   readonly #expiry: Expiry | undefined
   readonly #exchange: SnapshotExchange
+  readonly #problems: Problems
+  readonly #hashes: StateHashes
   readonly #startedMs: number
   readonly #onStarted: (replica: RunningReplica<Command, Outcome>) => void
   readonly #onNotStarted: (error: Error) => void
@@ -131,6 +140,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #lastTicket = 0
   /** The entry that added the latest member. With an older snapshot, that member would take its own data for foreign. */
   #addedAt = 0
+  /** The time of the slow flushes since the last quick one. */
+  #slowFlushesSeconds = 0
   #forgotten: readonly MemberId[] = []
   /** What consensus was told of the members last. */
   #toldMembers: string | undefined
@@ -161,6 +172,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#machine = options.machine
     this.#figures = createReplicaFigures(options.meter, options.metricsPrefix)
     const { pipeline, timers, log, directory, entryBytesMax } = options
+    this.#problems = new Problems(log)
+    this.#hashes = new StateHashes(options.machine.content, timers)
     this.#proposals = new Proposals({
       pipeline,
       codec: options.codec,
@@ -170,8 +183,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       nowMs: this.#time.nowMs,
       entryBytesMax,
       timeoutMs: options.proposalTimeoutMs,
-      hasLeader: () => this.#role?.leader !== undefined,
-      onFailed: this.#figures.proposalFailed,
+      // Among several members there are other reasons, and consensus knows which.
+      onSlow: () => this.#problems.note(this.members.length === 1 ? slowDisk : {}),
+      onFailed: (failure) => {
+        this.#figures.proposalFailed(failure)
+        if (failure === 'too-many') this.#problems.note(flood)
+      },
     })
     this.#hasRoom = createDiskRoom({
       hasRoom: () => pipeline.hasRoom,
@@ -245,7 +262,14 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       startedMs: this.#startedMs,
       isLeader: this.#role?.kind === 'leader',
       hasRoom: this.#hasRoom(),
+      problems: this.#problemTexts,
+      comparedIndex: this.#hashes.comparedIndex,
     }
+  }
+
+  get #problemTexts(): readonly string[] {
+    const { texts } = this.#problems
+    return this.#hasRoom() ? texts : [...texts, 'the disk is full: writes are refused until there is room']
   }
 
   nowMs(): number {
@@ -347,6 +371,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case recordKind.role:
         this.#role = decodeText<Role>(committed.content())
         this.#leaderSinceMs = this.#options.clock.nowMs()
+        if (this.#state === 'serving' && this.#role.leader !== undefined)
+          this.#options.log.info('the store has a leader', { member: this.#role.leader, term: this.#role.term })
         // A leader that has just started needs to know it.
         if (this.#state === 'serving') this.#tellTime()
         return
@@ -361,6 +387,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case recordKind.excluded:
         throw decodeText<Exclusion>(committed.content()) === 'removed' ? wasRemoved() : this.#lostLog()
+      case recordKind.findings:
+        this.#problems.note(decodeText<Findings>(committed.content()))
+        return
+      case recordKind.hash:
+        this.#hashes.hear(...decodeText<[MemberId, StateHash]>(committed.content()))
+        return
       case recordKind.clock:
         this.#time.follow(decodeText<number>(committed.content()))
         return
@@ -383,11 +415,13 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #applyOwn(firstIndex: number, term: number, firstNumber: number, count: number): void {
     this.#appliedTerm = term
     for (let at = 0; at < count; at++) {
-      const waiter = this.#proposals.take((firstNumber + at) >>> 0)
+      const number = (firstNumber + at) >>> 0
+      const waiter = this.#proposals.take(number)
       const index = firstIndex + at
       try {
         const outcome = this.#machine.apply(waiter.command, { index, timeMs: waiter.timeMs })
         this.#appliedIndex = index
+        if (this.#hashes.isDue(number, waiter.timeMs)) this.#hashState(index)
         this.#proposals.tell(waiter, { kind: 'applied', outcome, index, term })
       } catch (error) {
         // It has left the line, so nobody else would tell it.
@@ -405,6 +439,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         const timeMs = timeOfEntry(committed.view, committed.offset + entryHeadBytes)
         this.#time.notBefore(timeMs)
         this.#machine.apply(this.#decode(index), { index, timeMs })
+        if (this.#hashes.isDue(numberOfEntry(committed.view, committed.offset + entryHeadBytes), timeMs))
+          this.#hashState(index)
         break
       }
       case entryKind.empty:
@@ -420,6 +456,10 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#appliedTerm = term
   }
 
+  #hashState(index: number): void {
+    if (this.#isRecovered && this.members.length > 1) this.#hashes.begin(index)
+  }
+
   #found(data: Uint8Array): void {
     this.#configuration = foundingConfiguration(data, this.opened.identity.memberId)
     this.#options.roster.found(decodeFounders(data))
@@ -428,8 +468,19 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** Nobody would ever elect this member, and it would wait for ever. One that joins knows of nobody yet. */
   #refuseForeign(): void {
     const { memberId: self, clusterId } = this.opened.identity
-    if (this.#options.roster.read(clusterId).removed.includes(self)) throw wasRemoved()
+    const { roster, configured, directory } = this.#options
+    const { members, removed } = roster.read(clusterId)
+    if (removed.includes(self)) throw wasRemoved()
     if (this.members.length > 0 && !this.members.includes(self)) throw foreignData(self, this.members)
+    // Two processes with one id could vote twice.
+    const here = members.filter(({ peerUrls }) => peerUrls.some((url) => configured?.peerUrls.includes(url)))
+    const meant = here.find(({ name }) => name === configured?.name)
+    if (meant === undefined || here.some(({ id }) => id === self)) return
+    throw new ReplicaError(
+      'replica/other-member',
+      `${directory} is the data directory of member ${self}, but name and peer URL are those of member ${meant.id}`,
+      { hint: `start it with its own data directory; if that is lost, remove member ${meant.id} and add a new one` },
+    )
   }
 
   #lostLog(): ReplicaError {
@@ -517,7 +568,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** The cluster has one clock: the leader's. */
   #tellTime(): void {
     if (this.members.length === 1) return
-    this.#tell(recordKind.clock, encodeText(this.#time.nowMs()))
+    this.#tellIfRoom(recordKind.clock, this.#time.nowMs())
   }
 
   /** Consensus needs to know where the others are. What finds no room now is told a second later. */
@@ -566,6 +617,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   #replaceState(snapshot: SnapshotPosition): void {
     this.#isRestoring = true
+    this.#hashes.stop()
     this.#restore(snapshot).then(
       () => {
         this.#isRestoring = false
@@ -601,17 +653,17 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       log,
       nowMs: () => this.#time.nowMs(),
       configuration: () => this.#configuration,
-      release: (snapshot, keepAfterIndex) => this.#release({ snapshot, keepAfterIndex }),
+      release: (snapshot, keepAfterIndex) => this.#tellIfRoom(recordKind.release, { snapshot, keepAfterIndex }),
       measured: this.#figures.snapshotEnded,
     })
   }
 
-  /** Missed when the ring is full just now: the next snapshot releases more. */
-  #release(release: Release): void {
+  /** Missed when the ring is full just now: the next one of its kind makes up for it. */
+  #tellIfRoom(kind: number, message: Release | Report | number): void {
     const { sender } = this.#pipeline
     if (this.#state === 'failed' || this.#state === 'closed') return
     if (sender.isBusy && !sender.resume()) return
-    sender.send(recordKind.release, encodeText(release))
+    sender.send(kind, encodeText(message))
     sender.publish()
   }
 
@@ -628,8 +680,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   readonly #onFlush = ({ seconds, entries }: { readonly seconds: number; readonly entries: number }): void => {
     this.#figures.flushed(seconds, entries)
-    if (seconds > slowSeconds) this.#options.log.warn('slow disk', { flushSeconds: seconds, entries })
-    this.#proposals.flushed()
+    this.#slowFlushesSeconds = seconds > slowFlushSeconds ? this.#slowFlushesSeconds + seconds : 0
+    if (this.#slowFlushesSeconds > slowSeconds) this.#problems.note(slowDisk)
   }
 
   #figuresLater(): void {
@@ -639,15 +691,31 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         appliedIndex: this.#appliedIndex,
         term: this.#appliedTerm,
         pending: this.#proposals.count,
+        problems: this.#problemTexts.length,
         hasRoom: this.#hasRoom(),
         loopDelaySeconds: this.#options.loopDelaySeconds?.(),
       })
       if (this.#state === 'serving') {
         this.#tellMembers()
         this.#tellTime()
+        this.#problems.note(clockFindings(this.#options.clock.nowMs() - this.#time.nowMs()))
       }
       this.#figuresLater()
+      if (this.#toldMembers !== undefined) this.#report()
     })
+  }
+
+  #report(): void {
+    // Meanwhile nothing is heard from consensus.
+    if (!this.#isRestoring) this.#problems.passSecond()
+    try {
+      this.#problems.note(this.#hashes.compare(this.opened.identity.memberId, this.#configuration.voters))
+    } catch (error) {
+      assert(error instanceof ReplicaError, 'a comparison fails by name')
+      this.#options.timers.after(lastWordsMs, () => this.#fail(error))
+    }
+    const report: Report = { problems: this.#problemTexts, hash: this.#hashes.own }
+    this.#tellIfRoom(recordKind.report, report)
   }
 
   snapshot(): Promise<void> {
@@ -662,6 +730,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #stopTimers(): void {
     this.#expiry?.stop()
     this.#cancelFigures?.()
+    this.#hashes.stop()
   }
 
   #explained(error: Error): Error {

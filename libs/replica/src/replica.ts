@@ -32,6 +32,10 @@ export type ReplicaStatus = {
   readonly isLeader: boolean
   /** False: the disk has no room left, and writes of clients are refused. */
   readonly hasRoom: boolean
+  /** What is wrong now, a sentence each. Each is in the log, too. */
+  readonly problems: readonly string[]
+  /** The last entry after which a majority had the same hash of the state as this member; 0: none since its start. */
+  readonly comparedIndex: number
 }
 
 export interface ReplicaPort<Command, Outcome> {

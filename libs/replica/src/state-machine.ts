@@ -26,8 +26,18 @@ export interface StateMachine<Command, Outcome> {
   restore(parts: AsyncIterable<Uint8Array>): Promise<void>
   /** Whether a command is refused while the disk is full. Default: all are. */
   takesRoom?(command: Command): boolean
+  /** With it, members compare hashes of their state, and one that the majority contradicts ends. */
+  readonly content?: StateContent | undefined
   /** For state that changes when time passes, such as leases. */
   readonly deadlines?: Deadlines<Command> | undefined
+}
+
+/** The state as bytes that are the same on all members. */
+export type StateContent = {
+  /** Raise it when the same state gives other bytes. Only members of one version are compared. */
+  readonly version: number
+  /** Taken like the parts of `snapshot`. They may be the same. */
+  readonly parts: () => Iterable<Uint8Array>
 }
 
 /** When a deadline has passed, the leader proposes a command; at most twice a second. */

@@ -128,6 +128,7 @@ export function withRoster<Command, Outcome>(
     },
     takesRoom: ({ kind, content }) =>
       kind === envelopeKind.command && inner.takesRoom?.(codec.decode(content)) !== false,
+    content: inner.content,
     deadlines: deadlines && {
       nextMs: () => deadlines.nextMs(),
       commandAt: (timeMs) => ({ kind: envelopeKind.command, content: codec.encode(deadlines.commandAt(timeMs)) }),

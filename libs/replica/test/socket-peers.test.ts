@@ -1,7 +1,7 @@
 import { type FrameReception, openFrames, serveFrames } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft'
 import { afterEach, expect, it } from 'vitest'
-import { encodePeerMessage } from '../src/threads/peer-wire.ts'
+import { decodePeerMessage, encodePeerMessage } from '../src/threads/peer-wire.ts'
 import type { MembersNews, PeerMessage } from '../src/threads/peers.ts'
 import { openSocketPeers, type SocketPeers } from '../src/threads/socket-peers.ts'
 
@@ -59,6 +59,27 @@ it('opens streams anew on which nothing comes back, as after a cut', async () =>
   } finally {
     clearInterval(sending)
   }
+})
+
+it('speaks version 1 to a member that knows no other, and leaves out what is newer', async () => {
+  const heard: string[] = []
+  const old = await serveFrames({
+    ...{ listen, protocol: 'cluster-peer', frameBytesMax: 1000, answer: () => undefined },
+    receive: (headers) =>
+      headers['x-format'] === '1'
+        ? { kind: 'accept', onFrame: (frame) => heard.push(decodePeerMessage(frame).type), onClose: () => undefined }
+        : { kind: 'refuse', status: 412, reason: 'this member knows 1' },
+  })
+  closers.push(() => old.close(0))
+  const peers = await open()
+  peers.know(newsOf('a1', { b2: old.url }), () => status)
+  const talk = (): number => {
+    peers.send({ type: 'alive', from: 'a1', to: 'b2' })
+    peers.send(ping('a1', 'b2'))
+    return heard.length
+  }
+  await expect.poll(talk).toBeGreaterThan(40)
+  expect(new Set(heard)).toEqual(new Set(['heartbeat']))
 })
 
 it('hears from a stream only what its member says, and of nobody that it is excluded', async () => {

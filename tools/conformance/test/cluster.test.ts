@@ -10,7 +10,7 @@ import { kvdCommand, type ServerProcess, startCluster, startServer } from '../sr
 const root = resolve(import.meta.dirname, '../../..')
 const [program = '', script = ''] = kvdCommand(root)
 const hasEtcdctl = spawnSync('etcdctl', ['--version']).status === 0
-const control = hasEtcdctl ? ['etcdctl'] : [process.execPath, join(root, 'apps/kvctl/dist/kvctl.cjs')]
+const control = hasEtcdctl ? ['etcdctl'] : [process.execPath, join(root, 'apps/kvctl/dist/etcdctl.cjs')]
 // A busy machine takes its time.
 const patient = ['--timeout', '60s', '--total-timeout', '120s']
 

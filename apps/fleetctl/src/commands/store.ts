@@ -45,13 +45,16 @@ function printStore({ io }: FleetContext, store: FleetStore, form: ReturnType<ty
     { name: 'state', cell: stateOf },
   ]
   printTable(io, form, { ...layOut(columns, store.members), json: store })
-  if (form === 'table') io.stdout.write(`\n${safetyOf(store)}`)
+  if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${safetyOf(store)}`)
   return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
 }
 
 const nameCell = (name: string): string => (/^[\da-f]{32}$/.test(name) ? machineIdCell(name) : name || '-')
 
 const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
+
+const problemLines = (member: FleetStoreMember): readonly string[] =>
+  (member.problems ?? []).map((problem) => `${placeOf(member)} says: ${problem}\n`)
 
 function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
   if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'

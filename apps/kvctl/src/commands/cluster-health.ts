@@ -44,11 +44,8 @@ async function checkAll(context: Context, api: V2Api, members: readonly V2Member
   return isOneHealthy
 }
 
-async function checkMember(
-  { program, io, signal }: Context,
-  api: V2Api,
-  { id, clientUrls }: V2Member,
-): Promise<boolean> {
+async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {
+  const { program, io, signal } = context
   if (clientUrls.length === 0) {
     io.stdout.write(`member ${id} is unreachable: no available published client urls\n`)
     return false
@@ -57,16 +54,26 @@ async function checkMember(
     const checked = await check(api, url, signal)
     if (checked.kind === 'failed') {
       io.stdout.write(`failed to check the health of member ${id} on ${url}: ${checked.reason}\n`)
+      // A member whose disk hangs is too slow for the check, and can say so.
+      await printProblems(context, api, url)
       continue
     }
     const { kind, reason = '' } = checked
     // Why it is not is our addition: scripts compare etcdctl's line as a whole.
     const because = reason === '' || program === 'etcdctl' ? '' : `: ${reason}`
     io.stdout.write(`member ${id} is ${kind}: got ${kind} result from ${url}${because}\n`)
+    await printProblems(context, api, url)
     return kind === 'healthy'
   }
   io.stdout.write(`member ${id} is unreachable: [${clientUrls.join(' ')}] are all unreachable\n`)
   return false
+}
+
+/** Our addition. It goes to standard error, because scripts read the other lines. */
+async function printProblems({ program, io, signal }: Context, api: V2Api, url: string): Promise<void> {
+  if (program === 'etcdctl') return
+  for (const problem of await api.problems(url, { signal }).catch(() => []))
+    io.stderr.write(`  ${url} says: ${problem}\n`)
 }
 
 type Checked =

@@ -162,6 +162,7 @@ export const schemas: Readonly<Record<SchemaName, JsonValue>> = {
         'leads!': flag,
         'name!': about(text, 'Empty: it has not started yet'),
         'peerURLs!': listOf(text),
+        problems: about(listOf(text), 'What it says is wrong; absent: nothing'),
         'votes!': about(flag, 'A new member has no vote until it has nearly all data'),
       }),
     ),

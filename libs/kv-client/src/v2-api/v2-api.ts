@@ -46,6 +46,8 @@ export type V2Api = AsyncDisposable & {
   readonly auth: V2Auth
   /** Asks the health path at one client address, no other. @throws HttpError when it gives no answer */
   readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>
+  /** What the kvd at one client address says is wrong. An etcd says nothing. @throws HttpError when it gives no answer */
+  readonly problems: (clientUrl: string, options?: V2Signal) => Promise<readonly string[]>
 }
 
 /**
@@ -99,6 +101,12 @@ export function createV2Api({
       if (health === 'true' || health === true) return { kind: 'healthy' }
       if (health === undefined) return { kind: 'unclear' }
       return { kind: 'unhealthy', ...(typeof reason === 'string' && reason !== '' ? { reason } : {}) }
+    },
+    problems: async (clientUrl, { signal } = {}) => {
+      checkEndpoint(clientUrl)
+      const { text } = await requester.askAt(`${withoutSlash(clientUrl)}/status`, signal)
+      const { problems } = objectIn(text) ?? {}
+      return Array.isArray(problems) ? problems.map(String) : []
     },
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
   }

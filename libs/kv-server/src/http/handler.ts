@@ -20,6 +20,7 @@ import { createHealth } from './health.ts'
 import { type LogLevel, respondLocalLog } from './local-log.ts'
 import { createApiMetrics, type MetricsText, respondMetrics } from './metrics.ts'
 import { respondBadRequest, respondMessage, respondNotFound } from './plain-answers.ts'
+import { respondStatus } from './status.ts'
 import { etcdVersion, respondVersion } from './version.ts'
 
 export type HandlerOptions = {
@@ -76,6 +77,7 @@ export function createHandler({
   const routes: ReadonlyMap<ByteString, ApiPart> = new Map<ByteString, ApiPart>([
     ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
     ['/health', health],
+    ['/status', (exchange) => respondStatus(exchange, replica)],
     [newTokenPath, createNewToken(replica, authorizer)],
     ['/v2/machines', (exchange) => respondMachines(exchange, replica.store)],
     ['/v2/stats/self', stats.self],

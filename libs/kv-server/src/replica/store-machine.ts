@@ -6,8 +6,10 @@ import {
   encodeCommand,
   encodedSizeMax,
   type Outcome,
+  type SnapshotParts,
   type Store,
   type StoreOptions,
+  snapshotVersion,
 } from '@cluster/kv-store/v2'
 import { type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
@@ -15,14 +17,8 @@ import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
 /** @param options those that `store` was made with */
 export const createStoreMachine = (store: Store, options: StoreOptions): StateMachine<Command, Outcome> => ({
   apply: (command, at) => store.apply(command, at),
-  *snapshot() {
-    const parts = store.snapshot()
-    try {
-      for (let part = parts.next(); part !== undefined; part = parts.next()) yield part
-    } finally {
-      parts.close()
-    }
-  },
+  snapshot: () => eachPart(() => store.snapshot()),
+  content: { version: snapshotVersion, parts: () => eachPart(() => store.content()) },
   restore: async (parts) => {
     const restore = createRestore(options)
     for await (const part of parts) restore.add(part)
@@ -31,6 +27,15 @@ export const createStoreMachine = (store: Store, options: StoreOptions): StateMa
   takesRoom,
   deadlines: { nextMs: () => store.nextDeadlineMs, commandAt: (timeMs) => ({ kind: 'sync', timeMs }) },
 })
+
+function* eachPart(open: () => SnapshotParts): Iterable<Uint8Array> {
+  const parts = open()
+  try {
+    for (let part = parts.next(); part !== undefined; part = parts.next()) yield part
+  } finally {
+    parts.close()
+  }
+}
 
 /** @param codec for the texts in commands; default: plain JavaScript */
 export const createCommandCodec = (codec: Latin1Codec = pureLatin1): InPlaceCodec<Command> => ({

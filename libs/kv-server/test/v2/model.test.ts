@@ -87,6 +87,8 @@ function restored(parts: SnapshotParts): Store {
 function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? Step : never)[]): void {
   const naive = new NaiveStore()
   let store = createStore({ sliceNodesMax: 2, partBytesMax: 600, reclaimSteps: 1 })
+  /** Another member: it gets the commands, and no reads or restarts. */
+  const twin = createStore({ hashSeed: 7 })
   let nowMs = startMs
   let logIndex = 0
   let watchers: { readonly naive: NaiveWatcher; readonly real: Watcher }[] = []
@@ -110,6 +112,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
         const at = { index: ++logIndex, timeMs: nowMs }
         const path = 'path' in step.command ? step.command.path : ''
         expect(answerOf(store.apply(step.command, at), path, nowMs)).toEqual(naive.apply(step.command, at))
+        twin.apply(step.command, at)
         break
       }
       case 'sync': {
@@ -117,6 +120,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
         const command = { kind: 'sync', timeMs: nowMs } as const
         const at = { index: ++logIndex, timeMs: nowMs }
         expect(answerOf(store.apply(command, at), '', nowMs)).toEqual(naive.apply(command, at))
+        twin.apply(command, at)
         break
       }
       case 'read':
@@ -203,6 +207,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
     ])
     expect(store.stats).toEqual({ ...naive.stats, watchers: naive.watchers.size })
   }
+  expect(store.content().next()?.join()).toBe(twin.content().next()?.join())
   compareWatchers()
   finishAll()
   expect(looks(store, nowMs)).toEqual(naive.read('/', everything, nowMs))

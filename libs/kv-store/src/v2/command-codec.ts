@@ -5,6 +5,8 @@ import type { Command, Compare } from './command.ts'
 import { ByteReader, varintBytesMax, writeVarint } from './varint.ts'
 
 const formatVersion = 1
+/** Other members read it. Raise it one release after `formatVersion`: docs/formats/peer.md. */
+const writtenVersion = 1
 
 const kindBytes = {
   set: 1,
@@ -46,7 +48,7 @@ export function encodedSizeMax(command: Command): number {
  * @param codec what `Buffer` does natively, where there is one
  */
 export function encodeCommand(command: Command, into: Uint8Array, at: number, codec: Latin1Codec = pureLatin1): number {
-  into[at] = formatVersion
+  into[at] = writtenVersion
   into[at + 1] = kindBytes[command.kind]
   const flagsAt = at + 2
   switch (command.kind) {
@@ -105,7 +107,7 @@ export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = pureLatin1
       hint: 'it was written by a newer version of the program: start that one',
     })
   }
-  if (version !== formatVersion || bytes.length < 3) throw invalid(bytes)
+  if (version < 1 || bytes.length < 3) throw invalid(bytes)
   const reader = new ByteReader(bytes, 3)
   const command = readCommand(bytes[1] ?? 0, bytes[2] ?? 0, reader, codec)
   if (command === undefined || reader.isBroken || reader.left > 0) throw invalid(bytes)

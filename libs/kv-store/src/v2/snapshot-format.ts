@@ -2,6 +2,8 @@
 import type { StoreAction } from './event.ts'
 
 export const formatVersion = 2
+/** Other members read it. Raise it one release after `formatVersion`: docs/formats/peer.md. */
+export const writtenVersion = 2
 /** Version and number of the part. */
 export const partHeaderBytes = 5
 

@@ -2,7 +2,7 @@
 import { pureLatin1 } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { field, nameLengthMask, type Slot } from './slot-table.ts'
-import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, tag } from './snapshot-format.ts'
+import { eventActions, eventFlag, nodeFlag, partHeaderBytes, tag, writtenVersion } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import type { StoreState } from './store-state.ts'
 import { rootSlot, type Tree } from './tree.ts'
@@ -42,7 +42,7 @@ class PartWriter {
 
   /** The part as it is; the next one begins, in the same memory. */
   take(): Uint8Array {
-    this.bytes[0] = formatVersion
+    this.bytes[0] = writtenVersion
     this.#view.setUint32(1, this.#number++, true)
     const part = this.bytes.subarray(0, this.at)
     this.at = partHeaderBytes
@@ -59,6 +59,13 @@ export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint
   const header = [state.index, state.tree.nodeCount, ...counterNames.map((name) => state.counters[name])]
   return encodeParts(state.tree, epoch, header, state.history.toArray(), new PartWriter(state.partBytesMax))
 }
+
+/** The same without counters and history, which differ between members. */
+export const encodeContent = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
+  encodeParts(state.tree, epoch, [state.index], [], new PartWriter(contentPartBytes))
+
+/** The same everywhere: where a part ends shows in its bytes. */
+const contentPartBytes = 2 ** 17
 
 function* encodeParts(
   tree: Tree,

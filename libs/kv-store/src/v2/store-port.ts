@@ -110,6 +110,8 @@ export interface Store {
    * milliseconds of work. Format: docs/formats/keyspace.md.
    */
   snapshot(): SnapshotParts
+  /** As `snapshot`, to be hashed: stores of one `snapshotVersion` that have applied the same commands give the same bytes. */
+  content(): SnapshotParts
   /**
    * Goes on as `later`, a state of the same tree that was restored from a snapshot; `later` must not be used any more.
    * Open watches have missed what is between: they end as overrun.

@@ -9,7 +9,7 @@ import { storeLimits } from './limits.ts'
 import { bytesPerPiece, listNode } from './listing.ts'
 import { shownPath } from './shown-path.ts'
 import type { Slot } from './slot-table.ts'
-import { encodeSnapshot } from './snapshot.ts'
+import { encodeContent, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
 import type {
   AppliedAt,
@@ -225,9 +225,17 @@ export class TreeStore implements Store {
   }
 
   snapshot(): SnapshotParts {
+    return this.#openParts(encodeSnapshot)
+  }
+
+  content(): SnapshotParts {
+    return this.#openParts(encodeContent)
+  }
+
+  #openParts(encode: typeof encodeSnapshot): SnapshotParts {
     const tree = this.#tree
     const epoch = tree.openView()
-    const parts = encodeSnapshot(this.#state, epoch)
+    const parts = encode(this.#state, epoch)
     let isOpen = true
     const close = (): void => {
       if (isOpen) tree.closeView(epoch)

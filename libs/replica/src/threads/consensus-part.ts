@@ -25,8 +25,9 @@ import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
 import { OwnProposals, TakenProposals } from './own-proposals.ts'
 import { Past } from './past.ts'
-import type { MemberStatus, MembersNews, PeerMessage, Peers } from './peers.ts'
+import type { MemberStatus, MembersNews, PeerMessage, Peers, Report } from './peers.ts'
 import { figureWord, type PipelineMemory } from './pipeline-memory.ts'
+import { heirOf, QuickElections } from './quick-elections.ts'
 import { RecentEntries, recentEntriesMax } from './recent-entries.ts'
 import { decodeText, encodeText, entryHeadBytes, MessageReceiver, recordKind } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
@@ -107,6 +108,15 @@ const ticksPerAnswer = 10
 /** So long a leader that has just started waits for somebody who knows the time. Then its own wall clock counts. */
 const ticksForTime = 3
 
+/** Nobody needs the entries of a member that is alone, and the garbage collector copies all that are kept. */
+const recentAloneMax = 256
+
+const findingsEveryMs = 1000
+/** An election that takes fewer timeouts is no problem. */
+const timeoutsPerElection = 3
+/** A write that takes longer hangs. */
+const hangsMs = 2000
+
 /** A snapshot that this member needs: the message that named it, and the part that it waits for. */
 type Fetching = { readonly message: InstallSnapshot; readonly number: number; readonly sinceTick: number }
 
@@ -115,6 +125,7 @@ type Write = {
   readonly number: number
   /** What the log's count of records is when they are. */
   readonly recordCount: number
+  readonly tick: number
   readonly sendAfterSync: readonly Message[]
 }
 
@@ -161,6 +172,11 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const fetchersUntil = new Map<MemberId, number>()
   let nextTickMs = 0
   let ticks = 0
+  const elections = new QuickElections()
+  let ticksWithoutLeader = 0
+  let nextFindingsMs = 0
+  /** Of the whole member, as the store's thread has told them. */
+  let problems: readonly string[] = []
   /** The oldest own proposal at the last look. */
   let oldestBefore = 0
   let others: readonly MemberId[] = []
@@ -257,7 +273,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
 
   const statusOf = (current: Raft) => (): MemberStatus => {
     const { role, commit, lastIndex, configuration } = current.status
-    return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters }
+    return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters, problems }
   }
 
   const know = (current: Raft, news: MembersNews): void => {
@@ -270,6 +286,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     for (const member of membersOf(configuration)) usedIds.add(member)
     others = membersOf(configuration).filter((member) => member !== current.id)
     isAlone = configuration.voters.includes(current.id) && others.length === 0
+    recent.countMax = isAlone ? Math.min(recentMax, recentAloneMax) : recentMax
     // Alone, no tick would come to do it.
     for (const member of fetchersUntil.keys()) if (!others.includes(member)) fetchersUntil.delete(member)
   }
@@ -280,7 +297,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     if (isAlone && current.role.kind === 'leader') return false
     const nowMs = monotonicMs()
     if (nowMs < nextTickMs) return false
-    current.tick()
+    const farewell = elections.tick(current)
+    if (farewell !== undefined) peers.send(farewell)
+    ticksWithoutLeader = current.role.leader === undefined ? ticksWithoutLeader + 1 : 0
     // A thread that was late does not catch up: its election timeout would be over at once.
     nextTickMs = Math.max(nextTickMs + tickMs, nowMs)
     ticks += 1
@@ -292,7 +311,27 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     fetchAgain(current)
     giveUpSending(current)
     promote(current)
+    if (nowMs >= nextFindingsMs) tellFindings(current)
     return true
+  }
+
+  const tellFindings = (current: Raft): void => {
+    nextFindingsMs = monotonicMs() + findingsEveryMs
+    const found = { ...peers.problems?.() }
+    const { configuration, lastIndex } = current.status
+    const voters = configuration.voters.length
+    if (current.role.leader === undefined && ticksWithoutLeader * tickMs > timeoutsPerElection * electionMs) {
+      const needed = voters === 0 ? 'most' : `${Math.floor(voters / 2) + 1} of ${voters}`
+      found['leader'] = `no leader: writes wait until this member reaches one; an election needs ${needed} members`
+    }
+    if ((ticks - (writes[0]?.tick ?? ticks)) * tickMs > hangsMs)
+      found['disk'] = 'the disk hangs: this member cannot lead or answer writes until its log is flushed'
+    if (fetching !== undefined)
+      found['behind'] =
+        `this member fetches a snapshot: it is at least ${Math.max(1, fetching.message.snapshot.index - lastIndex)} entries behind`
+    for (const member of fetchersUntil.keys())
+      found[`behind ${member}`] = `member ${member} is far behind: it gets a snapshot`
+    if (Object.keys(found).length > 0) tellStore(recordKind.findings, encodeText(found))
   }
 
   /** Gives a new member its vote as soon as it has nearly everything: from then on the others may depend on it. */
@@ -334,7 +373,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       case 'install-snapshot': {
         // The message only names it. While parts come in it is a copy; later, the leader knows nothing of the fetch any more.
         const isFetching = fetching !== undefined && ticks - fetching.sinceTick < ticksPerAnswer
-        if (!isFetching && message.term >= current.role.term) fetch(message)
+        if (isFetching || message.term < current.role.term) return
+        fetch(message)
+        tellFindings(current)
         return
       }
       case 'forward-proposal': {
@@ -343,6 +384,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         if (!changes.some(({ kind, member }) => kind === 'add-learner' && usedIds.has(member))) current.step(message)
         return
       }
+      case 'alive':
+        if (message.hash && others.includes(message.from))
+          tellStore(recordKind.hash, encodeText([message.from, message.hash]))
+        return
+      case 'request-vote':
+        elections.noteRival(current, message)
+        current.step(message)
+        return
       case 'excluded':
         tellStore(recordKind.excluded, encodeText(message.why))
         return
@@ -414,6 +463,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       case recordKind.change: {
         const change = decodeText<ConfigurationChange>(proposals.content())
         if (current.proposeChange(change).kind === 'refused') tellStore(recordKind.changeRefused, encodeText(change))
+        return
+      }
+      case recordKind.report: {
+        const report = decodeText<Report>(proposals.content())
+        problems = report.problems
+        for (const to of others) peers.send({ type: 'alive', from: current.id, to, hash: report.hash })
+        // It does not tick.
+        if (isAlone) tellFindings(current)
         return
       }
       case recordKind.clock: {
@@ -489,12 +546,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const handOver = (current: Raft): void => {
     isClosing = true
     closeAtMs = monotonicMs() + handOverMs
-    const { configuration, peers: progress } = current.status
-    const [heir] = progress
-      .filter(({ member }) => configuration.voters.includes(member))
-      .sort((left, right) => Number(right.isActive) - Number(left.isActive) || right.match - left.match)
+    const heir = heirOf(current)
     if (heir === undefined) closeAtMs = 0
-    else current.transferLeadership(heir.member)
+    else current.transferLeadership(heir)
   }
 
   const close = (current: Raft): boolean => {
@@ -551,7 +605,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     persist(ready)
     if (ready.persist.snapshot !== undefined) lookAtMembers(current)
     if (writes.length > 0 || recordCount !== countBefore) {
-      writes.push({ number: ready.number, recordCount, sendAfterSync: ready.sendAfterSync })
+      writes.push({ number: ready.number, recordCount, tick: ticks, sendAfterSync: ready.sendAfterSync })
     } else {
       // Nothing to wait for, as after most commits.
       for (const message of ready.sendAfterSync) peers.send(message)

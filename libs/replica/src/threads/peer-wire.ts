@@ -5,18 +5,25 @@ import type { Entry } from '@cluster/raft'
 import { entryKind, nameOfKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
-const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
+const formatVersion = 2
+/** The latest first. With the one before it, a cluster can be upgraded member by member. */
+export const spokenVersions: readonly number[] = [formatVersion, formatVersion - 1]
+
+/** The first version that has this message. A member that speaks an older one must do without it. */
+export const versionOf = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)
+
+const utf8 = new TextDecoder()
 
 /** Term (8, float), kind (1), length of the data (4). */
 const entryHeadBytes = 13
 const lengthBytes = 4
 
-/** A message in pieces, to be sent one after the other. Data is not copied. */
+/** A message in pieces, to be sent one after the other. */
 export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   switch (message.type) {
     case 'append-entries': {
       const { entries, ...head } = message
-      return [...headOf(head), ...entries.flatMap(encodeEntry)]
+      return [...headOf(head), encodeEntries(entries)]
     }
     case 'proposals': {
       const { data, ...head } = message
@@ -41,7 +48,7 @@ export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
 export function decodePeerMessage(frame: Uint8Array): PeerMessage {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
   const headEnd = lengthBytes + view.getUint32(0, true)
-  const head = JSON.parse(utf8.decode.decode(frame.subarray(lengthBytes, headEnd)))
+  const head = JSON.parse(utf8.decode(frame.subarray(lengthBytes, headEnd)))
   switch (head.type) {
     case 'append-entries':
       return { ...head, entries: decodeEntries(frame, view, headEnd, head.previousIndex) }
@@ -58,23 +65,27 @@ export function decodePeerMessage(frame: Uint8Array): PeerMessage {
 }
 
 function headOf(head: object): readonly Uint8Array[] {
-  const text = utf8.encode.encode(JSON.stringify(head))
+  const text = Buffer.from(JSON.stringify(head))
   return [lengthOf(text.length), text]
 }
 
 function lengthOf(length: number): Uint8Array {
-  const bytes = new Uint8Array(lengthBytes)
-  new DataView(bytes.buffer).setUint32(0, length, true)
+  const bytes = Buffer.allocUnsafe(lengthBytes)
+  bytes.writeUInt32LE(length)
   return bytes
 }
 
-function encodeEntry({ term, kind, data }: Entry): readonly Uint8Array[] {
-  const head = new Uint8Array(entryHeadBytes)
-  const view = new DataView(head.buffer)
-  view.setFloat64(0, term, true)
-  view.setUint8(8, entryKind[kind])
-  view.setUint32(9, data.length, true)
-  return [head, data]
+function encodeEntries(entries: readonly Entry[]): Uint8Array {
+  const bytes = Buffer.allocUnsafe(entries.reduce((sum, { data }) => sum + entryHeadBytes + data.length, 0))
+  let at = 0
+  for (const { term, kind, data } of entries) {
+    at = bytes.writeDoubleLE(term, at)
+    at = bytes.writeUInt8(entryKind[kind], at)
+    at = bytes.writeUInt32LE(data.length, at)
+    bytes.set(data, at)
+    at += data.length
+  }
+  return bytes
 }
 
 function decodeEntries(frame: Uint8Array, view: DataView, from: number, previousIndex: number): readonly Entry[] {

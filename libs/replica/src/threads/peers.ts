@@ -1,5 +1,6 @@
 /** The other members, as the consensus part sees them. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
+import type { Findings } from '../problems.ts'
 import type { PassedProposals } from './own-proposals.ts'
 import type { SnapshotPart, SnapshotRequest } from './snapshot-records.ts'
 
@@ -10,9 +11,17 @@ export type PeerMessage =
   | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
   /** The store's time at the leader; or, for the leader, at a member that serves. */
   | { readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId; readonly timeMs: number }
+  /** Once a second to every other member. So each knows whom it reaches, and its streams are open when an election needs them. */
+  | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
   /** See snapshot-records.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
+
+/** The hash of the state after the entry at `index`. */
+export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
+
+/** What the store's thread tells consensus once a second. */
+export type Report = { readonly problems: readonly string[]; readonly hash?: StateHash | undefined }
 
 export type Exclusion =
   /** It was removed from the cluster. */
@@ -31,6 +40,8 @@ export interface Peers {
   readonly onMessage: (callback: () => void) => void
   /** Who this member is, how it is, and where the others are. Before the first call nobody is reached. */
   readonly know: (news: MembersNews, status: () => MemberStatus) => void
+  /** Who is not reached, and who was turned away. */
+  readonly problems?: () => Findings
 }
 
 /** What a member says of itself to whoever asks at its peer port. */
@@ -43,6 +54,8 @@ export type MemberStatus = {
   /** The last entry in its log. */
   readonly lastIndex: number
   readonly voters: readonly MemberId[]
+  /** What is wrong, a sentence each. */
+  readonly problems?: readonly string[]
 }
 
 /** Who belongs to the cluster: what the store knows as of the last entry it has applied. */

@@ -6,7 +6,7 @@ export const recentEntriesMax = 5000
 const bytesMax = 8 * 1024 * 1024
 
 export class RecentEntries {
-  readonly #countMax: number
+  countMax: number
   /** Of the younger half. */
   #count = 0
   #bytes = 0
@@ -14,14 +14,14 @@ export class RecentEntries {
   #olderEnd = 0
 
   constructor(countMax: number) {
-    this.#countMax = countMax
+    this.countMax = countMax
   }
 
   /** An entry was applied. Returns up to which one all may be forgotten now, if to any. */
   add(index: number, sizeBytes: number): number | undefined {
     this.#count += 1
     this.#bytes += sizeBytes
-    if (this.#count < this.#countMax && this.#bytes < bytesMax) return undefined
+    if (this.#count < this.countMax && this.#bytes < bytesMax) return undefined
     const forgotten = this.#olderEnd
     this.#count = 0
     this.#bytes = 0

@@ -28,6 +28,9 @@ import type { RingReader, RingWriter } from './ring.ts'
  * | `change` | store → consensus | text: a membership change to be proposed |
  * | `changeRefused` | consensus → store | text: that change, which is not possible now |
  * | `excluded` | consensus → store | text: why this member cannot take part any more |
+ * | `report` | store → consensus | text: problems and the latest hash, once a second |
+ * | `findings` | consensus → store | text: what is wrong with disk, leader and other members |
+ * | `hash` | consensus → store | text: another member, and its latest hash |
  * | `install` | consensus → store | text: that snapshot replaces the state |
  */
 export const recordKind = {
@@ -50,6 +53,9 @@ export const recordKind = {
   change: 17,
   changeRefused: 18,
   excluded: 19,
+  report: 30,
+  findings: 31,
+  hash: 32,
 } as const
 
 /** The flag of a piece that others follow. */

@@ -4,6 +4,7 @@
  * Format: docs/formats/peer.md.
  */
 import {
+  type FrameClientOptions,
   type FrameReception,
   type FrameSender,
   type HttpListener,
@@ -13,7 +14,8 @@ import {
   type TlsOptions,
 } from '@cluster/http'
 import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
-import { decodePeerMessage, encodePeerMessage } from './peer-wire.ts'
+import type { Findings } from '../problems.ts'
+import { decodePeerMessage, encodePeerMessage, spokenVersions, versionOf } from './peer-wire.ts'
 import type { Exclusion, MemberStatus, MembersNews, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
@@ -33,13 +35,16 @@ export interface SocketPeers extends Peers {
 }
 
 const protocol = 'cluster-peer'
-const formatVersion = '1'
 const frameBytesMax = 128 * 1024 * 1024
 /** Answers after which a member ends. */
 const statusOf = { removed: 410, 'lost-log': 409 } as const satisfies Record<Exclusion, number>
 const openTimeoutMs = 2000
 const retryMs = 200
 const usualPatienceMs = 3000
+/** So long the status shows that somebody was turned away. */
+const strangerShownMs = 5000
+/** Another format version, cluster or member. */
+const statusOfMismatch = 412
 
 const exclusions: readonly Exclusion[] = ['removed', 'lost-log']
 
@@ -62,8 +67,11 @@ type Line = {
   isOpening: boolean
   waiting: PeerMessage[]
   attempts: number
-  /** What was said since it was open last: each URL may fail in its own way, again and again. */
-  readonly failures: Set<string>
+  /** The format version of the open stream. */
+  version: number
+  openedMs: number
+  /** Why the last attempt failed. */
+  failure: string | undefined
 }
 
 /** A stream from another member. */
@@ -84,6 +92,9 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
   const incoming = new Map<string, Incoming>()
   /** When this member was sent the first and the latest message that it has not answered. */
   const unanswered = new Map<string, { readonly firstMs: number; readonly latestMs: number }>()
+  /** When this member last lost its patience with another one that it has not heard since. */
+  const silentMs = new Map<string, number>()
+  let stranger: { readonly atMs: number; readonly text: string } | undefined
   let isClosed = false
   let onMessage = (): void => undefined
 
@@ -94,7 +105,15 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     const name = `${to} ${channel}`
     const found = lines.get(name)
     if (found !== undefined) return found
-    const rest = { sender: undefined, isOpening: false, waiting: [], attempts: 0, failures: new Set<string>() }
+    const rest = {
+      sender: undefined,
+      isOpening: false,
+      waiting: [],
+      attempts: 0,
+      version: 0,
+      openedMs: 0,
+      failure: undefined,
+    }
     const line: Line = { to, channel, ...rest }
     lines.set(name, line)
     return line
@@ -119,8 +138,14 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
       return
     }
     unanswered.delete(to)
+    silentMs.set(to, nowMs)
+    giveUpStreams(to)
+  }
+
+  /** Not new ones: two members would make each other begin again and again. */
+  const giveUpStreams = (to: string): void => {
     for (const line of lines.values()) {
-      if (line.to !== to) continue
+      if (line.to !== to || performance.now() - line.openedMs < patienceMs / 2) continue
       line.sender?.close()
       line.sender = undefined
     }
@@ -138,19 +163,19 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     line.isOpening = true
     line.attempts += 1
     try {
-      const opened = await openFrames({
+      const opened = await openInCommonVersion({
         url,
         // The certificate by which clients of this member know it is also the one that it shows.
         tls: listen.find(({ tls }) => tls !== undefined)?.tls,
         protocol,
         headers: {
-          'X-Format': formatVersion,
           'X-Cluster': clusterId,
           'X-From': self,
           'X-To': to,
           'X-Channel': channel,
           'X-Urls': urlsOf(self).join(),
           ...(hasLog() ? {} : { 'X-Log': 'empty' }),
+          ...(silentMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
         },
         timeoutMs: openTimeoutMs,
         onClose: () => {
@@ -164,19 +189,18 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
           inbox.push({ type: 'excluded', from: to, to: self, why })
           onMessage()
         }
-        throw new Error(opened.reason)
+        throw new Error(`${url} answers: ${opened.reason}`)
       }
       sender = opened.sender
       line.sender = sender
-      if (line.failures.size > 0 && channel === 'control') say(`member ${to} is reached again at ${url}`)
-      line.failures.clear()
+      line.version = opened.version
+      line.openedMs = performance.now()
+      line.failure = undefined
       if (isClosed) sender.close()
-      for (const message of line.waiting) sender.send(encodePeerMessage(message))
+      for (const message of line.waiting)
+        if (versionOf(message) <= line.version) sender.send(encodePeerMessage(message))
     } catch (error) {
-      const failure = describeError(error).join('; ')
-      // All streams fail together: one of them says so.
-      if (!line.failures.has(failure) && channel === 'control') say(`member ${to} is not reached: ${failure}`)
-      line.failures.add(failure)
+      line.failure = describeError(error).join('; ')
     }
     line.waiting = []
     setTimeout(
@@ -192,16 +216,35 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     if (known === undefined) return refuse(503, 'this member is starting')
     const { self, clusterId } = known
     const [from, channel] = [String(headers['x-from']), String(headers['x-channel'])]
-    if (headers['x-format'] !== formatVersion) {
-      return refuse(412, `format version ${headers['x-format']}; this member knows ${formatVersion}`)
+    if (headers['x-cluster'] !== clusterId) {
+      const who = `member ${shown(from)} of cluster ${shown(headers['x-cluster'])} at ${shown(headers['x-urls'])}`
+      stranger = {
+        atMs: performance.now(),
+        text: `a peer of another cluster was refused: ${who}; check its flags and its data directory`,
+      }
+      return refuse(statusOfMismatch, `this member belongs to cluster ${clusterId}`)
     }
-    if (headers['x-cluster'] !== clusterId) return refuse(412, `this member belongs to cluster ${clusterId}`)
-    if (headers['x-to'] !== self) return refuse(412, `this is member ${self}`)
+    if (headers['x-to'] !== self) return refuse(statusOfMismatch, `this is member ${self}`)
+    const version = Number(headers['x-format'])
+    if (!spokenVersions.includes(version)) {
+      const known = spokenVersions.join(' and ')
+      return refuse(
+        statusOfMismatch,
+        `format version ${version}; this member knows ${known}: upgrade one release at a time`,
+      )
+    }
     if (known.removed.includes(from)) return refuse(statusOf.removed, 'this member was removed')
     const hasTakenPart = known.members.some(({ id, name = '' }) => id === from && name !== '')
     // Who takes part has at least the entry with which its leader began: it was in the log before the member served anybody.
-    if (headers['x-log'] === 'empty' && hasTakenPart)
+    if (headers['x-log'] === 'empty' && hasTakenPart) {
+      stranger = {
+        atMs: performance.now(),
+        text: `member ${from} came back with an empty data directory: replace it by a new member`,
+      }
       return refuse(statusOf['lost-log'], 'this member has lost its log')
+    }
+    // A cut of one way: this member hears the other one, and would not notice by itself.
+    if (headers['x-heard'] === 'nothing') giveUpStreams(from)
     const name = `${from} ${channel}`
     // What the older one still holds must not come after what the new one brings.
     incoming.get(name)?.close()
@@ -213,6 +256,7 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
       onFrame: (frame) => {
         if (incoming.get(name) !== stream) return
         unanswered.delete(from)
+        silentMs.delete(from)
         try {
           const message = decodePeerMessage(frame)
           // Who is excluded hears it when it opens a stream.
@@ -233,6 +277,22 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     return accepted
   }
 
+  const problems = (): Findings => {
+    const nowMs = performance.now()
+    const found: Record<string, string> = {}
+    if (stranger !== undefined && nowMs - stranger.atMs < strangerShownMs) found['stranger'] = stranger.text
+    for (const { id } of known?.members ?? []) {
+      // All streams fail together: one of them says so.
+      const line = lines.get(`${id} control`)
+      const isSilent = nowMs - (silentMs.get(id) ?? Number.NEGATIVE_INFINITY) < 2 * patienceMs
+      if (line?.failure !== undefined) found[`member ${id}`] = `member ${id} is not reached: ${line.failure}`
+      else if (isSilent && line?.sender !== undefined)
+        found[`member ${id}`] =
+          `member ${id} does not answer: it takes connections at ${urlsOf(id).join()}; check the way back`
+    }
+    return found
+  }
+
   const answer = (path: string) => {
     if (known === undefined || status === undefined) return undefined
     const { headers = {} } = known
@@ -250,9 +310,11 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
 
   return {
     listeners,
+    problems,
     send: (message) => {
-      noteSent(message.to)
       const line = lineTo(message.to, channelOf(message))
+      if (line.sender !== undefined && versionOf(message) > line.version) return
+      noteSent(message.to)
       // What cannot be sent is lost; the core expects that.
       if (line.sender !== undefined) line.sender.send(encodePeerMessage(message))
       else {
@@ -281,3 +343,20 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     },
   }
 }
+
+/** Offers the latest format version first. */
+async function openInCommonVersion(options: FrameClientOptions) {
+  const offer = async (version = 0) => ({
+    version,
+    ...(await openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })),
+  })
+  const [latest, older] = spokenVersions
+  const first = await offer(latest)
+  return first.kind === 'refused' && first.status === statusOfMismatch ? offer(older) : first
+}
+
+/** What a stranger says of itself, fit for a log. */
+const shown = (header: unknown): string =>
+  String(header)
+    .replace(/[^!-~]/g, '?')
+    .slice(0, 100)

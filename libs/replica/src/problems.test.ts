@@ -1,0 +1,26 @@
+import { silentLogger } from '@cluster/prelude'
+import { expect, it } from 'vitest'
+import { Problems } from './problems.ts'
+
+function open() {
+  const lines: string[] = []
+  const keep = (line: string): void => void lines.push(line)
+  return { lines, problems: new Problems({ ...silentLogger, warn: keep, info: keep }) }
+}
+
+it('a problem that comes and goes is one line, and one more when it stays away', () => {
+  const { lines, problems } = open()
+  for (let second = 0; second < 20; second += 1) {
+    if (second % 2 === 0) problems.note({ disk: 'slow disk' })
+    problems.passSecond()
+    expect(problems.texts).toEqual(['slow disk'])
+  }
+  for (let second = 0; second < 5; second += 1) problems.passSecond()
+  expect([problems.texts, lines]).toEqual([[], ['slow disk', 'a problem is over']])
+})
+
+it('particulars that keep changing do not fill the log', () => {
+  const { lines, problems } = open()
+  for (let count = 1; count <= 100; count += 1) problems.note({ stranger: `stranger: ${count}` })
+  expect([problems.texts, lines.length]).toEqual([['stranger: 100'], 4])
+})

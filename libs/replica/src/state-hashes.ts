@@ -1,0 +1,105 @@
+/**
+ * Do all members have the same state? Each hashes it after the same entries, and tells the others. The log itself says which
+ * entries these are: the first command of each process, and the first one in every five minutes of the cluster's time.
+ *
+ * @see docs/rules/raft.md §9.5
+ */
+import { crc32 } from 'node:zlib'
+import type { MemberId } from '@cluster/raft'
+import { ReplicaError } from './errors.ts'
+import type { Findings } from './problems.ts'
+import type { StateContent } from './state-machine.ts'
+import type { StateHash } from './threads/peers.ts'
+import type { Timers } from './timers.ts'
+
+const periodMs = 5 * 60_000
+
+export class StateHashes {
+  readonly #content: StateContent | undefined
+  readonly #timers: Pick<Timers, 'nextTurn'>
+  readonly #heard = new Map<MemberId, StateHash>()
+  #own: StateHash | undefined
+  #parts: Iterator<Uint8Array> | undefined
+  #nextPeriodMs = 0
+  #comparedIndex = 0
+
+  constructor(content: StateContent | undefined, timers: Pick<Timers, 'nextTurn'>) {
+    this.#content = content
+    this.#timers = timers
+  }
+
+  /** The latest one of this member. */
+  get own(): StateHash | undefined {
+    return this.#own
+  }
+
+  /** The last entry after which a majority had the hash of this member; 0: none since its start. */
+  get comparedIndex(): number {
+    return this.#comparedIndex
+  }
+
+  /** Must be asked for every command, with the number of its proposal and its time. */
+  isDue(number: number, timeMs: number): boolean {
+    if (timeMs < this.#nextPeriodMs) return number === 0
+    this.#nextPeriodMs = (Math.floor(timeMs / periodMs) + 1) * periodMs
+    return true
+  }
+
+  /** Hashes the state as it is now, one part in a turn. An unfinished hash is given up, as on the other members. */
+  begin(index: number): void {
+    if (this.#content === undefined) return
+    this.stop()
+    const { version } = this.#content
+    const parts = this.#content.parts()[Symbol.iterator]()
+    this.#parts = parts
+    const goOn = (value: number): void => {
+      if (this.#parts !== parts) return
+      const part = parts.next()
+      if (part.done === true) {
+        this.#own = { version, index, value }
+        return
+      }
+      const next = crc32(part.value, value)
+      this.#timers.nextTurn(() => goOn(next))
+    }
+    goOn(0)
+  }
+
+  stop(): void {
+    this.#parts?.return?.()
+    this.#parts = undefined
+  }
+
+  hear(member: MemberId, hash: StateHash): void {
+    this.#heard.set(member, hash)
+  }
+
+  /**
+   * Names the members that have another hash.
+   *
+   * @throws ReplicaError `replica/wrong-state` when a majority of the voters agrees on another one
+   */
+  compare(self: MemberId, voters: readonly MemberId[]): Findings {
+    const own = this.#own
+    if (own === undefined) return {}
+    const known = voters.flatMap((member) => {
+      const hash = member === self ? own : this.#heard.get(member)
+      return hash?.index === own.index && hash.version === own.version ? [{ member, value: hash.value }] : []
+    })
+    const agreed = known.find((one) => known.filter(({ value }) => value === one.value).length > voters.length / 2)
+    if (agreed?.value === own.value) this.#comparedIndex = own.index
+    else if (agreed !== undefined) {
+      throw new ReplicaError(
+        'replica/wrong-state',
+        `the state of member ${self} differs from that of the majority after entry ${own.index}`,
+        { hint: 'keep a copy of its data directory for a bug report, then replace it by a new member' },
+      )
+    }
+    const differing = known.filter(({ value }) => value !== own.value).map(({ member }) => member)
+    if (differing.length === 0) return {}
+    const remedy = agreed === undefined ? 'no majority says which is right' : 'replace that member'
+    return {
+      state: `member ${differing.join(', ')} has another state: the hashes differ after entry ${own.index}; ${remedy}`,
+    }
+  }
+}
