@@ -5,6 +5,7 @@
  */
 
 export type { StoreKind, StoreProgram } from '../store-program.ts'
+export { until } from '../until.ts'
 export { type Namespace, openNamespace } from './namespace.ts'
 export type { OverlayHost } from './overlay-host.ts'
 export {

@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest'
+import { checkHistory, longestPauseMs, type Operation, type Outcome, type Version } from './history.ts'
+
+const [a, b] = [
+  { value: 'a', index: 1 },
+  { value: 'b', index: 2 },
+]
+const at = (startMs: number, outcome: Outcome, more: Partial<Operation> = {}): Operation => ({
+  ...{ key: 'k', member: 'n1', startMs, endMs: startMs + 5, outcome },
+  ...more,
+})
+const read = (startMs: number, index: number, saw?: Version) => at(startMs, { kind: 'read', index, saw })
+const first = at(0, { kind: 'written', index: 1, saw: undefined }, { value: 'a' })
+const second = at(10, { kind: 'written', index: 2, saw: a }, { value: 'b' })
+const unanswered = at(10, { kind: 'unknown' }, { value: 'b' })
+const refusal = (found: string, expected: string) =>
+  at(20, { kind: 'refused', index: 2, found }, { value: 'c', expected })
+
+it.each([
+  ['a read beside a write sees the old value or the new one', [second, read(11, 1, a), read(12, 2, b)]],
+  ['a write without an answer never happens', [unanswered, read(20, 1, a)]],
+  ['a write without an answer happens late', [unanswered, read(20, 1, a), read(30, 2, b)]],
+  ['only a refusal shows a write without an answer', [unanswered, refusal('b', 'a')]],
+  ['a watch looks into the past', [second, at(20, { kind: 'watched', from: 1, saw: a })]],
+])('it is linearizable when %s', (_, rest) => expect(checkHistory([first, ...rest])).toEqual([]))
+
+it.each([
+  ['a stale read', [second, read(20, 1, a)], 'missed one that had ended'],
+  ['a read that goes back', [unanswered, read(20, 2, b), read(30, 1, a)], 'missed one that had ended'],
+  ['a read of the future', [read(1, 2, b), unanswered], 'missed one that had ended'],
+  ['a lost write', [second, read(20, 7, a)], 'did not see the last write'],
+  ['a lost key', [read(20, 7)], 'did not see the last write'],
+  ['two leaders', [second, { ...second, value: 'c' }], 'did not see the last write'],
+  ['a write that happens twice', [second, read(20, 3, { value: 'a', index: 3 })], 'applied twice'],
+  ['a value from nowhere', [read(20, 2, b)], 'nobody wrote'],
+  ['a refused write that happens', [refusal('a', 'x'), read(30, 3, { value: 'c', index: 3 })], 'refused write'],
+  ['a wrong refusal', [refusal('a', 'a')], 'comparison'],
+  ['a wrong swap', [{ ...second, expected: 'x' }], 'comparison'],
+  ['a gap in a watch', [second, at(20, { kind: 'watched', from: 1, saw: b })], 'next change'],
+])('%s is found', (_, rest, words) => expect(checkHistory([first, ...rest])[0]).toContain(words))
+
+it('only an acknowledged write ends a pause', () => {
+  expect(longestPauseMs([first, read(3, 1, a), second], 0, 16)).toBe(10)
+  expect(longestPauseMs([first, unanswered], 0, 40)).toBe(35)
+})

@@ -1,0 +1,127 @@
+/**
+ * Is what clients saw linearizable? Every answer names an index of the store, so nobody has to search for an order: the
+ * indexes propose one. It must agree with real time, and each operation must have seen the last write before it. That also
+ * finds a lost write, as soon as anybody uses its key again. Pure.
+ */
+
+/** A value, which is written only once in a run, and the index of that write. */
+export type Version = { readonly value: string; readonly index: number }
+
+export type Outcome =
+  /** `saw` is what it replaced. */
+  | { readonly kind: 'written'; readonly index: number; readonly saw: Version | undefined }
+  | { readonly kind: 'read'; readonly index: number; readonly saw: Version | undefined }
+  /** The key had another value than `expected`. */
+  | { readonly kind: 'refused'; readonly index: number; readonly found: string }
+  /** The first change from an index on. */
+  | { readonly kind: 'watched'; readonly from: number; readonly saw: Version }
+  /** No answer, or a timeout: a write may happen at any later time, or never. */
+  | { readonly kind: 'unknown' }
+
+export type Operation = {
+  readonly key: string
+  /** What it writes. */
+  readonly value?: string | undefined
+  /** It writes only if the key has this value. */
+  readonly expected?: string | undefined
+  readonly member: string
+  readonly startMs: number
+  readonly endMs: number
+  readonly outcome: Outcome
+}
+
+/** An operation in the order: a write at its index, others behind the write that they follow. */
+type Placed = { readonly operation: Operation; readonly place: number }
+type Complain = (what: string, ...operations: readonly Operation[]) => void
+
+const complaintsMax = 10
+
+/** What is wrong with a history, a line each; empty if it is linearizable. */
+export function checkHistory(history: readonly Operation[]): readonly string[] {
+  const wrong: string[] = []
+  const complain: Complain = (what, ...operations) => {
+    if (wrong.length < complaintsMax) wrong.push(`${what}: ${operations.map((one) => JSON.stringify(one)).join(', ')}`)
+  }
+  const order = placeWrites(history, complain)
+  for (const operation of history) {
+    const { outcome } = operation
+    if (outcome.kind === 'read' || outcome.kind === 'refused') order.push({ operation, place: outcome.index + 0.5 })
+    if (outcome.kind === 'watched') order.push({ operation, place: outcome.saw.index - 0.25 })
+  }
+  order.sort((one, other) => one.place - other.place || one.operation.startMs - other.operation.startMs)
+  checkTimes(order, complain)
+  checkValues(order, complain)
+  return wrong
+}
+
+/** The writes that were acknowledged, and those without an answer that somebody has seen. */
+function placeWrites(history: readonly Operation[], complain: Complain): Placed[] {
+  const sent = new Map(history.map((operation) => [operation.value, operation]))
+  const placed = new Map<string, Placed>()
+  const place = ({ value, index }: Version, witness: Operation): void => {
+    const operation = sent.get(value)
+    if (operation?.key !== witness.key) complain('a value that nobody wrote', witness)
+    else if (operation.outcome.kind === 'refused') complain('a refused write was applied', operation, witness)
+    else if ((placed.get(value)?.place ?? index) !== index) complain('a write was applied twice', operation, witness)
+    else placed.set(value, { operation, place: index })
+  }
+  for (const operation of history) {
+    const { outcome, value = '' } = operation
+    if (outcome.kind === 'written') place({ value, index: outcome.index }, operation)
+    if ('saw' in outcome && outcome.saw !== undefined) place(outcome.saw, operation)
+  }
+  // A refusal shows a value without its index: the write happened just before the first such refusal at the latest.
+  for (const { outcome } of history) {
+    if (outcome.kind !== 'refused') continue
+    const operation = sent.get(outcome.found)
+    const known = placed.get(outcome.found)?.place ?? Number.POSITIVE_INFINITY
+    if (operation?.outcome.kind !== 'unknown' || Number.isInteger(known)) continue
+    placed.set(outcome.found, { operation, place: Math.min(known, outcome.index + 0.25) })
+  }
+  return [...placed.values()]
+}
+
+function checkTimes(order: readonly Placed[], complain: Complain): void {
+  let lastBegun: Operation | undefined
+  for (const { operation } of order) {
+    const { outcome, startMs, endMs } = operation
+    // A watch may look into the past.
+    if (outcome.kind === 'watched') continue
+    if (lastBegun === undefined || startMs > lastBegun.startMs) lastBegun = operation
+    if (outcome.kind !== 'unknown' && endMs < lastBegun.startMs)
+      complain('an operation missed one that had ended before it began', lastBegun, operation)
+  }
+}
+
+function checkValues(order: readonly Placed[], complain: Complain): void {
+  const latest = new Map<string, Placed>()
+  for (const placed of order) {
+    const { operation } = placed
+    const { key, expected, outcome } = operation
+    const last = latest.get(key)
+    const both = last === undefined ? [operation] : [operation, last.operation]
+    if (outcome.kind === 'watched') {
+      if (outcome.saw.index < outcome.from || (last !== undefined && last.place >= outcome.from))
+        complain('a watch did not get the next change', ...both)
+      continue
+    }
+    if (outcome.kind !== 'unknown') {
+      const found = outcome.kind === 'refused' ? outcome.found : outcome.saw?.value
+      if (found !== last?.operation.value) complain('an operation did not see the last write', ...both)
+      else if (expected !== undefined && (found === expected) !== (outcome.kind === 'written'))
+        complain('a comparison came out wrong', ...both)
+    }
+    if (outcome.kind === 'written' || outcome.kind === 'unknown') latest.set(key, placed)
+  }
+}
+
+/** The longest time between `fromMs` and `toMs` in which no write was acknowledged. The history is in the order of its ends. */
+export function longestPauseMs(history: readonly Operation[], fromMs: number, toMs: number): number {
+  let [longestMs, lastMs] = [0, fromMs]
+  for (const { outcome, endMs } of history) {
+    if (outcome.kind !== 'written' || endMs < fromMs || endMs > toMs) continue
+    longestMs = Math.max(longestMs, endMs - lastMs)
+    lastMs = endMs
+  }
+  return Math.max(longestMs, toMs - lastMs)
+}

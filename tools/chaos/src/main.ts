@@ -1,0 +1,68 @@
+/** `npm run chaos`: three kvd in network namespaces, and everything that can happen to them. */
+import { parseArgs } from 'node:util'
+import { percentile } from '@cluster/bench/load'
+import { overlayObstacles } from '@cluster/lab/overlay'
+import { describeError } from '@cluster/prelude'
+import { badDays, liveThrough } from './bad-days.ts'
+import { electionMs } from './member.ts'
+import { runUnderLoad } from './run.ts'
+import { storm } from './storm.ts'
+
+const usage = `usage: chaos [storm | bad-days [NAME…]] [options]
+
+storm       kill, pause and cut off one leader after the other, while one disk is slow (the default)
+  --minutes N   (10)
+bad-days    cause each trouble once, and look for its line in log and status
+  NAME          ${Object.keys(badDays).join(', ')} (all)
+  --entries N   how far a member falls behind (3000000)
+--seed N    for the choices of clients and storm (1)
+`
+
+/** In election timeouts: 99 of 100 losses of the leader stop writes for less. */
+const pauseMax = 2.5
+
+const say = (line: string): void => void process.stdout.write(`${line}\n`)
+
+async function main(): Promise<number> {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      minutes: { type: 'string', default: '10' },
+      entries: { type: 'string', default: '3000000' },
+      seed: { type: 'string', default: '1' },
+      help: { type: 'boolean', short: 'h', default: false },
+    },
+  })
+  if (values.help) {
+    process.stdout.write(usage)
+    return 0
+  }
+  const [minutes, entries, seed] = [Number(values.minutes), Number(values.entries), Number(values.seed)]
+  const [what = 'storm', ...names] = positionals
+  const isKnown =
+    what === 'storm' ? names.length === 0 : what === 'bad-days' && names.every((name) => Object.hasOwn(badDays, name))
+  if (!isKnown || !(minutes >= 0) || !(entries >= 1) || !Number.isSafeInteger(seed)) {
+    process.stderr.write(usage)
+    return 2
+  }
+  const obstacles = overlayObstacles()
+  if (obstacles.length > 0) throw new Error(obstacles.join('; '))
+  if (what === 'bad-days') {
+    const chosen = names.length === 0 ? Object.keys(badDays) : names
+    await runUnderLoad({ seed, restMs: 100, say }, (scene) => liveThrough(chosen, { ...scene, entries }))
+    return 0
+  }
+  let pausesMs: Float64Array = new Float64Array()
+  await runUnderLoad({ seed, restMs: 3, say }, async (scene) => {
+    pausesMs = await storm(scene, minutes)
+  })
+  const at = (share: number): number => percentile(pausesMs, share) / electionMs
+  const figures = `median ${at(0.5).toFixed(2)}, p99 ${at(0.99).toFixed(2)}, longest ${at(1).toFixed(2)}`
+  say(`${pausesMs.length} blows; election timeouts without a write: ${figures} (p99 must be below ${pauseMax})`)
+  return at(0.99) < pauseMax ? 0 : 1
+}
+
+process.exitCode = await main().catch((error: unknown) => {
+  process.stderr.write(`${describeError(error).join('\n')}\n`)
+  return 1
+})

@@ -1,0 +1,32 @@
+/** Copies of the built kvd that differ from it in a line or two: a later release, or one with a bug. */
+import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { builtKvd } from './member.ts'
+
+export type Edit = (bundle: string) => string
+
+/** Raises `formatVersion` of a source file. In the bundle, a comment with its path stands before each file. */
+export const raiseFormat =
+  (source: string, by: number): Edit =>
+  (bundle) =>
+    bundle.replace(
+      new RegExp(`(^// \\S*/${source}\\n(?:(?!// ).*\\n)*?.*\\bformatVersion\\d* = )(\\d+)`, 'm'),
+      (_, before, version) => `${before}${Number(version) + by}`,
+    )
+
+/** Makes the copy below `parent`, and gives its folder. */
+export function otherBuild(parent: string, ...edits: readonly Edit[]): string {
+  const folder = mkdtempSync(join(parent, 'build-'))
+  cpSync(builtKvd, folder, { recursive: true })
+  for (const [number, edit] of edits.entries()) {
+    let isChanged = false
+    for (const file of ['kvd.cjs', 'kvd-worker.cjs'].map((name) => join(folder, name))) {
+      const before = readFileSync(file, 'utf8')
+      const after = edit(before)
+      isChanged ||= after !== before
+      writeFileSync(file, after)
+    }
+    if (!isChanged) throw new Error(`edit ${number + 1} finds nothing to change in ${builtKvd}`)
+  }
+  return folder
+}

@@ -1,0 +1,56 @@
+/** The frame of every run: a fresh cluster under load, trouble, and then the proof that no client was told a lie. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { until } from '@cluster/lab/overlay'
+import { type Random, seededRandom } from '@cluster/prelude'
+import { type Clients, startClients } from './clients.ts'
+import { type Cluster, openCluster } from './cluster.ts'
+import { checkHistory } from './history.ts'
+
+export type Scene = {
+  readonly cluster: Cluster
+  readonly clients: Clients
+  readonly random: Random
+  readonly say: (line: string) => void
+}
+
+export type RunOptions = Pick<Scene, 'say'> & {
+  readonly seed: number
+  /** Between two requests of a client. */
+  readonly restMs: number
+}
+
+/** @throws when a promise is broken; logs and data directories are then kept, and the error says where */
+export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (scene: Scene) => Promise<void>) {
+  const folder = mkdtempSync(join(tmpdir(), 'cluster-chaos-'))
+  let clients: Clients | undefined
+  try {
+    await using cluster = await openCluster(folder)
+    await cluster.whole()
+    clients = startClients(cluster.members, seededRandom(seed + 1), restMs)
+    await trouble({ cluster, clients, random: seededRandom(seed), say })
+    await cluster.whole()
+    // Only what is on the disks counts.
+    await Promise.all(cluster.members.map((member) => member.kill()))
+    await clients.stop()
+    for (const member of cluster.members) member.start()
+    await cluster.whole()
+    await clients.readAll()
+    const wrong = checkHistory(clients.history)
+    if (wrong.length > 0) throw new Error(`the history is not linearizable:\n${wrong.join('\n')}`)
+    await until(() => Promise.all(cluster.members.map((member) => member.status())), {
+      what: 'equal hashes on all members',
+      is: (all) => all.every(({ comparedIndex }) => comparedIndex > 0),
+    })
+  } catch (cause) {
+    await clients?.stop()
+    throw new Error(`the run has failed; logs and data are in ${folder}`, { cause })
+  }
+  rmSync(folder, { recursive: true })
+  const counts = { written: 0, read: 0, refused: 0, watched: 0, unknown: 0 }
+  for (const { outcome } of clients.history) counts[outcome.kind] += 1
+  const told = Object.entries(counts).map(([kind, count]) => `${count} ${kind}`)
+  say(`linearizable, nothing lost, equal hashes: ${told.join(', ')}`)
+  return counts
+}

@@ -1,0 +1,62 @@
+/** One leader after the other is killed, paused or cut off, while one disk is slow. */
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Cluster } from './cluster.ts'
+import { longestPauseMs } from './history.ts'
+import { electionMs, type Member } from './member.ts'
+import type { Scene } from './run.ts'
+
+type Blow = {
+  readonly name: string
+  readonly begin: (leader: Member, others: readonly Member[], cluster: Cluster) => unknown
+  readonly end: (leader: Member, cluster: Cluster) => unknown
+}
+
+const mend: Blow['end'] = (_, cluster) => cluster.mend()
+
+const blows: readonly Blow[] = [
+  { name: 'is killed', begin: (leader) => leader.kill(), end: (leader) => leader.start() },
+  {
+    name: 'is paused',
+    begin: ({ program }) => program.signal('SIGSTOP'),
+    end: ({ program }) => program.signal('SIGCONT'),
+  },
+  { name: 'is cut off', begin: (leader, others, { cut }) => cut([leader], others), end: mend },
+  { name: 'cannot send', begin: (leader, others, { cutOneWay }) => cutOneWay([leader], others), end: mend },
+  { name: 'cannot receive', begin: (leader, others, { cutOneWay }) => cutOneWay(others, [leader]), end: mend },
+  {
+    name: 'has a disk that hangs',
+    begin: (leader) => leader.setFaults({ flushMs: 1e9 }),
+    end: (leader) => leader.setFaults({}),
+  },
+]
+
+const slowFlushMs = 30
+
+/**
+ * Deals each blow in turn, at least once, until the time is over.
+ *
+ * @returns for each blow the longest time without an acknowledged write, until the cluster was whole again; ascending
+ */
+export async function storm({ cluster, clients, random, say }: Scene, minutes: number): Promise<Float64Array> {
+  const endMs = performance.now() + minutes * 60_000
+  const pausesMs: number[] = []
+  do {
+    for (const { name, begin, end } of blows) {
+      const slow = cluster.members[Math.floor(random.next() * cluster.members.length)]
+      slow?.setFaults({ flushMs: slowFlushMs })
+      await delay(random.next() * electionMs)
+      const [leader, ...others] = await cluster.whole()
+      const fromMs = performance.now()
+      await begin(leader, others, cluster)
+      for (const other of others) await other.takesWrites()
+      await delay((0.5 + random.next()) * electionMs)
+      await end(leader, cluster)
+      await cluster.whole()
+      slow?.setFaults({})
+      const pauseMs = longestPauseMs(clients.history, fromMs, performance.now())
+      pausesMs.push(pauseMs)
+      say(`leader ${leader.name} ${name}, ${slow?.name} has a slow disk: no write for ${Math.round(pauseMs)} ms`)
+    }
+  } while (performance.now() < endMs)
+  return Float64Array.from(pausesMs).sort()
+}
