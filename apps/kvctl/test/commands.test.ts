@@ -327,8 +327,9 @@ describe('S2: what the server says of itself', () => {
     await using store = await startFakeStore()
     store.answers.set('GET /status', [200, '{"problems":["slow disk"]}'])
     const said = async (program: 'kvctl' | 'etcdctl') =>
-      (await run(['cluster-health'], { url: store.url, program })).stderr
-    expect([await said('kvctl'), await said('etcdctl')]).toEqual([`  ${store.url} says: slow disk\n`, ''])
+      (await run(['cluster-health'], { url: store.url, program })).stdout
+    expect(await said('kvctl')).toContain(`\n  ${store.url} says: slow disk\n`)
+    expect(await said('etcdctl')).not.toContain('slow disk')
   })
 })
 

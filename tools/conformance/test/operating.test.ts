@@ -179,7 +179,9 @@ describe('a full disk', () => {
         // S2: the truth, wherever it is asked for.
         expect(before).toContain('GET 503 {"health": "false", "reason": "no space"}')
         expect(before).toContain('Error:  300: Raft Internal Error (etcdserver: no space) [0]\n')
-        expect(before).toMatch(/unhealthy result from \S+: no space\ncluster is unhealthy\n/)
+        expect(before).toMatch(
+          /unhealthy result from \S+: no space\n.*says: the disk is full.*\ncluster is unhealthy\n/s,
+        )
         const said = host.journal().match(/the disk (is full|has room again)/g)
         expect(said).toEqual(['the disk is full', 'the disk has room again'])
         expect(during).toMatch(/^kv_disk_has_room 0\n/)

@@ -69,11 +69,11 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
   return false
 }
 
-/** Our addition. It goes to standard error, because scripts read the other lines. */
+/** Our addition. Scripts compare what etcdctl prints as a whole. */
 async function printProblems({ program, io, signal }: Context, api: V2Api, url: string): Promise<void> {
   if (program === 'etcdctl') return
   for (const problem of await api.problems(url, { signal }).catch(() => []))
-    io.stderr.write(`  ${url} says: ${problem}\n`)
+    io.stdout.write(`  ${url} says: ${problem}\n`)
 }
 
 type Checked =
