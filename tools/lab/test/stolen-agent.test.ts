@@ -56,7 +56,13 @@ const refusals = (): readonly object[] =>
 
 beforeAll(async () => {
   await member.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(storePort), ...member.machineId])
-  member.start(...patientDaemon, '--listen', `unix://${member.socket},https://127.0.0.1:${apiPort}`)
+  member.start(
+    ...patientDaemon,
+    '--public-ip',
+    '127.0.0.1',
+    '--listen',
+    `unix://${member.socket},https://127.0.0.1:${apiPort}`,
+  )
   await member.lists(1)
   await worker.fleetctl(['cluster', 'join', '127.0.0.2', ...worker.machineId], await tokenOf())
   stopWorker = startWorker()
@@ -81,7 +87,8 @@ it('an honest agent runs its unit and gives its log without a refusal', async ()
   expect(refusals()).toEqual([])
 })
 
-it('fleetctl on an agent says where units are changed', async () => {
+it('fleetctl on an agent says where to change units and to read logs', async () => {
+  expect((await worker.fleetctl(['journal', '--ssh-port=1', 'db.service'])).stderr).toContain('only an agent')
   expect(await worker.fleetctl(['stop', 'db.service'])).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('run the command on a machine that keeps the store'),
@@ -243,12 +250,14 @@ it('an agent becomes a member only by a token that was made for that', async () 
     exit: 1,
     stderr: expect.stringContaining('paste the line of "fleetctl token create --store" there'),
   })
+  await stopWorker()
+  worker.start('--listen', 'https://127.0.0.2:0')
+  await expect.poll(worker.log).toContain('machine.crt is the certificate of an agent')
   const port = String(await threeFreePorts('127.0.0.2'))
   const joining = ['cluster', 'join', '127.0.0.2', '--store', '--port', port, ...worker.machineId]
   const forged = (await tokenOf())?.replace(/#\w+\./, '$&store-')
   expect((await worker.fleetctl(joining, forged)).stderr).toContain('the token is not of this cluster')
   expect((await worker.fleetctl(joining, await tokenOf('--store'))).stdout).toContain('systemctl restart fleetd')
-  await stopWorker()
   startWorker()
   await worker.lists(2)
   expect(await worker.fleetctl(['stop', 'db.service'])).toMatchObject({ exit: 0 })

@@ -43,7 +43,7 @@ export async function printFleetLog(
 
 /** What fleetd gives of a log; `unsupported` where it cannot. */
 export async function readFleetLog(
-  { fleet, signal }: FleetContext,
+  { io, fleet, signal }: FleetContext,
   unit: string,
   query: FleetLogQuery,
 ): Promise<readonly FleetLogLine[] | 'unsupported'> {
@@ -51,6 +51,8 @@ export async function readFleetLog(
     const log = await fleet.readLog(unit, query, signal)
     return log === 'unsupported' ? log : log.lines
   } catch (error) {
+    if (isFleetApiError(error) && error.answer?.status === 403)
+      io.stderr.write(`fleetd gives no log of ${unit}: ${error.answer.message}\n`)
     if (isFleetApiError(error) && error.code !== 'fleet-api/aborted') return 'unsupported'
     throw error
   }
