@@ -375,8 +375,11 @@ async function openKv(
       config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined,
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
+  // `etcd_servers` has the members of the minute in which this machine joined. All of them may be replaced.
+  const known = config.trustDir === '' ? undefined : createRecordFile(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
+    members: known && { before: await known.read(), keep: known.write },
     memory: { path: apiPath, ...createRecordFile(apiPath) },
     username: unlessEmpty(config.etcdUsername),
     password: config.etcdPassword.reveal(),

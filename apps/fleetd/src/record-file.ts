@@ -1,4 +1,4 @@
-/** What fleetd remembers across a crash, in a file that a reboot clears. */
+/** What fleetd remembers across a crash, in a file. Below /run, a reboot clears it. */
 
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'

@@ -6,10 +6,13 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createEndpoints } from './endpoints.ts'
 import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpoint } from './exchange.ts'
+import { followMembers, type KnownMembers, listClientUrls } from './follow-members.ts'
 
 export type EtcdConnectOptions = {
   /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
   readonly endpoints: readonly string[]
+  /** Also use the members that the store lists, and ask for them every few seconds. By the v2 API only. */
+  readonly members?: KnownMembers | undefined
   /** Everything is kept below this prefix, which callers do not see. Default `/`: the whole store. */
   readonly prefix?: Key
   readonly username?: string | undefined
@@ -47,7 +50,7 @@ export type EtcdStore = Kv &
   }
 
 /**
- * A store in an etcd that speaks the v2 API. Nothing is asked yet: the first request finds out whether anybody is there.
+ * A store in an etcd that speaks the v2 API. No key is read yet: the first request finds out whether anybody is there.
  * Dispose of it to close the connections it keeps. `addresses` tells where it really is, whatever names it was given by.
  *
  * @throws KvClientError `kv-client/invalid-endpoint`
@@ -55,6 +58,7 @@ export type EtcdStore = Kv &
  */
 export function connectEtcd2({
   endpoints,
+  members,
   prefix = '/',
   username,
   password = '',
@@ -75,11 +79,19 @@ export function connectEtcd2({
     username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
   const connection = { client, endpoints: scored, requestTimeoutMs, authorization, log }
   const kv = createEtcd2Kv({ connection, clock, random, root: prefix, probeMs })
+  const closing = new AbortController()
+  if (members !== undefined) {
+    const list = () => listClientUrls(connection, closing.signal)
+    void followMembers({ ...members, endpoints: scored, list, clock, random, log }, closing.signal)
+  }
   return {
     ...kv,
     api: () => 'v2',
     check: (endpoint) => checkEndpoint(connection, endpoint),
     addresses: client.addresses,
-    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => {
+      closing.abort()
+      return client[Symbol.asyncDispose]()
+    },
   }
 }

@@ -10,6 +10,8 @@ export type Endpoint = string
 
 export type Endpoints = {
   readonly all: readonly Endpoint[]
+  /** These are all from now on. */
+  readonly replace: (endpoints: readonly Endpoint[]) => void
   /** All of them, in the order to ask. */
   readonly inOrder: () => readonly Endpoint[]
   readonly succeeded: (endpoint: Endpoint) => void
@@ -27,7 +29,7 @@ const restLongestMs = 10_000
  * @throws KvClientError `kv-client/invalid-endpoint`
  */
 export function createEndpoints(urls: readonly string[], clock: Clock, random: Random): Endpoints {
-  const all = [...new Set(urls.map(parseEndpoint))]
+  let all = [...new Set(urls.map(parseEndpoint))]
   if (all.length === 0) {
     throw new KvClientError('kv-client/invalid-endpoint', 'no endpoint of the store was given', { hint: endpointHint })
   }
@@ -37,7 +39,12 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
   let preferred = all[first]
 
   return {
-    all,
+    get all() {
+      return all
+    },
+    replace: (next) => {
+      all = [...new Set(next)]
+    },
     inOrder: () => {
       const nowMs = clock.monotonicMs()
       const turned = [...all.slice(first), ...all.slice(0, first)]

@@ -30,4 +30,5 @@ export { createV2Api, type V2Api, type V2ApiOptions, type V2Health } from './v2-
 
 // For the test that compares docs/operating.md with the limits.
 
+export type { KnownMembers } from './follow-members.ts'
 export { answerSizeBytesMax } from './limits.ts'

@@ -46,7 +46,7 @@ it('machines join by a token, get new certificates and a new authority while the
   expect([forAgents.exit, forAgents.stderr]).toEqual([1, expect.stringContaining('token create --store')])
   const [, storeToken] = (await first.fleetctl(['token', 'create', '--store'])).stdout.split("'")
   expect(await third.fleetctl(['cluster', 'join', ...keepsStore], storeToken)).toMatchObject({ exit: 0 })
-  second.start()
+  const stopSecond = second.start()
   const stopThird = third.start()
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
   expect(await helloWithout(port)).toBe('refused')
@@ -77,14 +77,18 @@ it('machines join by a token, get new certificates and a new authority while the
   await expect.poll(() => trusted().join()).not.toContain(old)
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
 
-  for (const [number, left] of [
-    [2, 2],
-    [1, 1],
-  ] as const) {
+  const revoke = async (number: number, left: number): Promise<void> => {
     const said = { exit: 0, stdout: `${idOf(number)} is shut out.\n`, stderr: '' }
     expect(await third.fleetctl(['machine', 'revoke', idOf(number)])).toEqual(said)
     await third.lists(left)
   }
+  // The second has joined when only the first kept the store.
+  await expect.poll(() => readFileSync(join(second.home, 'trust/store-members'), 'utf8')).toContain(`:${ports}\n`)
+  await revoke(1, 2)
+  await stopSecond()
+  second.start()
+  await second.lists(2)
+  await revoke(2, 1)
   const { stdout: another } = await third.fleetctl(['token', 'create'])
   const again = await second.fleetctl(['cluster', 'join', ...second.machineId], another.split("'")[1])
   expect([again.exit, again.stderr]).toEqual([1, expect.stringContaining('was shut out')])
