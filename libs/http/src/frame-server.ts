@@ -151,7 +151,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
       socket.on('close', onClose)
       // Nothing comes back that would carry an acknowledgement: a small frame would wait 40 ms for it.
       socket.setNoDelay()
-      if (secure !== undefined && socket instanceof TLSSocket) followCertificates(socket, url, secure, first?.cert)
+      if (secure !== undefined && socket instanceof TLSSocket) followCertificates(socket, options, secure, first?.cert)
       // Nothing comes this way; but reading is how the end is noticed.
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
@@ -162,7 +162,6 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
 
 /** What was revoked has to be gone within five seconds: one look, and one greeting that gets no answer. */
 const judgeEveryMs = 1000
-const greetTimeoutMs = 2000
 
 /**
  * A stream stays open for months, longer than the certificates with which it was made. So both sides show each other their
@@ -170,7 +169,7 @@ const greetTimeoutMs = 2000
  */
 function followCertificates(
   socket: TLSSocket,
-  url: string,
+  { url, timeoutMs }: FrameClientOptions,
   current: () => ConnectionOptions,
   shownFirst: ConnectionOptions['cert'],
 ): void {
@@ -179,7 +178,7 @@ function followCertificates(
   const look = async (): Promise<void> => {
     const options = current()
     const isRefused = options.checkServerIdentity?.(hostOf(url), theirs) !== undefined
-    const next = isRefused || options.cert !== ours ? await greet(url, options) : undefined
+    const next = isRefused || options.cert !== ours ? await greet(url, options, timeoutMs) : undefined
     if (next !== undefined) ours = options.cert
     if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
     else if (isRefused) socket.destroy()
@@ -190,9 +189,9 @@ function followCertificates(
 }
 
 /** The certificate of the server, if both sides accept each other now. */
-const greet = (url: string, options: ConnectionOptions): Promise<PeerCertificate | undefined> =>
+const greet = (url: string, options: ConnectionOptions, timeoutMs: number): Promise<PeerCertificate | undefined> =>
   new Promise((resolve) => {
-    const signal = AbortSignal.timeout(greetTimeoutMs)
+    const signal = AbortSignal.timeout(timeoutMs)
     const request = httpsRequest(url, { ...options, method: 'HEAD', agent: false, signal }, ({ socket }) => {
       resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
       socket.destroy()

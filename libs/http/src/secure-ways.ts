@@ -1,6 +1,8 @@
 /** Connections of a client over TLS. When its certificates change, new requests go over new connections. */
 import { Agent, request } from 'node:https'
+import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
+import { chainOf } from './server-certificates.ts'
 import type { TlsOptions } from './tls.ts'
 import { connectionOptions, TlsInUse } from './tls-in-use.ts'
 
@@ -16,8 +18,13 @@ export function openSecureWays(options: TlsOptions, log: Logger | undefined): Se
   const openAgent = (): Agent => new Agent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls) })
   let used = tls.context()
   let agent = openAgent()
-  /** What is under way there goes on to its end. */
+  /** What is under way there goes on to its end, unless the server is revoked. */
   let retired: readonly Agent[] = []
+  const isRevoked = (socket: TLSSocket): boolean => {
+    if (!socket.authorized || socket.destroyed) return false
+    const verdict = tls.judge(chainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
+    return verdict.kind === 'refused' && verdict.refusal.kind === 'revoked'
+  }
   return {
     current: () => {
       const now = tls.context()
@@ -26,6 +33,8 @@ export function openSecureWays(options: TlsOptions, log: Logger | undefined): Se
         agent.maxFreeSockets = 0
         for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy()
         retired = [...retired, agent].filter(({ sockets }) => Object.keys(sockets).length > 0)
+        for (const socket of retired.flatMap(({ sockets }) => Object.values(sockets).flat()))
+          if (socket instanceof TLSSocket && isRevoked(socket)) socket.destroy()
         agent = openAgent()
       }
       return { request, agent }

@@ -182,6 +182,29 @@ it('a stream to a server that is revoked ends', async () => {
   await closed
 })
 
+it('a watch at a server that is revoked ends with the next request of its client', async () => {
+  const tls = await followTlsFiles(await place('server', 'server'))
+  let isWatched = false
+  const server = await serve(
+    async ({ path, signal }) => {
+      isWatched = true
+      if (path === '/watch') await once(signal, 'abort')
+      return textResponse(200, '')
+    },
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls },
+  )
+  toStop.push(() => server.close(0))
+  const crlFile = write('ca.crl', createRevocationList(authority).pem)
+  await using client = createHttpClient({ tls: await followTlsFiles({ ...(await place('client', 'ann')), crlFile }) })
+  const ask = (path: string) =>
+    client.fetch({ url: server.url + path, timeToHeadersMs: 120_000 }).catch((error) => error)
+  const watch = ask('/watch')
+  await expect.poll(() => isWatched).toBe(true)
+  write('ca.crl', createRevocationList(authority, { revoked: [[readCertificate(tls.cert ?? '').serial, {}]] }).pem)
+  await expect.poll(() => ask('/')).toHaveProperty('code', 'http/tls')
+  expect(await watch).toHaveProperty('code', 'http/connection-reset')
+})
+
 it('a stream outlives the certificates and the authority with which it was made', async () => {
   const [old, next] = [authority, await createAuthority({ subject: 'next root' })]
   write('ca.crt', old.certificate.pem + next.certificate.pem)
