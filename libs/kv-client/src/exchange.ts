@@ -206,9 +206,18 @@ export function noEndpointLeft(failures: readonly KvError[], all: readonly Endpo
     : codes.has('kv/timeout')
       ? 'kv/timeout'
       : 'kv/unavailable'
-  const cause = new AggregateError(failures, '')
+  const cause = new AggregateError(failures.map(withTlsReason), '')
   return new KvError(code, `none of ${all.length} endpoints answered within ${timeoutMs} ms each`, {
     hint: `check that the store runs and can be reached: ${all.join(', ')}`,
     cause,
   })
+}
+
+/** Of several failures only the messages are printed, and "cannot be reached" would hide a bad certificate. */
+function withTlsReason(failure: KvError): KvError {
+  for (let cause = failure.cause; cause instanceof Error; cause = cause.cause) {
+    if (!isClusterError(cause, 'http/tls') || !(cause.cause instanceof Error)) continue
+    return new KvError(failure.code, `${cause.message}: ${cause.cause.message}`, { hint: cause.hint, cause })
+  }
+  return failure
 }

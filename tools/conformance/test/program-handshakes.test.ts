@@ -1,0 +1,149 @@
+/** The table of handshakes.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { readCertificate } from '@cluster/pki'
+import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
+import { freePort, threeFreePorts } from '../../../test-support/free-port.ts'
+import {
+  knock,
+  oldProtocols,
+  ours,
+  pair,
+  refusedByAll,
+  refusedByClients,
+  startHostile,
+  trusted,
+} from './hostile-handshakes.ts'
+import { openPrograms, type Program } from './programs.ts'
+
+const programs = openPrograms()
+afterAll(() => programs[Symbol.asyncDispose]())
+beforeAll(() => {
+  const files = { 'ca.crt': trusted.ca, 'ca.crl': trusted.crl, 'own.crt': ours.peer.cert, 'own.key': ours.peer.key }
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(programs.folder, name), text, { mode: 0o600 })
+})
+
+const urlOf = (port: number): string => `https://127.0.0.1:${port}`
+const machine = `--machine-id=${'1'.repeat(32)}`
+const fleetd = (name: string): string =>
+  `fleetd ${machine} --unit-manager=process --process-dir=${programs.folder}/${name} --public-ip=127.0.0.1`
+const kvdFiles = (side: string): string =>
+  ['cert-file=own.crt', 'key-file=own.key', 'trusted-ca-file=ca.crt', 'client-cert-auth']
+    .map((flag) => `--${side}${flag}`)
+    .join(' ')
+const kvd = (name: string, client: string, peer: string): string =>
+  `kvd --name=${name} --listen-client-urls=${client} --advertise-client-urls=${client} --listen-peer-urls=${peer}
+   --initial-advertise-peer-urls=${peer} ${kvdFiles('')} ${kvdFiles('peer-')} --client-crl-file=ca.crl --peer-crl-file=ca.crl`
+
+const says = ({ said }: Program, text: string): Promise<void> =>
+  vi.waitFor(() => expect(said()).toContain(text), { timeout: 120_000 })
+
+describe('listeners', () => {
+  const doors = new Map<string, { readonly port: number; readonly program: Program }>()
+  beforeAll(async () => {
+    const [store, api, client] = [await threeFreePorts(), await freePort(), await threeFreePorts()]
+    await programs.start(`fleetctl cluster init 127.0.0.1 --port=${store} --config=fleet.conf --dir=. ${machine}`).ended
+    const files = '--api-certfile=own.crt --api-keyfile=own.key --api-cafile=ca.crt --api-crlfile=ca.crl'
+    const daemon = programs.start(`${fleetd('first')} --config=fleet.conf --listen=${urlOf(api)} ${files}`)
+    const cluster = `--initial-cluster=one=${urlOf(client + 1)}`
+    const member = programs.start(`${kvd('one', urlOf(client), urlOf(client + 1))} ${cluster}`)
+    await says(daemon, 'the API listens')
+    await says(member, 'listening for client requests')
+    const proxy = programs.start(`${kvd('proxy', urlOf(client + 2), urlOf(client + 1))} ${cluster} --proxy=on`)
+    await says(proxy, 'listening for client requests')
+    for (const [at, name] of ['store', 'peers', 'joining'].entries())
+      doors.set(`fleetd: ${name}`, { port: store + at, program: daemon })
+    doors.set('fleetd: API', { port: api, program: daemon })
+    doors.set('kvd: clients', { port: client, program: member })
+    doors.set('kvd: peers', { port: client + 1, program: member })
+    doors.set('kvd: proxy', { port: client + 2, program: proxy })
+    return () => Promise.all([daemon, member, proxy].map(({ stop }) => stop()))
+  })
+
+  it.each([
+    'kvd: clients',
+    'kvd: peers',
+    'kvd: proxy',
+    'fleetd: API',
+    'fleetd: store',
+    'fleetd: peers',
+    'fleetd: joining',
+  ])('%s refuses all of it, says why, and is well afterwards', async (name) => {
+    const { port, program } = doors.get(name) ?? expect.unreachable()
+    const certificates = [
+      ['none', 'no client certificate', {}] as const,
+      ...refusedByAll.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
+    ]
+    const protocols = oldProtocols.map(([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const)
+    const log = (): string => String(program.said().match(new RegExp(`.*clients refused.*:${port}\\b.*`, 'g')))
+    // A machine that joins has no certificate yet, so none is asked for.
+    for (const [what, reason, tls] of name === 'fleetd: joining' ? protocols : [...certificates, ...protocols]) {
+      expect([what, await knock(urlOf(port), tls)]).toEqual([what, 'refused'])
+      await expect.poll(log).toMatch(reason)
+    }
+    await expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow()
+    await expect.poll(log).toContain('plain HTTP where https is spoken')
+    expect(await knock(urlOf(port), ours.peer)).not.toBe('refused')
+  })
+})
+
+describe('clients', () => {
+  const withoutLists = refusedByClients.filter(([what]) => !/revo[kc]/.test(what))
+  const storeFiles = '--etcd-cafile=ca.crt --etcd-certfile=own.crt --etcd-keyfile=own.key'
+  const member = async (urls: readonly string[]): Promise<string> => {
+    const [client, peer] = [urlOf(await freePort()), urlOf(await freePort())]
+    return `${kvd(`n${urls.length}`, client, peer)} --initial-cluster=${[...urls, peer].map((url, at) => `n${at}=${url}`)}`
+  }
+  const agent = `${fleetd('agent')} --listen=unix://${programs.folder}/agent.sock ${storeFiles}`
+
+  // Each gets all servers at once, and one with a good certificate that is too busy: so it tries them all.
+  it.each<[string, typeof refusedByClients, (urls: readonly string[]) => string | Promise<string>]>([
+    ['fleetd', withoutLists, (urls) => `${agent} --etcd-request-timeout=30 --etcd-servers=${urls}`],
+    ['flanneld', withoutLists, (urls) => `flanneld status --iface=lo ${storeFiles} --etcd-endpoints=${urls}`],
+    [
+      'kvctl',
+      withoutLists,
+      (urls) => `kvctl --total-timeout=200s --timeout=60s --ca-file=ca.crt --endpoints=${urls} ls`,
+    ],
+    [
+      'fleetctl at the store',
+      withoutLists,
+      (urls) => `fleetctl --driver=etcd --request-timeout=200 --ca-file=ca.crt --endpoint=${urls} list-units`,
+    ],
+    ['kvd as a member', refusedByClients, member],
+  ])('%s sends nothing to a server with a bad certificate, and says why', async (_, table, lineFor) => {
+    const shown = [...table.map(([, , make]) => pair(make())), ours.server]
+    const servers = await Promise.all(shown.map(startHostile))
+    const line = await lineFor(servers.map(({ url }) => url))
+    let [program, said] = [programs.start(line), '']
+    const unexplained = (): readonly string[] => {
+      said += program.said()
+      // On a busy machine a command may give up on a server before the handshake is over.
+      if (program.hasEnded()) program = programs.start(line)
+      const about = (at: number): string => String(said.match(new RegExp(`${servers[at]?.url}[:;] [^/]*`, 'g')))
+      const rest = table.flatMap(([what, reason], at) => (reason.test(about(at)) ? [] : what))
+      return servers.at(-1)?.requests() === 0 ? [...rest, 'the good one'] : rest
+    }
+    onTestFailed(() => console.error(program.said()))
+    await expect.poll(unexplained, { interval: 250 }).toEqual([])
+    await program.stop()
+    expect(servers.slice(0, -1).map(({ requests }) => requests())).toEqual(table.map(() => 0))
+  })
+
+  it.each(withoutLists)('fleetctl refuses an API with a certificate %s', async (_, reason, make) => {
+    const { url, requests } = await startHostile(pair(make()))
+    const { ended, said } = programs.start(`fleetctl --ca-file=ca.crt --endpoint=${url} list-units`)
+    expect([await ended, said(), requests()]).toEqual([1, expect.stringMatching(reason), 0])
+  })
+
+  it('a machine that joins keeps its token from whoever only shows the right authority', async () => {
+    const [, reason, make] = withoutLists.find(([what]) => what === 'for another address') ?? expect.unreachable()
+    const { cert, key } = pair(make())
+    const { url, requests } = await startHostile({ cert: cert + trusted.ca, key })
+    const token = `${url}#${readCertificate(trusted.ca).fingerprint}.1.${'A'.repeat(43)}`
+    const { ended, said } = programs.start(`fleetctl cluster join --config=new.conf --dir=new ${machine}`, {
+      input: token,
+    })
+    expect([await ended, said(), requests()]).toEqual([1, expect.stringMatching(reason), 0])
+  })
+})
