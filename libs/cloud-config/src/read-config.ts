@@ -140,7 +140,8 @@ class Reader implements Places {
       severity: 'warning',
       kind: 'wrong-type',
       message: `incorrect type for ${goQuote(name)} (want ${type})`,
-      remedy: spelling(field, node) ?? remedy,
+      // Findings go into the journal.
+      remedy: /passw|content/.test(name) ? remedy : (spelling(field, node) ?? remedy),
       ...more,
     })
   }

@@ -37,7 +37,8 @@ export function parseConfigFile(text: string): ConfigFile {
     const [, name = '', , value] = /^([^=]*?)(\s*=\s*(.*))?$/s.exec(joined) ?? []
     const key = name.toLowerCase()
     if (!/^[\w.-]+$/.test(key)) {
-      problems.push({ line, message: `expected key = "value", found ${JSON.stringify(joined.slice(0, 80))}` })
+      const shown = joined.replace(/(password).+/is, '$1…').slice(0, 80)
+      problems.push({ line, message: `expected key = "value", found ${JSON.stringify(shown)}` })
       continue
     }
     if (entries.some((entry) => entry.key === key))

@@ -2,11 +2,13 @@
  * Reads options as daemons do that use Go's flag package: no file, an empty variable counts as unset, and the first mistake
  * ends the reading. Mistakes and remarks are data; each program has its own words for them.
  */
+
 import { parseGoBoolean, readGoFlags } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
 import { flagName, type OptionSet } from './config-declaration.ts'
 import { type ConfigInput, type ConfigSource, type Given, type ValuesAndSources, valuesOf } from './config-values.ts'
 import type { Option } from './options.ts'
+import { withoutCredentials } from './printable.ts'
 
 export type GoConfigDeclaration<Options extends OptionSet> = {
   readonly options: Options
@@ -103,8 +105,11 @@ export function readGoConfig<Options extends OptionSet>(
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
     const found = known.get(flag)
+    // Remarks are logged. A variable that nobody knows may be the secret of another program, or a mistyped one.
+    const shown =
+      found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
     const remark = (kind: Exclude<GoConfigRemark['kind'], 'ignored-flag'>, meant?: string): void =>
-      void remarks.push({ kind, variable, text, flag, meant })
+      void remarks.push({ kind, variable, text: shown, flag, meant })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
       else if (others.has(variableForm(flag))) remark('ignored-variable')

@@ -18,7 +18,8 @@ export const defaultEndpoint = 'unix:///var/run/fleet.sock'
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
 export function parseEndpoint(input: string): FleetEndpoint {
-  const text = input.trim()
+  // A user and a password in it are not sent, and no message may show them.
+  const text = input.trim().replace(/^(\w+:\/\/)[^/]*@/, '$1')
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):/.exec(text)?.[1]?.toLowerCase()
   if (scheme === undefined) throw invalid('URL scheme undefined', text)
   if (scheme === 'unix' || scheme === 'file') return parseSocket(text, scheme)

@@ -89,7 +89,7 @@ const briefMs = 30_000
 
 async function join(context: Context, { flags }: Invocation, address?: string): Promise<number> {
   if (address !== undefined && !isIpAddress(address))
-    throw new SettingsError('fleetctl/invalid-settings', `"${address}" is not an IP address`, {
+    throw new SettingsError('fleetctl/invalid-settings', `"${address.replace(/#.*/s, '#…')}" is not an IP address`, {
       hint: 'leave it out, or name the address of this machine that the others use; the token is asked for',
     })
   const [folders, machine, conf] = [
