@@ -1,5 +1,6 @@
 /** From a configuration to a running server: adapters, listeners, figures. */
-import type { Metrics } from '@cluster/daemon'
+import { readFile } from 'node:fs/promises'
+import { DaemonError, type Metrics } from '@cluster/daemon'
 import {
   followTlsFiles,
   hostOf,
@@ -66,6 +67,7 @@ export async function composeKvd(config: KvdConfig, surroundings: Surroundings):
     },
     peerPort: config.listenPeerUrls.length === 0 ? undefined : { listen: listenOn(config.listenPeerUrls, peerTls) },
     signal,
+    newRootPassword: config.resetRootPasswordFile === '' ? undefined : await readPassword(config.resetRootPasswordFile),
     isStrictReconfiguration: config.isStrictReconfiguration,
     workerFile,
     snapshots: {
@@ -80,6 +82,16 @@ export async function composeKvd(config: KvdConfig, surroundings: Surroundings):
     serverVersion: etcdVersion,
     onFatal,
   })
+}
+
+async function readPassword(file: string): Promise<string> {
+  const hint = 'write the new password of root into it, or remove --reset-root-password-file'
+  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
+    throw new DaemonError('daemon/bad-config', `${file} cannot be read`, { hint, cause })
+  })
+  const [line = ''] = text.split(/\r?\n/)
+  if (line === '') throw new DaemonError('daemon/bad-config', `${file} has no password in its first line`, { hint })
+  return line
 }
 
 /** The files that were given, or those of a certificate that is made here. */

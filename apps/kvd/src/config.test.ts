@@ -55,6 +55,7 @@ describe('a configuration', () => {
         isDebug: false,
         logFormat: 'etcd',
         isForcedNewCluster: false,
+        resetRootPasswordFile: '',
         isStrictReconfiguration: false,
         warnings: ['no data-dir provided, using default data-dir ./default.etcd'],
       },

@@ -37,6 +37,8 @@ export type KvdConfig = {
   readonly isDebug: boolean
   readonly logFormat: (typeof logFormats)[number]
   readonly isForcedNewCluster: boolean
+  /** Empty: the password of root stays. */
+  readonly resetRootPasswordFile: string
   /** What was given without effect, in words. */
   readonly warnings: readonly string[]
 }
@@ -186,6 +188,7 @@ export function configOf(
     isDebug: values.debug,
     logFormat,
     isForcedNewCluster: values.forceNewCluster,
+    resetRootPasswordFile: values.resetRootPasswordFile,
     warnings,
   })
 }

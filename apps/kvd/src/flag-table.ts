@@ -90,6 +90,7 @@ const logging = {
 
 const unsafe = {
   forceNewCluster: toggle('start the data directory as a new cluster with one member; use it for one start only'),
+  resetRootPasswordFile: text('', 'give the user root the password in this file; use it for one start only'),
 }
 
 /** In the order of the help text. */

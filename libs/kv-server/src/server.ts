@@ -58,6 +58,7 @@ import type { MetricsText } from './http/metrics.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthPart } from './v2/auth.ts'
+import { resetRootPassword } from './v2/auth-users.ts'
 import { createMembersPart } from './v2/members.ts'
 
 export type ServerOptions = {
@@ -86,6 +87,8 @@ export type ServerOptions = {
   readonly segmentSizeBytes?: number | undefined
   /** How long a write waits at most for its commit, default 7 s: etcd's 5 s + 2 × election timeout. */
   readonly proposalTimeoutMs?: number | undefined
+  /** The user root gets this password before anybody is served: the way back in for whoever has lost it. */
+  readonly newRootPassword?: string | undefined
   /** Origins that browsers may ask from; `*` for all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
   /** Names by which clients may call this server, beside those in its client URLs, IP addresses and localhost. */
@@ -193,8 +196,9 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       options.listen.map(({ address }) => renderListenAddress(address)).join(', '),
     )
     closers.push(refusals.stop)
-    const { handler, closeHandler } = assembleHandler(options, replica, log, meter, refusals)
+    const { handler, closeHandler, resetRoot } = assembleHandler(options, replica, log, meter, refusals)
     closers.push(closeHandler)
+    if (options.newRootPassword !== undefined) await resetRoot(options.newRootPassword)
     const listeners: HttpListener[] = []
     // All at once: each has the whole grace.
     closers.push(async () => {
@@ -314,7 +318,11 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
     corsOrigins,
     serverVersion,
   })
-  return { handler, closeHandler }
+  const resetRoot = async (password: string): Promise<void> => {
+    const isReset = await resetRootPassword({ replica, records, counted: records, hasher }, byteStringOf(password))
+    log.warn(isReset ? 'the password of root was reset' : 'no password was reset: there is no user root')
+  }
+  return { handler, closeHandler, resetRoot }
 }
 
 function openHasher(options: ServerOptions): {

@@ -96,6 +96,12 @@ async function changeUser(context: AuthContext, fields: UserFields): Promise<Ans
   return outcome.kind !== 'refused' ? answer(200, renderUser(updated.value)) : notFound(name)
 }
 
+/** For whoever starts the server, and has lost the password of root. False: there is no such user. */
+export async function resetRootPassword(context: AuthContext, password: ByteString): Promise<boolean> {
+  const { status } = await changeUser(context, { user: rootName, password, roles: null, grant: [], revoke: [] })
+  return status === 200
+}
+
 function refuseChange(name: ByteString, refusal: UserRefusal): Answer {
   switch (refusal.kind) {
     case 'already-granted':
