@@ -6,6 +6,7 @@ import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { measureFailoverMs } from './failover.ts'
 import { measureMillion } from './million.ts'
+import { passwordSection } from './password.ts'
 import { type Peer, peerCommands, startPeer } from './peer.ts'
 import type { KeySpace } from './requests.ts'
 import { measureThroughput, medianRound, operations, type Round } from './throughput.ts'
@@ -24,12 +25,14 @@ export type KvOptions = {
   readonly members: number
 }
 
-export const kvParts = ['throughput', 'latency', 'million', 'watchers', 'failover'] as const
+export const kvParts = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
 export type KvPart = (typeof kvParts)[number]
 
 /** The parts that clusters of this size can be measured in. */
 export const kvPartsFor = (members: number): readonly KvPart[] =>
-  kvParts.filter((part) => (part === 'failover' ? members >= 3 : part !== 'million' || members === 1))
+  kvParts.filter((part) =>
+    part === 'failover' ? members >= 3 : members === 1 || !['million', 'password'].includes(part),
+  )
 
 const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
 
@@ -62,6 +65,9 @@ export async function benchKv(options: KvOptions, { root, folder, say }: BenchCo
     )
     sections.push(throughputSection(found, `1 connection, ${rounds} rounds of 2 s`))
   }
+  const kvd = commands.find(({ name }) => name === 'kvd')
+  if (options.parts.includes('password') && kvd !== undefined)
+    sections.push(await passwordSection(kvd, { ...options, space: small }, { folder, say }))
   if (options.parts.includes('million')) sections.push(await millionSection(options, commands, folder, say))
   if (options.parts.includes('watchers')) {
     const rows: (readonly string[])[] = []
