@@ -175,7 +175,8 @@ export async function composeFleetd(
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
-  const store = await openKv(config, id, { ...context, audit }, process, metrics, log)
+  const opening = openKv(config, id, { ...context, audit }, process, metrics, log)
+  const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
 
   const fleet = await createFleet({

@@ -35,6 +35,8 @@ export type Trust = {
   /** Undefined: another machine has it. */
   readonly authority: ClusterAuthority | undefined
   readonly files: MachineFiles
+  /** The store may wait long for machines that have to join again. Meanwhile the port for them needs a valid certificate. */
+  readonly renewUntil: (opened: Promise<unknown>) => Promise<void>
   /** Keeps the files current until the signal fires. */
   readonly run: (kv: Kv, keyspace: Keyspace, signal: AbortSignal) => Promise<void>
 }
@@ -100,9 +102,31 @@ export async function openTrust(options: TrustOptions): Promise<Trust> {
   }
   await take({})
 
+  let failure = ''
+  const attempt = async (work: () => Promise<unknown>): Promise<void> => {
+    try {
+      await work()
+      failure = ''
+    } catch (error) {
+      const reason = describeError(error).join(': ')
+      // Trouble with the store is told where the machine keeps its place in it.
+      const isOurs = !(isClusterError(error) && error.code.startsWith('kv/'))
+      if (isOurs && reason !== failure) log.warn('certificates are not kept current; trying again', { reason })
+      failure = reason
+    }
+  }
+
   return {
     authority,
     files,
+    async renewUntil(opened) {
+      const over = new AbortController()
+      void Promise.allSettled([opened]).then(() => over.abort())
+      while (!over.signal.aborted) {
+        await attempt(() => take({}))
+        await clock.sleep(lookEveryMs, over.signal)
+      }
+    },
     async run(kv, keyspace, signal) {
       const keys = trustKeysOf(keyspace)
       const serve = authority && createAuthorityRound({ authority, kv, keyspace, lifetimeMs, clock, log, signal })
@@ -126,18 +150,8 @@ export async function openTrust(options: TrustOptions): Promise<Trust> {
         await serve?.(news, held.revocationLists)
       }
       const keepCurrent = async (): Promise<void> => {
-        let failure = ''
         while (!signal.aborted) {
-          try {
-            await round(published && new Map(published))
-            failure = ''
-          } catch (error) {
-            const reason = describeError(error).join(': ')
-            // Trouble with the store is told where the machine keeps its place in it.
-            const isOurs = !(isClusterError(error) && error.code.startsWith('kv/'))
-            if (isOurs && reason !== failure) log.warn('certificates are not kept current; trying again', { reason })
-            failure = reason
-          }
+          await attempt(() => round(published && new Map(published)))
           await doorbell.wait(serve === undefined && failure === '' ? restMs : lookEveryMs, signal)
         }
       }
