@@ -2,6 +2,7 @@
  * `npm test`: every check there is, from a fresh clone. Parts: `npm test -- unit` (all but the lab), `npm test -- e2e`
  * (the lab alone), `npm test -- e2e --store etcd-v3` (the same on another store: kvd, fleetd, etcd-v2, etcd-v3 or machines),
  * `npm test -- containers` (machines with docker, then with podman; not part of the whole run),
+ * `npm test -- trust` (machines that join by a token, with certificates of half a minute; not part of the whole run),
  * `npm test -- install` (docs/getting-started.md, typed on fresh machines from its first line to its last),
  * `npm test -- bundled` (the tests of libraries and programs on the Node of the package).
  * While you work: `npm test -- changed` checks what you changed since the branch left its upstream, `changed COMMIT` since
@@ -25,7 +26,7 @@ import {
 } from './prepare.mjs'
 
 const allTests = 'tools/bootstrap/all-tests.vitest.config.ts'
-const parts = ['unit', 'e2e', 'containers', 'install', 'bundled']
+const parts = ['unit', 'e2e', 'containers', 'install', 'trust', 'bundled']
 /** What serves the lab's store; tools/lab/README.md says more. */
 const stores = ['kvd', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines']
 /** What is in the package, and what makes it. */
@@ -68,11 +69,12 @@ await runMain(async () => {
   // The scenarios mostly wait for leases to run out: everything else is done meanwhile.
   const runLab = () => {
     if (asked === 'containers') return runContainers()
+    if (asked === 'trust') return runVitest('certificates on real systemd machines', 'tools/lab/vitest.trust.config.ts')
     return asked === 'install' ? runInstalled([]) : runScenarios(store, asked === undefined)
   }
   const scenarios = withLab ? runLab() : undefined
   if (withUnit) await runVitest('unit, property, vector and contract tests', allTests)
-  if (withLab && asked !== 'containers' && asked !== 'install') await runOverlay(store)
+  if (withLab && (asked === undefined || asked === 'e2e')) await runOverlay(store)
   await scenarios
   return conclude()
 })

@@ -29,13 +29,14 @@ describe('the guide', () => {
   it('has no procedure that is not run here', () => {
     const marks = [...guideBlocks().keys()].map((mark) => mark.replace('procedure:', ''))
     // Those for several machines have tests of their own, which ask the same.
-    expect(marks.filter((mark) => !/^(member|fleetd)-/.test(mark)).sort()).toEqual(
+    expect(marks.filter((mark) => !/^(member-|fleetd-|cluster:)/.test(mark)).sort()).toEqual(
       [
         'auth',
         'backup',
         'coming-from-etcd',
         'corruption',
         'full-disk',
+        'lost-root',
         'restore',
         'tls',
         'tls-renew',
@@ -273,7 +274,7 @@ describe('upgrade', () => {
 })
 
 describe('users and rights', () => {
-  it('are closed to guests by the procedure', async () => {
+  it('are closed to guests, and root gets a new password, by the procedures', async () => {
     const passwords = { ROOT_PASSWORD: 'r00t', FLEET_PASSWORD: 'fl33t' }
     await done(`${start}kvctl set /open yes`)
     await done(procedure('auth'), passwords)
@@ -283,6 +284,15 @@ describe('users and rights', () => {
       expect(await host.run(refused)).toMatchObject({ exit: 4, stdout: '' })
     }
     expect(await done('kvctl -u root:r00t get /open')).toBe('yes\n')
+
+    expect(await host.run(procedure('lost-root'), { ROOT_PASSWORD: '' })).toMatchObject({ exit: 1 })
+    expect(host.journal()).toContain('has no password in its first line')
+    await done(`${procedure('lost-root')}systemctl restart kvd`, { ROOT_PASSWORD: 'nëw-r00t' })
+    expect(await done(`kvctl -u root:nëw-r00t get /open; kvctl -u fleet:fl33t get ${key}`)).toBe('yes\n1\n')
+    for (const refused of ['kvctl get /open', 'kvctl -u root:r00t get /open'])
+      expect(await host.run(refused)).toMatchObject({ exit: 4, stdout: '' })
+    expect(host.journal()).toContain('the password of root was reset')
+    expect(host.journal()).not.toContain('r00t')
   })
 })
 

@@ -44,6 +44,11 @@ export type ClusterOptions = {
   readonly environment: LabEnvironment
   /** What serves the store; what the environment asks for when it is not given. */
   readonly store?: StoreKind | undefined
+  /**
+   * So many machines make the cluster as people do: the first has the authority, the others join by a token. They keep the store,
+   * whatever `store` says, and only they reach it. Further machines run no fleetd until they join.
+   */
+  readonly joined?: number | undefined
   /** What runs containers on the machines; they have none unless it is given. */
   readonly engine?: ContainerEngine | undefined
   /** The process that takes the lab down when it ends; absent for a lab that stays. */
@@ -67,7 +72,8 @@ export async function bringUpCluster(
   progress: Progress,
   signal?: AbortSignal,
 ): Promise<Lab> {
-  const { programs, environment, ownerPid, engine, configuration = [], store = storeKind(environment) } = options
+  const { programs, environment, ownerPid, engine, configuration = [], joined } = options
+  const store = joined === undefined ? (options.store ?? storeKind(environment)) : 'machines'
   await checkRequirements(store)
   const identities = machineIdentities(options.machines)
   for (const file of Object.values(programs)) {
@@ -87,21 +93,44 @@ export async function bringUpCluster(
 
   async function bootCluster(): Promise<Lab> {
     const settings = (identity: MachineIdentity): readonly string[] => [
-      ...storeSettings(store, identity, identities.length),
+      ...(joined === undefined ? storeSettings(store, identity, identities.length) : []),
       ...configuration,
     ]
-    const machines = prepare(names, identities, programs, settings, engine)
+    const machines = prepare(names, identities, settings, options)
     const program = storeProgram(store, copiesOf(names))
     const registry = engine === undefined ? undefined : programs.registry
     const lab = await bringUp(names, { root, store: program, machines, ownerPid, registry }, progress, signal)
     const startMs = performance.now()
+    const running = identities.slice(0, joined)
+    if (joined !== undefined) await joinByToken(lab, running, progress)
     progress.step('fleetd …')
-    await waitForFleet(lab, undefined, 60_000, signal)
+    await waitForFleet(
+      lab,
+      running.map(({ name }) => name),
+      60_000,
+      signal,
+    )
     progress.done(
-      `fleetd: each lists ${identities.length} machines after ${((performance.now() - startMs) / 1000).toFixed(1)} s`,
+      `fleetd: each lists ${running.length} machines after ${((performance.now() - startMs) / 1000).toFixed(1)} s`,
     )
     return lab
   }
+}
+
+/** Types what docs/getting-started.md says. */
+async function joinByToken(
+  lab: Lab,
+  [first, ...others]: readonly MachineIdentity[],
+  progress: Progress,
+): Promise<void> {
+  if (first === undefined) return
+  progress.step('certificates …')
+  const type = ({ name }: MachineIdentity, line: string): Promise<string> =>
+    lab.run(name, ['sh', '-e'], { input: line, timeoutMs: 180_000 })
+  await type(first, `fleetctl cluster init ${first.address} && systemctl enable --now fleetd`)
+  const line = await type(first, 'fleetctl token create --store')
+  for (const machine of others) await type(machine, line)
+  progress.done(`certificates: ${others.length} machines have joined the first by a token`)
 }
 
 /** Resolves when the fleetd of each of the machines lists as many machines as there are. */
@@ -159,9 +188,8 @@ function copiesOf({ runtimeFolder }: LabNames): Record<'folder' | 'kvd' | 'fleet
 function prepare(
   names: LabNames,
   identities: readonly MachineIdentity[],
-  programs: Programs,
   settings: (identity: MachineIdentity) => readonly string[],
-  engine: ContainerEngine | undefined,
+  { programs, engine, joined }: ClusterOptions,
 ): readonly MachineState[] {
   const { folder } = copiesOf(names)
   makeFolder(folder)
@@ -175,7 +203,9 @@ function prepare(
     const write = (name: string, text: string, mode?: number): string =>
       writeBound(names, identity.name, name, text, mode)
     write('units/lab-network.service', networkUnit(identity.address))
-    write('units/fleetd.service', fleetdUnit)
+    write('units/fleetd.service', joined === undefined ? fleetdUnit : `${fleetdUnit}${afterJoining}`)
+    const conf = renderConfiguration(identity, settings(identity))
+    const variables = joined === undefined ? machineEnvironment(identity) : joinedEnvironment(identity)
     const state = `${names.runtimeFolder}/${identity.name}/state`
     makeFolder(state)
     return {
@@ -185,8 +215,10 @@ function prepare(
       binds: [
         { from: write('machine-id', `${identity.machineId}\n`, 0o444), to: '/etc/machine-id' },
         { from: write('hostname', `${identity.hostname}\n`), to: '/etc/hostname' },
-        { from: write('fleet.conf', renderConfiguration(identity, settings(identity))), to: '/etc/fleet/fleet.conf' },
-        { from: write('cluster.env', machineEnvironment(identity)), to: '/etc/cluster.env' },
+        joined === undefined
+          ? { from: write('fleet.conf', conf), to: '/etc/fleet/fleet.conf' }
+          : { from: dirname(write('fleet/fleet.conf', conf)), to: '/etc/fleet', writable: true },
+        { from: write('cluster.env', variables), to: '/etc/cluster.env' },
         { from: `${names.runtimeFolder}/${identity.name}/units`, to: '/usr/local/lib/systemd/system' },
         { from: process.execPath, to: '/usr/local/bin/node' },
         { from: folder, to: '/opt/cluster' },
@@ -230,6 +262,16 @@ KillMode=process
 TimeoutStopSec=20
 `
 
+const trustFolder = '/var/lib/fleet/trust'
+
+const afterJoining = `
+[Unit]
+ConditionPathExists=${trustFolder}/machine.crt
+
+[Install]
+WantedBy=multi-user.target
+`
+
 const scriptFor = (program: string): string => `#!/bin/sh
 exec /usr/local/bin/node /opt/cluster/${program}.cjs "$@"
 `
@@ -255,3 +297,6 @@ const renderConfiguration = (identity: MachineIdentity, more: readonly string[])
 /** What a unit may want to know of its machine: the units in examples/ read it by EnvironmentFile=. */
 const machineEnvironment = (identity: MachineIdentity): string =>
   `CLUSTER_ADDRESS=${identity.address}\nCLUSTER_STORE=${storeUrl}\n`
+
+const joinedEnvironment = ({ address }: MachineIdentity): string =>
+  `CLUSTER_ADDRESS=${address}\nCLUSTER_STORE=https://${address}:2379\nCLUSTER_TRUST=${trustFolder}\n`

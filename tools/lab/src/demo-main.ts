@@ -1,6 +1,6 @@
 /**
  * The demonstration on real machines: wiring only. `--exit` pulls a plug and ends; without it the cluster stays up until
- * Ctrl-C. `--etcd` takes Debian's etcd for its store instead of ours.
+ * Ctrl-C. `--etcd` takes Debian's etcd for its store instead of ours, without certificates.
  */
 import { once } from 'node:events'
 import { exitCodes, ioOf, isInterruption, printError } from '@cluster/cli'
@@ -23,7 +23,8 @@ async function run(): Promise<number> {
   const names = labNames(process.env, 'demo')
   let isComplete = false
   try {
-    const store = process.argv.includes('--etcd') ? 'etcd-v2' : storeKind(process.env)
+    const asked = process.env['CLUSTER_LAB_STORE'] ? storeKind(process.env) : undefined
+    const store = process.argv.includes('--etcd') ? 'etcd-v2' : asked
     await demonstrate({ names, programs, io, signal: interrupted.signal, cutsPower, store })
     isComplete = true
     if (cutsPower) return exitCodes.done

@@ -5,6 +5,7 @@ import type { Lab } from './lab.ts'
 import { monotonicMs } from './machine.ts'
 import type { LabNames } from './names.ts'
 import { streamProgress } from './progress.ts'
+import { leavesOf, type StoredKey } from './store-keys.ts'
 import type { StoreKind } from './store-program.ts'
 import { activeOn, unitOn } from './unit-on-machine.ts'
 import { until } from './until.ts'
@@ -14,7 +15,8 @@ export type LabDemoOptions = DemoOptions & {
   readonly programs: Programs
   /** Ends by pulling a plug instead of staying up. */
   readonly cutsPower: boolean
-  readonly store: StoreKind
+  /** Undefined: the machines keep it together, and join by a token. */
+  readonly store: StoreKind | undefined
 }
 
 /** A machine of the lab; `name` is its host name, `label` what the lab calls it. */
@@ -27,14 +29,21 @@ export async function demonstrate(options: LabDemoOptions): Promise<void> {
   io.stdout.write('\n')
   const lab = await bringUpCluster(
     names,
-    { machines: 3, programs, environment: io.env, ownerPid: process.pid, store },
+    {
+      machines: 3,
+      programs,
+      environment: io.env,
+      ownerPid: process.pid,
+      store,
+      joined: store === undefined ? 3 : undefined,
+    },
     streamProgress(process.stdout, '  '),
     signal,
   )
-  await tellStory(labStage(lab, signal), { io, signal, losesMachine: cutsPower })
+  await tellStory(labStage(lab, store, signal), { io, signal, losesMachine: cutsPower })
 }
 
-function labStage(lab: Lab, signal: AbortSignal): DemoStage<LabMachine> {
+function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): DemoStage<LabMachine> {
   const machines = lab.machines.map(({ name, hostname, address }) => ({ label: name, name: hostname, address }))
   const [first] = machines
   const fleetctl: DemoStage<LabMachine>['fleetctl'] = (args, { label }) =>
@@ -54,8 +63,12 @@ function labStage(lab: Lab, signal: AbortSignal): DemoStage<LabMachine> {
     },
     nowMs: monotonicMs,
     becameActiveMs: async (unit, { label }) => (await unitOn(lab, label, unit)).activeSinceMs,
-    valuesBelow: async (directory) =>
-      new Map((await lab.keys.list(directory)).map(({ key, value }) => [key.replace(/.*\//, ''), value] as const)),
+    valuesBelow: async (directory) => {
+      const found = await (store === undefined
+        ? listAsMachine(lab, await asked(), directory)
+        : lab.keys.list(directory))
+      return new Map(found.map(({ key, value }) => [key.replace(/.*\//, ''), value] as const))
+    },
     fetchText: async (url) => {
       const script = `fetch(${JSON.stringify(url)}).then((answer) => answer.text()).then((text) => process.stdout.write(text))`
       return lab.run(await asked(), ['node', '-e', script])
@@ -73,6 +86,15 @@ function labStage(lab: Lab, signal: AbortSignal): DemoStage<LabMachine> {
     },
     words: { lost: (name) => `Power cut on ${name}`, figure: 'power cut', event: 'the power cut' },
   }
+}
+
+/** Only machines reach a store with certificates. */
+async function listAsMachine(lab: Lab, machine: string, directory: string): Promise<readonly StoredKey[]> {
+  const get = `
+    const [ca, cert, key] = ['ca.crt', 'machine.crt', 'machine.key'].map((name) => require('fs').readFileSync(name))
+    require('https').get(process.argv[1], { ca, cert, key }, (answer) => answer.pipe(process.stdout))`
+  const script = '. /etc/cluster.env && cd "$CLUSTER_TRUST" && node -e "$0" "$CLUSTER_STORE/v2/keys$1?sorted=true"'
+  return leavesOf(JSON.parse(await lab.run(machine, ['sh', '-c', script, get, directory])).node)
 }
 
 /** What to do with a cluster that stays up. */

@@ -68,7 +68,8 @@ function keysByV2(socket: string): StoreKeys {
 const field = (value: unknown, name: string): unknown =>
   typeof value === 'object' && value !== null ? Object.entries(value).find(([one]) => one === name)?.[1] : undefined
 
-function leavesOf(node: unknown): StoredKey[] {
+/** The keys in a `node` of the v2 API. */
+export function leavesOf(node: unknown): StoredKey[] {
   const nodes = field(node, 'nodes')
   if (Array.isArray(nodes)) return nodes.flatMap(leavesOf)
   const [key, value, ttl] = [field(node, 'key'), field(node, 'value'), field(node, 'ttl')]

@@ -1,0 +1,180 @@
+/**
+ * The life of a cluster whose machines have joined by a token, with the blocks `cluster:` of docs/operating.md.
+ * m1 has the authority, m2 and m3 keep the store with it, and m4 begins as a stranger.
+ */
+import { readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { bringUpCluster, fleetSocket, listedMachines, waitForFleet } from '../src/cluster.ts'
+import { type Lab, takeDown } from '../src/lab.ts'
+import { labNames } from '../src/names.ts'
+import { streamProgress } from '../src/progress.ts'
+import { programs } from '../src/repository.ts'
+import { activeOn, unitOn } from '../src/unit-on-machine.ts'
+import { unixRequest } from '../src/unix-http.ts'
+
+const lifeSeconds = 30
+const runSeconds = Number(process.env['CLUSTER_TRUST_SECONDS'] || 300)
+const names = labNames(process.env, 'trust')
+const progress = streamProgress(process.stderr)
+const members = ['m1', 'm2', 'm3']
+const all = [...members, 'm4']
+const trust = '/var/lib/fleet/trust'
+
+let lab: Lab
+beforeAll(async () => {
+  const options = { machines: 4, joined: 3, programs, environment: process.env, ownerPid: process.pid }
+  lab = await bringUpCluster(names, { ...options, configuration: [`certificate_life = "${lifeSeconds}s"`] }, progress)
+})
+afterAll(() => takeDown(names, progress))
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () => {
+    for (const machine of all) console.error(`${machine}:\n${(await journalOf(machine).catch(String)).slice(-3000)}`)
+  }),
+)
+
+const addressOf = (machine: string): string => lab.machines.find(({ name }) => name === machine)?.address ?? ''
+const idOf = (machine: string): string => lab.machines.find(({ name }) => name === machine)?.machineId ?? ''
+const fileOf = (machine: string, name: string): string =>
+  readFileSync(lab.pathInto(machine, `${trust}/${name}`), 'utf8')
+const journalOf = (machine: string): Promise<string> => lab.run(machine, ['journalctl', '-u', 'fleetd', '-o', 'cat'])
+const type = (machine: string, script: string, environment: Record<string, string> = {}): Promise<string> =>
+  lab.run(machine, ['bash', '-euo', 'pipefail', '-c', script], { environment, timeoutMs: 300_000 })
+
+const unused = new Set([...blocksOf('operating.md').keys()].filter((mark) => mark.startsWith('cluster:')))
+function procedure(name: string): string {
+  unused.delete(`cluster:${name}`)
+  return blocksOf('operating.md').get(`cluster:${name}`) ?? expect.unreachable(`there is no block cluster:${name}`)
+}
+
+/** Node's own client, which believes every server: the status for each `METHOD URL`, or 0 if the connection is cut. */
+const knocking = `
+const [folder, ...requests] = process.argv.slice(1)
+const file = (name) => folder && require('fs').readFileSync(folder + '/machine.' + name)
+const knock = ([method, url]) => new Promise((settle) => require(url.split(':')[0])
+  .request(url, { method, cert: file('crt'), key: file('key'), rejectUnauthorized: false, agent: false })
+  .on('response', (answer) => settle(answer.resume().statusCode)).on('error', () => settle(0)).end())
+Promise.all(requests.map((one) => knock(one.split(' ')))).then((found) => console.log(JSON.stringify(found)))`
+const knock = async (from: string, folder: string, requests: readonly string[]): Promise<unknown> =>
+  JSON.parse(await lab.run(from, ['node', '-e', knocking, folder, ...requests]))
+const doorsOf = (machines: readonly string[], scheme = 'https'): readonly string[] =>
+  machines.flatMap((one) =>
+    ['2379/v2/members', '2380/members'].map((door) => `GET ${scheme}://${addressOf(one)}:${door}`),
+  )
+
+/** Meanwhile all machines read, and those with the store write. No request may fail, and no connection may break. */
+async function undisturbed(work: () => Promise<unknown>): Promise<void> {
+  const troubles = async () =>
+    (await Promise.all(all.map(journalOf))).map((text) => text.match(/.*(expired|is not reached).*/g))
+  const lives = () => Promise.all(all.map(async (one) => (await unitOn(lab, one, 'fleetd.service')).invocationId))
+  const before = [await troubles(), await lives()]
+  const failures: string[] = []
+  let [count, isOver] = [0, false]
+  const asking = all.map(async (machine) => {
+    const socket = lab.pathInto(machine, fleetSocket)
+    for (; !isOver; await delay(200)) {
+      const body = JSON.stringify([{ op: 'add', path: `/${idOf(machine)}/metadata/n`, value: { value: `${count}` } }])
+      for (const request of members.includes(machine) ? [{ method: 'PATCH', body }, {}] : [{}]) {
+        const asked = unixRequest(socket, { path: '/fleet/v1/machines', ...request })
+        const { status, text } = await asked.catch((error: unknown) => ({ status: 0, text: String(error) }))
+        const isWell = status === 204 || (status === 200 && JSON.parse(text).machines.length === all.length)
+        if (!isWell) failures.push(`${machine}: ${status} ${text}`)
+        count += 1
+      }
+    }
+  })
+  await work().finally(() => {
+    isOver = true
+  })
+  await Promise.all(asking)
+  progress.done(`${count} requests, ${failures.length} failed`)
+  expect([failures.slice(0, 10), await troubles(), await lives()]).toEqual([[], ...before])
+}
+
+it('gives a machine without a token nothing: in clear, without a certificate, or with one of its own', async () => {
+  await type('m4', `fleetctl cluster init ${addressOf('m4')} --config /tmp/own.conf --dir /tmp/own`)
+  const doors = [...doorsOf(members), ...doorsOf(members, 'http')]
+  const joins = `https://${addressOf('m1')}:2381`
+  for (const folder of ['', '/tmp/own/trust'])
+    expect(await knock('m4', folder, [...doors, `GET ${joins}/v2/keys`])).toEqual([...doors.map(() => 0), 404])
+  const guessed = (await type('m1', procedure('token'))).replace(/[\w-]{43}'/, `${'A'.repeat(43)}'`)
+  await expect(type('m4', guessed)).rejects.toThrow('the token is not of this cluster')
+})
+
+it('runs with certificates of half a minute, and no request fails', async () => {
+  await type('m4', await type('m1', procedure('token')))
+  await waitForFleet(lab)
+  await undisturbed(() => delay(runSeconds * 1000))
+  for (const machine of all) {
+    const renewals = (await journalOf(machine)).match(/this machine was renewed/g) ?? []
+    expect(renewals.length).toBeGreaterThanOrEqual(Math.floor(runSeconds / lifeSeconds))
+  }
+})
+
+it('gets a new authority, and no request fails', async () => {
+  const [old, line] = [fileOf('m1', 'ca.crt'), await type('m1', procedure('token'))]
+  await undisturbed(async () => {
+    const said = await type('m1', procedure('rotate'))
+    expect(said.match(/[0-9a-f]{32}/g)?.sort()).toEqual(all.map(idOf))
+    await expect.poll(() => all.map((machine) => fileOf(machine, 'ca.crt')).join()).not.toContain(old)
+    const certificate = fileOf('m4', 'machine.crt')
+    await expect.poll(() => fileOf('m4', 'machine.crt')).not.toBe(certificate)
+  })
+  await expect(type('m4', line)).rejects.toThrow('is not the cluster of this token')
+})
+
+it('gives the certificate of an agent no way to rule the others', async () => {
+  const [store, registry] = [`https://${addressOf('m1')}:2379/v2`, 'keys/_coreos.com/fleet']
+  const expected = {
+    [`GET ${store}/${registry}/machines`]: 200,
+    [`PUT ${store}/${registry}/job/evil.service/object`]: 401,
+    [`DELETE ${store}/${registry}/machines/${idOf('m2')}/object`]: 401,
+    [`PUT ${store}/${registry}/lease/engine-leader`]: 401,
+    [`DELETE ${store}/${registry}-trust/news/revoked`]: 401,
+    [`GET ${store}/keys/?recursive=true`]: 401,
+    [`POST ${store}/members`]: 401,
+    [`GET https://${addressOf('m1')}:2380/members`]: 0,
+  }
+  expect(await knock('m4', trust, Object.keys(expected))).toEqual(Object.values(expected))
+})
+
+it('takes back machines that were off until their certificates had expired', async () => {
+  for (const machine of all) await lab.kill(machine)
+  await delay(lifeSeconds * 1000)
+  // A boot is not over until the store has its majority.
+  const booted = Promise.allSettled(all.map((machine) => lab.boot(machine)))
+  await expect.poll(() => journalOf('m1')).toMatch(/machines can join.*this machine was renewed/s)
+  for (const machine of all.slice(1)) {
+    await expect.poll(() => journalOf(machine)).toMatch(/has expired.*fleetctl token create/)
+    const line = await type('m1', procedure(members.includes(machine) ? 'token-store' : 'token'))
+    expect(await type(machine, line)).toContain('This machine has a new certificate')
+  }
+  await booted
+  await waitForFleet(lab)
+})
+
+it('shuts a stolen machine out, and moves its units', async () => {
+  const others = all.filter((machine) => machine !== 'm3').map(addressOf)
+  await type('m1', `for m in ${others.join(' ')}; do fleetctl cordon $m; done`)
+  await type('m1', `fleetctl start /opt/cluster/examples/hello.service; fleetctl uncordon ${addressOf('m4')}`)
+  await expect.poll(() => activeOn(lab, 'hello.service')).toEqual(['m3'])
+  // A fresh certificate: it is not its end that shuts the machine out.
+  const certificate = fileOf('m3', 'machine.crt')
+  await expect.poll(() => fileOf('m3', 'machine.crt')).not.toBe(certificate)
+  const doors = doorsOf(['m1', 'm2'])
+  expect(await knock('m3', trust, doors)).toEqual(doors.map(() => 200))
+
+  const typedMs = performance.now()
+  const said = type('m1', procedure('revoke'), { MACHINE: addressOf('m3') })
+  await expect.poll(() => knock('m3', trust, doors)).toEqual(doors.map(() => 0))
+  progress.done(
+    `all ports refuse it ${((performance.now() - typedMs) / 1000).toFixed(1)} s after the command was typed`,
+  )
+  expect(await said).toBe(`${idOf('m3')} is shut out.\n`)
+  await expect.poll(() => journalOf('m2')).toContain('revoked client certificate')
+  await expect.poll(() => activeOn(lab, 'hello.service')).toContain('m4')
+  expect(await listedMachines(lab, 'm2')).not.toContain(idOf('m3'))
+})
+
+it('the guide has no block that is not typed here', () => expect([...unused]).toEqual([]))
