@@ -88,6 +88,8 @@ module.exports = {
           tests,
           '^libs/replica/src/(threads/|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          // The data directory, for findRole and openProxy.
+          '^libs/kv-server/src/discovery/notes\\.ts$',
         ],
       },
       to: {

@@ -2,7 +2,6 @@
  * What a process becomes at its start: a member or a proxy, and of which cluster. What its data directory says wins over
  * its settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
  */
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createHttpClient, type TlsOptions, throughWebProxy } from '@cluster/http'
 import { type Logger, silentLogger } from '@cluster/prelude'
@@ -12,7 +11,7 @@ import { KvServerError } from '../errors.ts'
 import { findCluster } from '../join-cluster.ts'
 import { discoverBySrv, ownSrvUrl, systemDns } from './by-srv.ts'
 import { type Discovered, discoverByToken, discoveryFailed } from './by-token.ts'
-import { readNote, writeNote } from './notes.ts'
+import { hasLog, hasProxyFolder, readNote, writeNote } from './notes.ts'
 
 /** Who knows the members. */
 export type ClusterSource =
@@ -46,9 +45,6 @@ export type FoundRole =
   | { readonly kind: 'member'; readonly member: Partial<MemberSettings> }
   /** For `openProxy`. */
   | { readonly kind: 'proxy'; readonly peerUrls: readonly string[] }
-
-/** Whether a member has run on this data directory. */
-export const hasLog = (directory: string): boolean => existsSync(join(directory, 'log'))
 
 /** @throws KvServerError `kv-server/data-directory`, `kv-server/discovery-failed`, and as `findCluster` */
 export async function findRole(options: RoleOptions): Promise<FoundRole> {
@@ -85,7 +81,7 @@ export async function findRole(options: RoleOptions): Promise<FoundRole> {
 const tokenOf = (source: ClusterSource) => (source.kind === 'token' ? { clusterToken: source.url } : {})
 
 function memberAgain({ directory, peerUrls, source, intent, log = silentLogger }: RoleOptions): FoundRole {
-  if (existsSync(join(directory, 'proxy'))) {
+  if (hasProxyFolder(directory)) {
     throw new KvServerError('kv-server/data-directory', 'invalid datadir. Both member and proxy directories exist.', {
       hint: `to start the member, delete ${join(directory, 'proxy')}`,
     })

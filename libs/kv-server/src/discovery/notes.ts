@@ -13,6 +13,11 @@ type Notes = {
   }
 }
 
+/** Whether a member has run on this data directory. */
+export const hasLog = (directory: string): boolean => existsSync(join(directory, 'log'))
+
+export const hasProxyFolder = (directory: string): boolean => existsSync(join(directory, 'proxy'))
+
 /** Undefined: there is none. @throws KvServerError `kv-server/data-directory` */
 export function readNote<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
   const path = join(directory, name)
