@@ -4,7 +4,7 @@ import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@clu
 import { byteStringOf, isClusterError, textOf } from '@cluster/prelude'
 import { WalError } from '@cluster/wal'
 import type { ListedMember } from './member-states.ts'
-import { memberIdOf, readMembers } from './membership.ts'
+import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
 import type { Replica } from './replica/replica.ts'
 import { openServer, type Server, type ServerOptions } from './server.ts'
 
@@ -84,7 +84,12 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
     })),
   add: async (urls) => {
     const peerUrls = urls.map(byteStringOf)
-    const id = memberIdOf(peerUrls, { clusterToken: '', addedSeconds: Math.floor(replica.nowMs() / 1000) })
+    const idAt = (addedSeconds: number): string => {
+      const made = memberIdOf(peerUrls, { clusterToken: '', addedSeconds })
+      // Added, removed and added again within one second.
+      return isRemovedMember(replica.store, made) ? idAt(addedSeconds + 1) : made
+    }
+    const id = idAt(Math.floor(replica.nowMs() / 1000))
     await replica.changeMembers({ kind: 'add', id, peerUrls })
   },
   remove: (id) => replica.changeMembers({ kind: 'remove', id }),

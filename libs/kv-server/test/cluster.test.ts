@@ -260,6 +260,26 @@ describe('three members', () => {
     await settle(Promise.all(again.map((member) => member.close(20))))
   })
 
+  it('remove a leader that has just died, and make changes that are asked for at once, each of them once', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const [dead, left] = [leader.status.memberId, members.filter((member) => member !== leader)]
+    const before = leader.store.index
+    network.passes = ({ from, to }) => from !== dead && to !== dead
+    const changes = left.flatMap((member) => [
+      member.changeMembers({ kind: 'remove', id: dead }),
+      member.changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'] }),
+    ])
+    await settle(Promise.all(changes))
+    await pass(1000)
+    for (const { members: now, store } of left) {
+      expect(now).toEqual([...ids, 'd4'].filter((id) => id !== dead))
+      expect([store.index - before, store.stats.createFail]).toEqual([3, 0])
+    }
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('take in a new member that loses its power between its first snapshot and its first entry', async () => {
     const { disks, network, settle, start, until } = createCluster()
     const members = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))

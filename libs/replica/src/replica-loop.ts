@@ -5,7 +5,6 @@
 import { assert, type Clock, describeError, type Logger, type Meter } from '@cluster/prelude'
 import {
   type Configuration,
-  type ConfigurationChange,
   changeConfiguration,
   decodeChange,
   emptyConfiguration,
@@ -99,7 +98,7 @@ export interface RunningReplica<Command, Outcome> extends ReplicaPort<Command, O
 const sliceMs = 4
 const figuresMs = 1000
 const retryMs = 10
-const changeRetryMs = 100
+const changeRetryMs = 250
 const removedAfterMs = 1000
 /** For the hash of a member that ends because of it: the others shall name that member, too. */
 const lastWordsMs = 100
@@ -382,9 +381,6 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#tellTime()
         this.#onStarted(this)
         return
-      case recordKind.changeRefused:
-        this.#changeLater(decodeText<ConfigurationChange>(committed.content()))
-        return
       case recordKind.excluded:
         throw decodeText<Exclusion>(committed.content()) === 'removed' ? wasRemoved() : this.#lostLog()
       case recordKind.findings:
@@ -530,15 +526,22 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       }
       const cancel = timers.after(proposalTimeoutMs, () => settle('timeout'))
       this.#changes.set(ticket, settle)
-      this.#tell(recordKind.change, encodeText(toConfigurationChange({ ticket, change })))
+      this.#askFor(ticket, change)
     })
   }
 
-  /** Another change is not in force yet: this one waits for it. */
-  #changeLater(change: ConfigurationChange): void {
-    this.#options.timers.after(changeRetryMs, () => {
-      const ticket = ticketedChangeOf(change)?.ticket
-      if (ticket !== undefined && this.#changes.has(ticket)) this.#tell(recordKind.change, encodeText(change))
+  /** Again and again: the leader may be dead, or busy with another change. It ignores copies. */
+  #askFor(ticket: string, change: MembersChange): void {
+    const { roster, timers } = this.#options
+    this.#tell(recordKind.change, encodeText(toConfigurationChange({ ticket, change })))
+    timers.after(changeRetryMs, () => {
+      const settle = this.#changes.get(ticket)
+      if (settle === undefined) return
+      // Somebody else has asked for the same, or it came in a snapshot.
+      const isAdded = change.kind === 'add' && this.members.includes(change.id)
+      const isRemoved = change.kind === 'remove' && roster.read(this.status.clusterId).removed.includes(change.id)
+      if (isAdded || isRemoved) settle(undefined)
+      else this.#askFor(ticket, change)
     })
   }
 

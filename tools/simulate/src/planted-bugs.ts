@@ -422,8 +422,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'added-twice',
     about: 'an addition that comes twice is made twice',
     file: 'libs/replica/src/threads/consensus-part.ts',
-    find: ' && usedIds.has(member)',
-    replace: ' && false',
+    find: ' || !usedIds.has(asked.id)',
+    replace: ' || true',
   },
   {
     name: 'expired-locally',

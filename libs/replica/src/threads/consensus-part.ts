@@ -20,6 +20,7 @@ import {
 } from '@cluster/raft'
 import { nameOfKind } from '../entry.ts'
 import { foundingConfiguration } from '../founding.ts'
+import { ticketedChangeOf } from '../member-changes.ts'
 import { Blocks } from './blocks.ts'
 import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
@@ -378,12 +379,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         tellFindings(current)
         return
       }
-      case 'forward-proposal': {
-        // An addition that comes twice would take the vote from a member, or bring a removed one back.
-        const changes = message.kind === 'configuration' ? decodeChange(message.data).changes : []
-        if (!changes.some(({ kind, member }) => kind === 'add-learner' && usedIds.has(member))) current.step(message)
+      case 'forward-proposal':
+        if (message.kind !== 'configuration' || !isMade(current, decodeChange(message.data))) current.step(message)
         return
-      }
       case 'alive':
         if (message.hash && others.includes(message.from))
           tellStore(recordKind.hash, encodeText([message.from, message.hash]))
@@ -424,6 +422,15 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     }
   }
 
+  /** An addition that comes twice would take the vote from a member, or bring a removed one back. */
+  const isMade = (current: Raft, change: ConfigurationChange): boolean => {
+    const asked = ticketedChangeOf(change)?.change
+    if (asked === undefined || !usedIds.has(asked.id)) return false
+    return (
+      asked.kind === 'add' || (asked.kind === 'remove' && !membersOf(current.status.configuration).includes(asked.id))
+    )
+  }
+
   const isStoreBehind = (): boolean => forStore.waitingBytes > storeBehindBytesMax
 
   // Snapshots between members: the stores send and take the parts, this part brings them across.
@@ -462,7 +469,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     switch (kind) {
       case recordKind.change: {
         const change = decodeText<ConfigurationChange>(proposals.content())
-        if (current.proposeChange(change).kind === 'refused') tellStore(recordKind.changeRefused, encodeText(change))
+        if (!isMade(current, change)) current.proposeChange(change)
         return
       }
       case recordKind.report: {

@@ -26,7 +26,6 @@ import type { RingReader, RingWriter } from './ring.ts'
  * | `snapshotStored` | store → consensus | text: a snapshot of the leader is durable |
  * | `clock` | store → consensus → other members' store | text: the store's time in ms, once a second |
  * | `change` | store → consensus | text: a membership change to be proposed |
- * | `changeRefused` | consensus → store | text: that change, which is not possible now |
  * | `excluded` | consensus → store | text: why this member cannot take part any more |
  * | `report` | store → consensus | text: problems and the latest hash, once a second |
  * | `findings` | consensus → store | text: what is wrong with disk, leader and other members |
@@ -51,7 +50,6 @@ export const recordKind = {
   install: 15,
   clock: 16,
   change: 17,
-  changeRefused: 18,
   excluded: 19,
   report: 30,
   findings: 31,
