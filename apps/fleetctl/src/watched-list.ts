@@ -3,8 +3,6 @@ import { exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetContext, RunCommand } from './context.ts'
 
 const lookAgainMs = 1000
-/** Takes everything off a terminal. */
-const clearScreen = '\u001b[H\u001b[2J\u001b[3J'
 
 /** Until somebody ends it. A fleetd that is away for a while ends nothing. */
 export async function watch(list: RunCommand, context: FleetContext, invocation: Invocation): Promise<number> {
@@ -26,8 +24,9 @@ export async function watch(list: RunCommand, context: FleetContext, invocation:
     }
     const text = written.stdout + written.stderr
     if (text !== shown) {
-      const gap = shown === undefined ? '' : '\n'
-      io.stdout.write(`${io.stdout.isTerminal ? clearScreen : gap}${written.stdout}`)
+      if (io.stdout.clear !== undefined) io.stdout.clear()
+      else if (shown !== undefined) io.stdout.write('\n')
+      io.stdout.write(written.stdout)
       io.stderr.write(written.stderr)
       shown = text
     }

@@ -39,8 +39,8 @@ describe('--watch', () => {
     expect(stdout).toBe('a.service\nwaiting.service\n\na.service\n')
   })
 
-  it('ends at once for a mistake in the command', async () => {
-    const { exit, stderr } = await fleetctlIn(await world(), ['list-units', '--watch', '--state', 'nosuch'])
+  it.each(['--state', '--fields'])('ends at once for a mistake in %s', async (flag) => {
+    const { exit, stderr } = await fleetctlIn(await world(), ['list-units', '--watch', flag, 'nosuch'])
     expect([exit, stderr]).toEqual([2, expect.stringContaining('nosuch')])
   })
 })

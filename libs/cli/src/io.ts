@@ -12,6 +12,8 @@ export type Sink = {
    * but line ends, tabs and our own colours; anybody else gets the text as it is.
    */
   readonly write: (text: string) => void
+  /** Empties the screen, which no text can do; absent when this is no terminal. */
+  readonly clear?: (() => void) | undefined
   readonly isTerminal: boolean
   /** Width in characters; absent when this is no terminal. */
   readonly columns?: number | undefined
@@ -72,6 +74,7 @@ function sinkOf(stream: OutputStream, onReaderGone: () => void): Sink {
     write: (text) => {
       if (!readerIsGone) stream.write(isTerminal ? terminalText(text) : text)
     },
+    clear: isTerminal ? () => void stream.write('\u001b[H\u001b[2J') : undefined,
     isTerminal,
     columns: stream.columns,
   }

@@ -6,7 +6,7 @@ import { findMachine, hostNames } from '../arguments/machine-argument.ts'
 import { isPattern } from '../arguments/names.ts'
 import type { RunCommand } from '../context.ts'
 import { failureOf } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut } from '../print/fields.ts'
+import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
 import { machineIdCell, machinesById, metadataCell } from '../print/machine-cell.ts'
 
 const columnsFor = (full: boolean): readonly Column<FleetMachine>[] => [
@@ -20,10 +20,7 @@ const columnsFor = (full: boolean): readonly Column<FleetMachine>[] => [
 export const run: RunCommand = async ({ io, fleet, signal }, { args, flags }) => {
   const known = columnsFor(flags.boolean('full'))
   const columns = chooseColumns(flags.text('fields'), known)
-  if (!columns.ok) {
-    io.stderr.write(`${columns.error}\n`)
-    return 1
-  }
+  if (!columns.ok) return refuseFields(io, flags, columns.error)
   try {
     const all = await fleet.listMachines(signal)
     const { machines, complaints } = chooseMachines(all, args, flags.text('metadata'))

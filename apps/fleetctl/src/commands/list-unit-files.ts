@@ -7,7 +7,7 @@ import { hashOptions, shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
 import type { RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut } from '../print/fields.ts'
+import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
 import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 
 type Row = {
@@ -44,10 +44,7 @@ export const run: RunCommand = async (context, invocation) => {
   const full = flags.boolean('full')
   const fields = flags.text('fields')
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
-  if (!checked.ok) {
-    io.stderr.write(`${checked.error}\n`)
-    return 1
-  }
+  if (!checked.ok) return refuseFields(io, flags, checked.error)
   if (checked.value.some(({ name }) => name === 'tmachine')) {
     io.stderr.write('WARNING: The "tmachine" field is deprecated. Use "target" instead\n')
   }

@@ -5,7 +5,7 @@ import { shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut } from '../print/fields.ts'
+import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
 import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 import { reasonLines } from '../print/unit-reason.ts'
 import { systemdStates } from '../systemd-states.ts'
@@ -26,10 +26,7 @@ export const run: RunCommand = async (context, invocation) => {
   const full = flags.boolean('full')
   const fields = flags.text('fields')
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
-  if (!checked.ok) {
-    io.stderr.write(`${checked.error}\n`)
-    return 1
-  }
+  if (!checked.ok) return refuseFields(io, flags, checked.error)
   try {
     const [all, listed] = await Promise.all([fleet.listStates({}, signal), fleet.listMachines(signal)])
     const machines = machinesById(listed)

@@ -1,4 +1,5 @@
 /** `--fields`: which columns a list prints. Source: docs/rules/fleet.md §10.3. */
+import { exitCodes, type FlagValues, type Io } from '@cluster/cli'
 import { err, ok, type Result } from '@cluster/prelude'
 
 export type Column<Row> = {
@@ -19,6 +20,12 @@ export function chooseColumns<Row>(
     chosen.push(column)
   }
   return ok(chosen)
+}
+
+/** Gives the original's exit code; with `--watch`, which outlasts failures, that of wrong usage. */
+export function refuseFields({ stderr }: Io, flags: FlagValues, why: string): number {
+  stderr.write(`${why}\n`)
+  return flags.boolean('watch') ? exitCodes.usage : exitCodes.failed
 }
 
 /** Heading and cells of the rows. */
