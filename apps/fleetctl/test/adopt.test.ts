@@ -38,7 +38,7 @@ describe('fleetctl adopt', () => {
     )
   })
 
-  it('shows later what was changed by hand', async () => {
+  it.each(['web', '--all'])('%s shows later what was changed by hand', async (word) => {
     const world = worldWith(own('web.service'))
     await fleetctlIn(world, ['adopt', '--yes', 'web.service'])
     expect(await fleetctlIn(world, ['adopt', 'web'])).toMatchObject({
@@ -48,7 +48,7 @@ describe('fleetctl adopt', () => {
     const [unit] = world.ownUnits
     const dropIn = { path: '/etc/systemd/system/web.service.d/x.conf', text: '[Service]\nNice=5\n' }
     world.ownUnits.splice(0, 1, { ...own('web.service'), files: [...(unit?.files ?? []), dropIn] })
-    const { exit, stdout } = await fleetctlIn(world, ['adopt', 'web'])
+    const { exit, stdout } = await fleetctlIn(world, ['adopt', word])
     expect([exit, stdout]).toEqual([
       1,
       'web.service differs here, by /run/systemd/system/web.service /etc/systemd/system/web.service.d/x.conf:\n' +
@@ -58,7 +58,17 @@ describe('fleetctl adopt', () => {
 
   it.each([
     ['a unit that does not run', own('web.service', { activeState: 'inactive' }), 'it does not run'],
-    ['a unit that there is not', own('web.service', { files: [] }), 'systemd has no such unit'],
+    [
+      'a unit that there is not',
+      own('web.service', { files: [], activeState: 'inactive' }),
+      'systemd has no such unit',
+    ],
+    ['a unit whose file was removed', own('web.service', { files: [] }), 'its file is gone'],
+    [
+      'a private file',
+      own('web.service', { files: [{ path: '/etc/systemd/system/web.service', text: '', isPrivate: true }] }),
+      'move its secrets',
+    ],
     ['what the cluster needs', own('fleetd.service'), 'the cluster itself needs it'],
     [
       "a package's unit",
@@ -70,9 +80,12 @@ describe('fleetctl adopt', () => {
     expect([exit, stderr]).toEqual([1, expect.stringContaining(why)])
   })
 
-  it('--all takes what can be taken, and passes over the rest', async () => {
+  it('--all takes what can be taken, and names what it leaves out', async () => {
     const world = worldWith(own('web.service'), own('fleetd.service'), own('db.service'))
-    expect((await fleetctlIn(world, ['adopt', '--all', '--yes'])).exit).toBe(0)
+    expect(await fleetctlIn(world, ['adopt', '--all', '--yes'])).toMatchObject({
+      exit: 0,
+      stderr: 'fleetd.service is left out: the cluster itself needs it\n',
+    })
     expect([...world.cluster.units.keys()].sort()).toEqual(['db.service', 'web.service'])
   })
 

@@ -32,6 +32,10 @@ export const run: RunCommand = async (context, { args, flags }) => {
       return exitCodes.failed
     }
     const found = await host.readOwnUnits(unitArguments(args).map(({ name }) => name))
+    if (found.length === 0 && !isAll) {
+      io.stderr.write(`No unit of this computer has a name like ${args.join(' or ')}\n`)
+      return exitCodes.failed
+    }
     const inCluster = await findUnits(
       fleet,
       found.map(({ name }) => name),
@@ -42,7 +46,10 @@ export const run: RunCommand = async (context, { args, flags }) => {
     for (const own of found) {
       const known = inCluster.get(own.name)
       if (known !== undefined) {
-        if (!isAll && printDrift(context, own, known.options)) exitCode = exitCodes.failed
+        const drift = driftOf(own, known.options)
+        if (drift !== undefined) exitCode = exitCodes.failed
+        if (drift !== undefined || !isAll)
+          io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
         continue
       }
       const checked = candidateOf(own, here.id)
@@ -50,11 +57,11 @@ export const run: RunCommand = async (context, { args, flags }) => {
       else if (!isAll) {
         io.stderr.write(`${own.name} cannot be taken over: ${checked}\n`)
         exitCode = exitCodes.failed
-      }
+      } else if (own.files[0]?.path.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
     }
     if (candidates.length === 0) {
       if (isAll)
-        io.stderr.write('No service here runs from a file in /etc/systemd/system that the cluster does not have\n')
+        io.stderr.write('Nothing to take over: --all takes running services whose files are in /etc/systemd/system\n')
       return exitCode
     }
     for (const { own } of candidates) {
@@ -82,12 +89,16 @@ const asProcess = ({ mainPid }: OwnUnit): string => (mainPid === 0 ? '' : ` as p
 function candidateOf(own: OwnUnit, machineId: string): Candidate | string {
   const { name, files, activeState } = own
   const [file] = files
-  if (file === undefined) return 'systemd has no such unit'
+  if (file === undefined) return activeState === 'active' ? 'its file is gone' : 'systemd has no such unit'
   if (neededByFleet.test(name)) return 'the cluster itself needs it'
   if (activeState !== 'active') return `it does not run; to hand it to the cluster: fleetctl start ${file.path}`
   if (isTemplate(name) || !file.path.endsWith(`/${name}`)) return `its file is ${file.path}, which other units share`
   if (!files.every(({ path }) => path.startsWith('/etc/systemd/system/'))) {
     return `${files.find(({ path }) => !path.startsWith('/etc/systemd/system/'))?.path} belongs to a package, or to another program`
+  }
+  const secret = files.find(({ isPrivate }) => isPrivate)?.path
+  if (secret !== undefined) {
+    return `${secret} is private, and units of a cluster are not; move its secrets to an EnvironmentFile=, then: chmod o+r ${secret}`
   }
   const checked = checkUnit(name, [...files, { path: 'adopt', text: `[X-Fleet]\nMachineID=${machineId}\n` }])
   if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
@@ -119,21 +130,25 @@ async function adopt(context: FleetContext, { own, options }: Candidate, directo
   }
 }
 
-/** Prints how a unit here differs from the cluster's; gives whether it does. */
-function printDrift({ io }: FleetContext, { name, files }: OwnUnit, options: readonly UnitOption[]): boolean {
+/** How a unit here differs from the cluster's, in words that follow its name; `undefined` if it does not. */
+function driftOf({ name, files }: OwnUnit, options: readonly UnitOption[]): string | undefined {
+  if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
+  const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`
   const checked = checkUnit(name, files)
-  const [here, there] = [checked.ok ? linesOf(checked.value.options) : [], linesOf(options)]
+  if (!checked.ok) return `${heading}\n  ${problemText(checked.error)}`
+  const [here, there] = [linesOf(checked.value.options), linesOf(options)]
   const differences = [
-    ...here.filter((line) => !there.includes(line)).map((line) => `  only here: ${line}`),
-    ...there.filter((line) => !here.includes(line)).map((line) => `  only in the cluster: ${line}`),
+    ...beyond(here, there).map((line) => `  only here: ${line}`),
+    ...beyond(there, here).map((line) => `  only in the cluster: ${line}`),
   ]
-  if (differences.length === 0) {
-    io.stdout.write(`${name} is in the cluster, and the same here\n`)
-    return false
-  }
-  const places = files.map(({ path }) => path).join(' ')
-  io.stdout.write([`${name} differs here, by ${places}:`, ...differences].map((line) => `${line}\n`).join(''))
-  return true
+  return differences.length === 0 ? undefined : [heading, ...differences].join('\n')
+}
+
+/** A repeated line counts each time: a command that is there twice runs twice. */
+function beyond(lines: readonly string[], others: readonly string[]): readonly string[] {
+  const left = [...lines]
+  for (const line of others) if (left.includes(line)) left.splice(left.indexOf(line), 1)
+  return left
 }
 
 const linesOf = (options: readonly UnitOption[]): readonly string[] =>

@@ -1,17 +1,23 @@
 /** Units of this computer that the cluster does not have: what systemd says of them, and how fleetd gets their files. */
 import { execFile } from 'node:child_process'
-import { cp, readFile, rm, symlink } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { makeFolder, replaceFile } from '@cluster/daemon/system'
 import { ClusterError } from '@cluster/prelude'
 import { withContainerGuard, withoutGuards } from '@cluster/unit-manager'
 
-export type OwnFile = { readonly path: string; readonly text: string }
+export type OwnFile = {
+  readonly path: string
+  readonly text: string
+  /** Whether some users of the machine may not read it. */
+  readonly isPrivate?: boolean
+}
 
 export type OwnUnit = {
   readonly name: string
-  /** The unit file first, then its drop-ins; empty when systemd has none of that name. */
+  /** The unit file first, then the drop-ins of this unit alone; empty when there is no file. */
   readonly files: readonly OwnFile[]
   readonly activeState: string
   readonly mainPid: number
@@ -57,16 +63,18 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
     )
   return await Promise.all(
     units
-      .filter((unit) => names.length > 0 || unit.get('ActiveState') === 'active')
+      .filter((unit) => (names.length > 0 ? unit.has('Id') : unit.get('ActiveState') === 'active'))
       .map(async (unit) => {
-        const paths = [unit.get('FragmentPath') ?? '', ...(unit.get('DropInPaths') ?? '').split(' ')]
+        const [name, file] = [unit.get('Id') ?? '', unit.get('FragmentPath') ?? '']
+        // Drop-ins that other units share (service.d, web-.service.d) are the machine's, and go on to apply.
+        const dropIns = (unit.get('DropInPaths') ?? '').split(' ').filter((path) => path.includes(`/${name}.d/`))
+        // Until the next reload systemd names files that were removed.
+        const paths = existsSync(file) ? [file, ...dropIns.filter(existsSync)] : []
         return {
-          name: unit.get('Id') ?? '',
-          files: await Promise.all(
-            paths.filter((path) => path !== '').map(async (path) => ({ path, text: await readUnitFile(path) })),
-          ),
+          name,
+          files: await Promise.all(paths.map(readUnitFile)),
           activeState: unit.get('ActiveState') ?? '',
-          mainPid: Number(unit.get('MainPID')),
+          mainPid: Number(unit.get('MainPID') ?? 0),
           invocationId: unit.get('InvocationID') ?? '',
         }
       }),
@@ -74,8 +82,17 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
 }
 
 /** Without what fleetd adds on a machine. */
-const readUnitFile = async (path: string): Promise<string> =>
-  Buffer.from(withoutGuards(await readFile(path))).toString('utf8')
+const readUnitFile = async (path: string): Promise<OwnFile> => ({
+  path,
+  text: Buffer.from(withoutGuards(await readFile(path))).toString('utf8'),
+  isPrivate: ((await stat(path)).mode & 0o004) === 0,
+})
+
+/** Of a file or a link. `cp` refuses to replace a link by one with the same target. */
+async function copy(from: string, to: string): Promise<void> {
+  await cp(from, `${to}.new`, { recursive: true, verbatimSymlinks: true })
+  await rename(`${to}.new`, to)
+}
 
 /**
  * Puts fleetd's file of a unit in the place of the machine's own, which is kept elsewhere. What runs is not touched: to
@@ -85,14 +102,15 @@ const readUnitFile = async (path: string): Promise<string> =>
  * @throws OwnUnitError; then everything is as it was
  */
 export async function takeOver({ name, files, ...before }: OwnUnit, text: string, directory: string): Promise<void> {
-  const own = files.map(({ path }) => path).filter((path) => path.startsWith(`${ownFolder}/`))
+  // Its links into targets go too: fleetd starts it from now on. `systemctl disable` would also disable its Also= units.
+  const targets = (await readdir(ownFolder)).filter((folder) => /\.target\.(wants|requires)$/.test(folder))
+  const own = [...files.map(({ path }) => path), ...targets.map((folder) => join(ownFolder, folder, name))].filter(
+    (path) => path.startsWith(`${ownFolder}/`) && existsSync(path),
+  )
   const link = join('/run/systemd/system', name)
   const keptAs = (path: string): string => join(keptFolder, path.slice(ownFolder.length + 1))
   makeFolder(keptFolder, 0o700)
-  for (const path of own) await cp(path, keptAs(path), { recursive: true })
-  const fileState = await systemctl('show', '--property=UnitFileState', '--value', '--', name)
-  // Its links into targets go: from now on fleetd starts it.
-  await systemctl('disable', '--no-reload', '--', name)
+  for (const path of own) await copy(path, keptAs(path))
   try {
     await replaceFile(join(directory, name), withContainerGuard(name, text), 0o644)
     await symlink(join(directory, name), link)
@@ -103,10 +121,9 @@ export async function takeOver({ name, files, ...before }: OwnUnit, text: string
       throw new OwnUnitError('fleetctl/not-taken-over', `systemd does not go on with ${name}`)
     }
   } catch (error) {
-    for (const path of own) await cp(keptAs(path), path, { recursive: true })
+    for (const path of own) await copy(keptAs(path), path)
     await rm(link, { force: true })
     await rm(join(directory, name), { force: true })
-    if (fileState.trim() === 'enabled') await systemctl('enable', '--no-reload', '--', name)
     await systemctl('daemon-reload')
     throw error
   }
