@@ -13,6 +13,8 @@ export type Host = {
   readonly machineId: () => Promise<string | undefined>
   /** Home folder of the person. */
   readonly homeFolder: string
+  /** Whether stdin and stdout are both a terminal. */
+  readonly hasTerminal: () => Promise<boolean>
   /** Units of this computer's systemd by name; without names, all services that run. @throws OwnUnitError */
   readonly readOwnUnits: (names: readonly string[]) => Promise<readonly OwnUnit[]>
   /** Puts fleetd's file in the place of the unit's own, while it runs. @throws OwnUnitError */

@@ -54,6 +54,7 @@ const surroundings = (settings: FlagValues): Context => ({
   host: {
     machineId: async () => (await computer()).readMachineId(),
     homeFolder: homedir(),
+    hasTerminal: async () => (await computer()).hasTerminal(),
     readOwnUnits: async (names) => (await import('./machines/own-units.ts')).readOwnUnits(names),
     takeOver: async (...given) => (await import('./machines/own-units.ts')).takeOver(...given),
     makeFolderFor: async (path) => (await computer()).makeFolderFor(path),

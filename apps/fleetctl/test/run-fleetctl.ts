@@ -127,6 +127,7 @@ export async function fleetctlWith(
     host: {
       machineId: async () => world.machineId,
       homeFolder: '/home/core',
+      hasTerminal: async () => isTerminal,
       readOwnUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
       takeOver: async (unit, text) => {
         world.ownUnits.splice(world.ownUnits.indexOf(unit), 1, {

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest'
+import { tunnelPlace } from '../src/machines/ssh.ts'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { runningWorld, service } from './running-world.ts'
 
 const asks = [
-  ...['ssh', '-o', 'ConnectTimeout=10', '-o', 'StrictHostKeyChecking=ask'],
+  ...['ssh', '-T', '-o', 'ConnectTimeout=10', '-o', 'StrictHostKeyChecking=ask', '-o', 'HashKnownHosts=no'],
   ...['-o', 'UserKnownHostsFile="/home/core/.fleetctl/known_hosts" "/home/core/.ssh/known_hosts"'],
 ]
 
@@ -62,7 +63,7 @@ it('takes the flags of the original, and goes through the machine that --tunnel 
   await fleetctlIn(world, [...flags, 'ssh', '-A', '--ssh-port=2222', 'm2', 'true'])
   const unchecked = 'StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR'
   expect(world.programs.map((words) => words.join(' '))).toEqual([
-    `ssh -o ConnectTimeout=10 -o ${unchecked} ` +
+    `ssh -T -o ConnectTimeout=10 -o ${unchecked} ` +
       `-o ProxyCommand=ssh -W '[%h]:%p' -o ConnectTimeout=10 -o ${unchecked} -p 2022 -l root -- far.example.org ` +
       '-A -p 2222 -l root -- 10.77.0.12 true',
   ])
@@ -93,6 +94,13 @@ it.each([
   expect(await fleetctlIn(world, ['ssh', ...words])).toMatchObject({ exit: 1, stdout: '', stderr })
   expect(world.programs).toEqual([])
 })
+
+it.each([
+  ['far', 'far', 22],
+  ['far:2022', 'far', 2022],
+  ['fd00::12', 'fd00::12', 22],
+  ['[fd00::12]:2022', 'fd00::12', 2022],
+])('--tunnel=%s is %s, port %i', (tunnel, address, port) => expect(tunnelPlace(tunnel)).toEqual({ address, port }))
 
 it('tells a person which machines and units there are', async () => {
   const world = await runningWorld()

@@ -71,6 +71,7 @@ async function run(...argv: string[]) {
     files: filesIn(folder),
     host: {
       machineId: async () => ids[0],
+      hasTerminal: async () => false,
       readOwnUnits: async () => [],
       takeOver: async () => undefined,
       makeFolderFor: async () => undefined,

@@ -1,6 +1,6 @@
 /**
  * The commands of fleetctl 1.0 over the ways to a cluster: the socket, TCP, and tunnels through a real sshd.
- * fleetd gets its sockets from a socket unit meanwhile.
+ * fleetd gets its sockets from a socket unit meanwhile. What was recorded of ssh is played by the vector set `fleetctl-lab`.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { storeUrl } from '../src/names.ts'
@@ -28,8 +28,12 @@ beforeAll(async () => {
   const key = await sh('m1', 'cat ~/.ssh/id_ed25519.pub')
   for (const machine of machineNames) {
     // Keys of their own: the machines have one root file system.
-    const keys = 'rm -f /etc/ssh/ssh_host_*; ssh-keygen -q -A >/dev/null; mkdir -p /run/sshd ~/.ssh'
-    await sh(machine, `${keys}; cat >~/.ssh/authorized_keys; /usr/sbin/sshd`, key)
+    const keys = 'ssh-keygen -q -t ed25519 -N "" -f /run/host-key; mkdir -p /run/sshd ~/.ssh'
+    await sh(
+      machine,
+      `${keys}; cat >~/.ssh/authorized_keys; /usr/sbin/sshd -h /run/host-key -o KexAlgorithms=curve25519-sha256`,
+      key,
+    )
   }
   await sh('m1', 'cat >/run/systemd/system/fleetd.socket; systemctl daemon-reload; systemctl stop fleetd', socketUnit)
   await sh('m1', 'systemctl start fleetd.socket')
@@ -52,28 +56,32 @@ it('a request to its socket starts fleetd', async () => {
   expect((await lab().exec('m1', ['systemctl', 'is-active', 'fleetd'])).stdout.trim()).toBe('active')
 })
 
-describe('fleetctl ssh', () => {
-  it('runs a command on a machine, with its words and its exit code', async () => {
-    expect((await asked(`${anyHost} ssh node2 hostname`)).stdout).toBe('node2\n')
-    expect((await asked(`${anyHost} ssh node2 'echo "a  b"; exit 7'`)).code).toBe(7)
-    expect((await asked(`${anyHost} ssh node2 ls -d /`)).stdout).toBe('/\n')
+describe('in a terminal', () => {
+  /** The screen of a fleetctl whose person waits for a word on it, and then presses keys. */
+  const typed = (
+    words: string,
+    { after, keys }: { readonly after: string; readonly keys: string },
+  ): Promise<string> => {
+    const person = `timeout 50 sh -c 'until grep -qs ${after} /tmp/screen; do sleep 0.1; done'; cat`
+    const terminal = `script -qfc 'fleetctl --ssh-username=root ${words}' /tmp/screen`
+    return sh('m1', `rm -f /tmp/screen; { ${person}; } | ${terminal}`, keys)
+  }
+
+  it('ssh gives one to a shell and to a command', async () => {
+    const ssh = `${anyHost} ssh node2`
+    expect(await typed(ssh, { after: 'root@node2', keys: 'tty; exit\n' })).toContain('/dev/pts/')
+    expect(await typed(`${ssh} tty`, { after: '/dev/pts/', keys: '' })).toContain('/dev/pts/')
   })
 
-  it('gives a terminal where there is one', async () => {
-    const typed = `script -qec "fleetctl --ssh-username=root ${anyHost} ssh node2" /dev/null`
-    expect(await sh('m1', typed, 'tty; exit\n')).toContain('/dev/pts/')
+  it('--tunnel asks about a machine once', async () => {
+    await sh('m1', 'rm -rf ~/.fleetctl')
+    const list = `--tunnel=${addressOf('m3')} list-machines`
+    expect(await typed(list, { after: 'yes/no', keys: 'yes\n' })).toContain('METADATA')
+    expect(await asked(list)).toMatchObject({ code: 0, stderr: '' })
   })
 
-  it('asks about a machine that it does not know, and refuses one whose key has changed', async () => {
-    const refused = await asked('ssh node3 hostname </dev/null')
-    expect([refused.code, refused.stdout]).toEqual([255, ''])
-    expect(refused.stderr).toContain('Host key verification failed')
-    await sh('m1', `mkdir -p ~/.fleetctl; ssh-keyscan ${addressOf('m3')} 2>/dev/null >~/.fleetctl/known_hosts`)
-    expect((await asked('ssh node3 hostname')).stdout).toBe('node3\n')
-    await sh('m1', `sed -i 's/^${addressOf('m3')} /${addressOf('m2')} /' ~/.fleetctl/known_hosts`)
-    const changed = await asked('ssh node2 hostname')
-    expect([changed.code, changed.stdout]).toEqual([255, ''])
-    expect(changed.stderr).toContain('REMOTE HOST IDENTIFICATION HAS CHANGED')
+  it('--watch draws the list on an empty screen', async () => {
+    expect(await typed('list-machines --watch', { after: 'METADATA', keys: '\u0003' })).toContain('\u001b[H\u001b[2J')
   })
 })
 

@@ -39,13 +39,15 @@ export const run: RunCommand = async (context, { args, flags }) => {
   }
   if (!isReachable(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
-  const call = sshCall(context, machine.primaryIp, {
+  const [program, ...call] = sshCall(context, machine.primaryIp, {
     port: flags.number('ssh-port'),
     mayAsk: true,
     forwardsAgent: flags.boolean('forward-agent'),
   })
+  // By itself ssh gives a command no terminal, and complains of a shell without one.
+  const terminal = (await host.hasTerminal()) ? '-t' : '-T'
   // ssh joins the words, and the shell over there takes them apart again.
-  const exitCode = await runSsh(context, [...call, ...words], machine)
+  const exitCode = await runSsh(context, [program, terminal, ...call, ...words], machine)
   // A shell for a person ends with the code of its last command: that says nothing about this one.
   return words.length === 0 && exitCode !== sshFailed ? exitCodes.done : exitCode
 }

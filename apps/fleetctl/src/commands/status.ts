@@ -52,7 +52,7 @@ export const run: RunCommand = async (context, invocation) => {
 const firstBad = (codes: readonly number[]): number => codes.find((code) => code !== exitCodes.done) ?? exitCodes.done
 
 type Place = {
-  /** Called ahead of the first word about the unit. */
+  /** Called ahead of the first line about the unit on stdout. */
   readonly begin: () => void
   /** Of many that a pattern stands for, those that no machine has are passed over. */
   readonly isOneOfMany: boolean
@@ -70,7 +70,6 @@ async function printStatus(
     const unit = await fleet.getUnit(name, signal)
     const machines = unit === undefined ? [] : await machinesOf(fleet, unit, signal)
     if (machines.length === 0 && isOneOfMany) return exitCodes.done
-    begin()
     if (unit === undefined) {
       const meant = await didYouMean(context, argument)
       io.stderr.write(`Unit ${name} does not exist.\n${meant === undefined ? '' : `${meant}\n`}`)
@@ -86,6 +85,7 @@ async function printStatus(
       }
       return exitCodes.failed
     }
+    begin()
     const known = machines.length > 1 ? machinesById(await fleet.listMachines(signal)) : new Map()
     const seen: number[] = []
     for (const [index, machineId] of machines.entries()) {

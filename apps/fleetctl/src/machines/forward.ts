@@ -11,7 +11,8 @@ export async function forward(path: string, input: Readable, output: Writable, s
   input.pipe(socket)
   socket.pipe(output, { end: false })
   await ended
-  socket.end()
+  socket.unpipe(output)
+  socket.destroySoon()
   input.unpipe(socket)
   input.pause()
 }

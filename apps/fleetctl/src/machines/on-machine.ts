@@ -6,7 +6,7 @@ import type { Invocation } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import type { FleetContext } from '../context.ts'
 import { machineCell, machineIdCell, machinesById } from '../print/machine-cell.ts'
-import { shellQuoted, sshCall } from './ssh.ts'
+import { knownHostsFile, shellQuoted, sshCall } from './ssh.ts'
 
 export type Command = readonly [string, ...string[]]
 
@@ -30,7 +30,9 @@ export async function runOnMachine(
     return 1
   }
   if (!isReachable(context, machine)) return 1
-  const call = sshCall(context, machine.primaryIp, { port: invocation.flags.number('ssh-port') })
+  const mayAsk = await context.host.hasTerminal()
+  if (mayAsk) await context.host.makeFolderFor(knownHostsFile(context))
+  const call = sshCall(context, machine.primaryIp, { port: invocation.flags.number('ssh-port'), mayAsk })
   return await runSsh(context, [...call, command.map(shellQuoted).join(' ')], machine)
 }
 
@@ -73,7 +75,7 @@ export async function runSsh(
   }
   if (exitCode === sshFailed) {
     io.stderr.write(
-      `Unable to SSH to remote host: ssh to ${target} failed; its own words are above\n` +
+      `Unable to SSH to remote host: ssh to ${target} failed, or the command there was killed\n` +
         `Check that "ssh ${target}" works without a prompt, or run this on that machine.\n`,
     )
   }

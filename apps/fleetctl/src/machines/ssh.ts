@@ -28,6 +28,8 @@ export function sshCall(
     ...(settings.boolean('strict-host-key-checking')
       ? [
           ...option(`StrictHostKeyChecking=${mayAsk ? 'ask' : 'yes'}`),
+          // The original cannot read hashed names, and may use the same file.
+          ...(mayAsk ? option('HashKnownHosts=no') : []),
           // fleet's own file first, where new keys go; then the one that ssh itself keeps.
           ...option(`UserKnownHostsFile="${knownHostsFile({ settings, host })}" "${host.homeFolder}/.ssh/known_hosts"`),
         ]
@@ -52,7 +54,8 @@ export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'h
 
 /** `HOST[:PORT]` of `--tunnel`, as address and port. */
 export function tunnelPlace(tunnel: string): { readonly address: string; readonly port: number } {
-  const [, address = tunnel, port = '22'] = /^\[?(.*?)\]?(?::(\d+))?$/.exec(tunnel) ?? []
+  // An IPv6 address has a port only behind brackets.
+  const [, address = tunnel, port = '22'] = /^\[(.*)\](?::(\d+))?$/.exec(tunnel) ?? /^([^:]*):(\d+)$/.exec(tunnel) ?? []
   return { address, port: Number(port) }
 }
 

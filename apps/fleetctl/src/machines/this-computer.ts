@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { isatty } from 'node:tty'
 import type { RunProgram } from '../context.ts'
 
 export { filesIn } from '../files/local-files.ts'
@@ -19,6 +20,8 @@ export const runProgram: RunProgram = ([program, ...args], signal) =>
       else resolve(code ?? 1)
     })
   })
+
+export const hasTerminal = (): boolean => isatty(0) && isatty(1)
 
 export const readMachineId = async (): Promise<string | undefined> =>
   (await readFile('/etc/machine-id', 'utf8').catch(() => undefined))?.trim()

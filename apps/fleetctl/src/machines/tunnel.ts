@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { FleetEndpoint } from '@cluster/fleet-api'
 import type { Context } from '../context.ts'
 import { SettingsError } from '../print/failure.ts'
-import { sshCall, tunnelPlace } from './ssh.ts'
+import { knownHostsFile, sshCall, tunnelPlace } from './ssh.ts'
 
 export type Tunnel = AsyncDisposable & {
   /** Where the far fleetd can be asked here. */
@@ -25,10 +25,12 @@ export async function openTunnel(
 ): Promise<Tunnel> {
   const { settings, signal } = context
   const { address, port } = tunnelPlace(settings.text('tunnel'))
+  const place = placeOf(endpoint)
+  await context.host.makeFolderFor(knownHostsFile(context))
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))
   const socket = join(folder, 'fleet.sock')
   const [program, ...words] = sshCall(context, address, { port, mayAsk: true, isDirect: true })
-  const forwarding = ['-o', 'ExitOnForwardFailure=yes', '-L', `${socket}:${placeOf(endpoint)}`]
+  const forwarding = ['-o', 'ExitOnForwardFailure=yes', '-L', `${socket}:${place}`]
   // The far side speaks when the way is open, and ends when this program does, however it ends.
   const ssh = spawn(program, [...forwarding, ...words, 'echo open; exec cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
   const close = async (): Promise<void> => {
