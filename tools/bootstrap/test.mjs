@@ -189,6 +189,7 @@ async function runScenarios(store = process.env.CLUSTER_LAB_STORE || 'kvd', isWh
         ]
       : []),
   ])
+  if (store === 'kvd') await runVectors('recorded dialogues of fleetctl on real machines', 'fleetctl-lab')
 }
 
 /** One after the other: each keeps both processors busy. */
@@ -210,8 +211,14 @@ function runInstalled(more) {
 
 /** The overlay in network namespaces: what was recorded of the original, and what packets must do. */
 async function runOverlay(store = process.env.CLUSTER_LAB_STORE || 'kvd') {
-  const title = 'recorded overlays'
-  const { output, code, seconds } = await run(title, ['tools/vectors/dist/vectors.js', 'flannel-lab'])
+  await runVectors('recorded overlays', 'flannel-lab')
+  const env = { CLUSTER_LAB_STORE: store }
+  await runVitest(`the overlay between machines, on ${store}`, 'tools/lab/vitest.overlay.config.ts', { env })
+}
+
+/** A recorded set that makes a lab of its own. */
+async function runVectors(title, set) {
+  const { output, code, seconds } = await run(title, ['tools/vectors/dist/vectors.js', set])
   const [, passed, failed] = /^(\d+) passed, (\d+) failed$/m.exec(output) ?? []
   if (passed === undefined) count(title, code === 0, output, seconds)
   else {
@@ -223,8 +230,6 @@ async function runOverlay(store = process.env.CLUSTER_LAB_STORE || 'kvd') {
     }
     say(`${title}: ${passed} passed, ${failed} failed (${seconds} s)`)
   }
-  const env = { CLUSTER_LAB_STORE: store }
-  await runVitest(`the overlay between machines, on ${store}`, 'tools/lab/vitest.overlay.config.ts', { env })
 }
 
 function conclude() {

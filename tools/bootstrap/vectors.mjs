@@ -1,5 +1,5 @@
 /** `npm run vectors -- SET [DIR]`: runs a set of recorded cases against our code. */
-import { build, ensureLabPrograms, ensurePackages, handOver, labObstacles, runMain } from './prepare.mjs'
+import { build, ensureLabPrograms, ensurePackages, handOver, labObstacles, prepareLab, runMain } from './prepare.mjs'
 
 /** The set that makes a network of its own. */
 const labSet = 'flannel-lab'
@@ -12,6 +12,7 @@ await runMain(async () => {
   const isLab = args[0] === labSet
   // What is missing there, and cannot be had, the set itself says.
   if (isLab && labObstacles({ withEtcd }).length === 0) await ensureLabPrograms({ withEtcd })
+  if (args[0] === 'fleetctl-lab') await prepareLab()
   await build(['@cluster/vectors', '@cluster/kvd', '@cluster/kvctl', ...(isLab ? ['@cluster/flanneld'] : [])])
   return handOver('tools/vectors/dist/vectors.js', args)
 })

@@ -92,9 +92,10 @@ async function runSet(requested: VectorSet, directory: string | undefined, io: V
   const known = (io.deviations ?? deviations).filter((deviation) => deviation.set === set.name)
   const results = await runCases(cases, known)
   for (const line of results.flatMap(resultLines)) io.print(line)
-  for (const note of [...(set.notes?.(folder) ?? []), ...unusedFiles(folder, results)]) io.print(`note: ${note}`)
+  const notes = [...(set.notes?.(folder) ?? []), ...(set.recordedAs === undefined ? unusedFiles(folder, results) : [])]
+  for (const note of notes) io.print(`note: ${note}`)
   for (const line of known.flatMap(deviationLines)) io.print(line)
-  if (known.length === 0) io.print('no deviations')
+  if (known.length === 0 && !notes.some((note) => note.startsWith('deviation '))) io.print('no deviations')
   const unknownCases = directory === undefined ? deviationsWithoutCase(known, results) : []
   for (const line of unknownCases) io.print(line)
   const passed = results.filter(isPassed).length
@@ -106,8 +107,8 @@ async function runSet(requested: VectorSet, directory: string | undefined, io: V
 type Opened = { readonly set: VectorSet; readonly folder: VectorFolder; readonly path: string }
 
 function open(set: VectorSet, directory: string | undefined, io: VectorsIo): Opened {
-  const recorded = join(io.projectRoot, '../shared/vectors', set.name)
-  const own = join(io.projectRoot, 'tools/vectors/sets', set.name)
+  const recorded = join(io.projectRoot, '../shared/vectors', set.recordedAs ?? set.name)
+  const own = join(io.projectRoot, 'tools/vectors/sets', set.recordedAs ?? set.name)
   if (directory !== undefined) {
     const places = io.directories.map((base) => resolve(base, directory))
     const path = places.find((place) => existsSync(place)) ?? resolve(directory)

@@ -12,7 +12,7 @@ import { fleetAgent } from './sets/fleet-agent.ts'
 import { fleetApi } from './sets/fleet-api.ts'
 import { fleetRegistry } from './sets/fleet-registry.ts'
 import { fleetScheduler } from './sets/fleet-scheduler.ts'
-import { fleetctl } from './sets/fleetctl.ts'
+import { fleetctl, fleetctlLab } from './sets/fleetctl.ts'
 import { quadlet } from './sets/quadlet.ts'
 import { raftConfiguration } from './sets/raft-configuration.ts'
 import { raftQuorum } from './sets/raft-quorum.ts'
@@ -38,6 +38,7 @@ export const vectorSets: readonly VectorSet[] = [
   fleetApi,
   fleetRegistry,
   fleetctl,
+  fleetctlLab,
   flannelConfig,
   flannelAllocator,
   raftQuorum,

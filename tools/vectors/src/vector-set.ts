@@ -31,6 +31,8 @@ export type VectorFolder = {
 
 export type VectorSet = {
   readonly name: string
+  /** The set whose recordings it plays; absent: it has its own. */
+  readonly recordedAs?: string
   /**
    * Every case of every file of the folder. Files are told apart by the shape of their cases, not only by their
    * names, so that a folder of further cases in the same form runs too.

@@ -80,6 +80,9 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<Played> {
   return ['', []]
 }
 
+/** The exit code of a command that still ran when it was ended. */
+const interrupted = 130
+
 async function compareCommand(
   { world, fleet }: Stage,
   step: RecordedCase,
@@ -88,6 +91,10 @@ async function compareCommand(
   for (const [path, text] of Object.entries(objectIn(step, 'files'))) {
     if (text === null) world.files.delete(path)
     else world.files.set(path, String(text))
+    // The played systemd runs no programs, and is told which of them fail.
+    if (/^ExecStart=\/(bin\/false|no\/such)/m.test(String(text))) {
+      for (const { systemd } of fleet.cluster.machines) systemd.failNextStart(path)
+    }
   }
   for (const path of Array.isArray(step['remove']) ? step['remove'] : []) world.files.delete(String(path))
   for (const [path, target] of Object.entries(objectIn(step, 'links'))) {
@@ -107,10 +114,15 @@ async function compareCommand(
   const isHelp = /^(NAME:|fleetctl is a command-line)/.test(String(step['stdout'])) && step['stderr'] === ''
   const order = step['unordered'] === true ? sortLines : (text: unknown) => (isHelp && text !== '' ? 'help' : text)
   return differences(
-    { stdout: order(step['stdout']), ...(isEnded ? {} : { stderr: step['stderr'], exit: step['exit'] }) },
+    {
+      stdout: order(step['stdout']),
+      exit: step['exit'] ?? interrupted,
+      ...(isEnded ? {} : { stderr: step['stderr'] }),
+    },
     {
       stdout: order(shownText(outcome.stdout)),
-      ...(isEnded ? {} : { stderr: shownText(outcome.stderr), exit: outcome.exit }),
+      exit: outcome.exit,
+      ...(isEnded ? {} : { stderr: shownText(outcome.stderr) }),
     },
   )
 }
@@ -160,7 +172,21 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
     await clock.advance(Number(condition['sleep']) * 1000)
     return undefined
   }
-  const { unit, state, count, absent, status: wanted, on, ...fields } = condition
+  const { status: wanted, on, ...rest } = condition
+  const { path, holds } = awaited(rest)
+  for (let waitedMs = 0; ; waitedMs += stepMs) {
+    const { status, text } = await fleet.ask({ on, method: 'GET', path: `/fleet/v1/${path}` })
+    if (wanted === undefined ? holds(text) : status === wanted) return undefined
+    if (waitedMs >= patienceMs) return text
+    await clock.advance(stepMs)
+  }
+}
+
+/** What to ask the API for a condition of `await`, and whether an answer meets it. */
+export function awaited({ unit, state, count, absent, ...fields }: RecordedCase): {
+  readonly path: string
+  readonly holds: (text: string) => boolean
+} {
   const path = unit === undefined ? `state?unitName=${state}` : `units/${unit}`
   const holds = (text: string): boolean => {
     const answer: RecordedCase = JSON.parse(text)
@@ -171,12 +197,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
     )
     return count === undefined ? fitting.length > 0 : fitting.length === count
   }
-  for (let waitedMs = 0; ; waitedMs += stepMs) {
-    const { status, text } = await fleet.ask({ on, method: 'GET', path: `/fleet/v1/${path}` })
-    if (wanted === undefined ? holds(text) : status === wanted) return undefined
-    if (waitedMs >= patienceMs) return text
-    await clock.advance(stepMs)
-  }
+  return { path, holds }
 }
 
 /** Deeds that are told in the heading of a dump. */
@@ -214,7 +235,7 @@ export const additions = /^\/(job\/[^/]+\/(came-from|ended|order)|cordon\/|brake
 
 /**
  * Compares the directories that the dump shows. Empty directories are left out: the store's port has none. What is left
- * to live is not recorded to the second; it must be there, and not more than the nominal time.
+ * to live is not recorded to the second; it must be there. fleet-writes.ts compares the times.
  */
 async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<readonly Difference[]> {
   const { cluster } = fleet

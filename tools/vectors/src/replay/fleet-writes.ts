@@ -5,6 +5,7 @@
 import { createManualClock, createModelKv, type ModelKv, type Precondition } from '@cluster/kv'
 import { createMachine, idOf, optionsOf, readAnswer, requestOf, service } from '../../../../test-support/fleet.ts'
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { lifetimeDeviations } from '../sets/fleet-deviations.ts'
 import type { Difference } from '../vector-set.ts'
 import { additions, prefix, withoutReport } from './fleet-script.ts'
 
@@ -15,7 +16,7 @@ type Write = {
   /** `''`: none. */
   readonly condition: string
   readonly value: string
-  readonly expires: boolean
+  readonly ttlSeconds?: number | undefined
 }
 
 /** The writes of each phase, in order. */
@@ -29,7 +30,7 @@ function recordedWrites(phase: RecordedCase): readonly Write[] {
     const condition = query.startsWith('prevIndex') ? 'revision' : query
     const { value = '', ttl } = objectIn({ form }, 'form')
     const found = { method: String(method), key: key.slice(prefix.length), condition, value: String(value) }
-    return [{ ...found, expires: ttl !== undefined }]
+    return [{ ...found, ttlSeconds: ttl === undefined ? undefined : Number(ttl) }]
   })
 }
 
@@ -61,6 +62,7 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
   return [
     ...(missing.length === 0 ? [] : [{ at: 'left out', expected: [], actual: missing }]),
     ...(more.length === 0 ? [] : [{ at: 'besides', expected: [], actual: more }]),
+    ...otherLifetimes(recorded, ours),
     // Renewals go by timers of their own.
     ...(/^(idle|steady)/.test(name) || order.join() === wantedOrder.join()
       ? []
@@ -68,15 +70,32 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
   ]
 }
 
+/** Keys that live neither as long as recorded nor as long as the list of deviations says. */
+const otherLifetimes = (recorded: readonly Write[], ours: readonly Write[]): readonly Difference[] =>
+  recorded.flatMap(({ key, ttlSeconds }) => {
+    if (ttlSeconds === undefined) return []
+    const expected = lifetimeDeviations.find(({ keys }) => keys.test(key))?.ttlSeconds ?? ttlSeconds
+    const other = ours.find(
+      (write) => write.method === 'PUT' && named(write.key) === key && write.ttlSeconds !== expected,
+    )
+    return other === undefined ? [] : [{ at: `time to live of ${key}`, expected, actual: other.ttlSeconds }]
+  })
+
 /** A condition where fleet has none does no harm. */
 const loosened = (write: Write, recorded: readonly Write[]): Write =>
   recorded.some(({ method, key, condition }) => method === write.method && key === named(write.key) && condition === '')
     ? { ...write, condition: '' }
     : write
 
-const line = ({ method, key, condition, value, expires }: Write): string =>
+const line = ({ method, key, condition, value, ttlSeconds }: Write): string =>
   named(
-    [method, key, ...(condition === '' ? [] : [`if ${condition}`]), ...(expires ? ['expires'] : []), value].join(' '),
+    [
+      method,
+      key,
+      ...(condition === '' ? [] : [`if ${condition}`]),
+      ...(ttlSeconds === undefined ? [] : ['expires']),
+      value,
+    ].join(' '),
   ).trim()
 
 function conditionOf(onlyIf: Precondition | undefined): string {
@@ -105,19 +124,18 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
     const { onlyIf, ttlSeconds, isRefresh } = options
     // A refresh needs the key to be there, as fleet's renewals do.
     const condition = isRefresh === true ? 'prevExist=true' : conditionOf(onlyIf)
-    const expires = ttlSeconds !== undefined
     const seen = withoutReport(value)
-    if (written.ok) tell({ method: 'PUT', key: key.slice(prefix.length), condition, value: seen, expires })
+    if (written.ok) tell({ method: 'PUT', key: key.slice(prefix.length), condition, value: seen, ttlSeconds })
     return written
   },
   async delete(key, options) {
     const deleted = await kv.delete(key, options)
     const condition = conditionOf(options?.onlyIf)
-    if (deleted.ok) tell({ method: 'DELETE', key: key.slice(prefix.length), condition, value: '', expires: false })
+    if (deleted.ok) tell({ method: 'DELETE', key: key.slice(prefix.length), condition, value: '' })
     return deleted
   },
   deletePrefix(key, signal) {
-    tell({ method: 'DELETE', key: key.slice(prefix.length), condition: 'recursive=true', value: '', expires: false })
+    tell({ method: 'DELETE', key: key.slice(prefix.length), condition: 'recursive=true', value: '' })
     return kv.deletePrefix(key, signal)
   },
   setUnavailable: (isUnavailable) => kv.setUnavailable(isUnavailable),

@@ -49,6 +49,15 @@ const trimmed = {
   '/unit/a1fda9702d47e7f0cbdd95f5d8548d1fa73a758d': null,
 }
 
+/** Keys with another time to live than fleet's, in all phases. */
+export const lifetimeDeviations = [
+  {
+    keys: /^\/states?\/|\/job-state$/,
+    ttlSeconds: 120,
+    because: 'states live for 120 s, so that machines write less often',
+  },
+]
+
 export const fleetDeviations: StepDeviations = {
   'machine-metadata-patch 1': {
     because: 'trap 17: the value may be plain text, as the published document says',

@@ -3,7 +3,7 @@ import { unknownOf } from '../replay/fleet-script.ts'
 import { compareWrites, type Phases, playPhases } from '../replay/fleet-writes.ts'
 import type { VectorSet } from '../vector-set.ts'
 import { deviationNotes, scripts } from './fleet-api.ts'
-import { fleetDeviations } from './fleet-deviations.ts'
+import { fleetDeviations, lifetimeDeviations } from './fleet-deviations.ts'
 
 /** What fleet 1.0 keeps in its store: the keys after each deed, and the writes of one daemon. */
 export const fleetRegistry: VectorSet = {
@@ -21,5 +21,8 @@ export const fleetRegistry: VectorSet = {
     )
     return [...scripts(folder), ...writes]
   },
-  notes: (folder) => deviationNotes(folder),
+  notes: (folder) => [
+    ...deviationNotes(folder),
+    ...lifetimeDeviations.map(({ because }) => `deviation in all phases: ${because}`),
+  ],
 }

@@ -8,14 +8,15 @@ type Found = {
   readonly stdout?: string
   readonly stderr?: string
   readonly exit?: number
-  readonly 'in time'?: string
 }
 
 /** The rest of what is said when nobody listens at an endpoint. */
 const refused =
   '\nhttp://127.0.0.1:1 refused the connection\ncheck the address, and that fleetd listens there; name another place with --endpoint or FLEETCTL_ENDPOINT\n'
 
-const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
+type ByReason = Readonly<Record<string, Readonly<Record<string, Found>>>>
+
+const byReason: ByReason = {
   'status without a unit shows the whole cluster, where fleet says nothing': {
     'no-units-given 8': {
       stdout:
@@ -145,14 +146,6 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
   's.service was not stopped above': {
     'load-replace 9': { stdout: 'a.service\tloaded\t\tloaded\ns.service\tlaunched\tlaunched\n' },
   },
-  'the played systemd runs no programs, so that none fails': {
-    'start-failing-units 1': { stderr: '', exit: 0 },
-    'start-failing-units 2': {
-      'in time':
-        '{"states":[{"hash":"1fa41b061074d257bdf3919173a792fc879013f5","machineID":"1abcdef0000000000000000000000000","name":"fails.service","report":{"invocation":"00000000000000000000000000000001","job":{"kind":"start","result":"done"}},"systemdActiveState":"active","systemdLoadState":"loaded","systemdSubState":"running"}]}',
-    },
-    'start-failing-units 5': { stderr: '', exit: 0 },
-  },
   'trap 22: a oneshot that has finished has done what it is there for': {
     'start-failing-units 3': {
       stderr: 'oneshot.service is done: it ran on 2abcdef0.../10.0.0.2 and ended with success\n',
@@ -160,6 +153,14 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
     },
   },
   'what is wrong with the unit is told as soon as it is known': {
+    'start-failing-units 1': {
+      stderr:
+        'fails.service failed on 1abcdef0.../10.0.0.1: /bin/false exited with status 1\n  fails.service:2: ExecStart=/bin/false\n',
+    },
+    'start-failing-units 5': {
+      stderr:
+        'noexec.service failed on 1abcdef0.../10.0.0.1: /no/such/binary exited with status 1\n  noexec.service:2: ExecStart=/no/such/binary\n',
+    },
     'start-failing-units 6': {
       stdout: 'Unit nocmd.service inactive\n',
       stderr:
@@ -170,12 +171,14 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
         'nocmd2.service failed on 3abcdef0.../10.0.0.3: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n  give [Service] an ExecStart= with the path of the program\n',
     },
   },
-  'the played systemd runs no programs, so that none fails; and what is wrong with a unit is told below the list': {
-    'start-failing-units 8': {
-      stdout:
-        'UNIT\t\tLOAD\t\tACTIVE\t\tSUB\nfails.service\tloaded\t\tactive\t\trunning\nnocmd.service\tbad-setting\tinactive\tdead\nnocmd2.service\tbad-setting\tinactive\tdead\nnoexec.service\tloaded\t\tactive\t\trunning\noneshot.service\tloaded\t\tinactive\tdead\nremain.service\tloaded\t\tactive\t\texited\n',
+  'what is wrong with a unit is told below the list': {
+    'start-failing-units 2': {
       stderr:
-        '\nnocmd.service on 2abcdef0.../10.0.0.2: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n  give [Service] an ExecStart= with the path of the program\nnocmd2.service on 3abcdef0.../10.0.0.3: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n  give [Service] an ExecStart= with the path of the program\n',
+        '\nfails.service on 1abcdef0.../10.0.0.1: /bin/false exited with status 1\n  line 2: ExecStart=/bin/false\n',
+    },
+    'start-failing-units 8': {
+      stderr:
+        '\nfails.service on 1abcdef0.../10.0.0.1: /bin/false exited with status 1\n  line 2: ExecStart=/bin/false\nnocmd.service on 2abcdef0.../10.0.0.2: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n  give [Service] an ExecStart= with the path of the program\nnocmd2.service on 3abcdef0.../10.0.0.3: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n  give [Service] an ExecStart= with the path of the program\nnoexec.service on 1abcdef0.../10.0.0.1: /no/such/binary exited with status 1\n  line 2: ExecStart=/no/such/binary\n',
     },
   },
   'a unit that systemd refuses was not launched': {
@@ -324,6 +327,8 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
         'stuck.service: waits, 0 of 3 machines can run it\n\n3 machines: metadata no=such is required, the machine has no no\n  stuck.service:8: MachineMetadata=no=such\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. relabel 1abcdef0.../10.0.0.1 no=such\n  2. relabel 2abcdef0.../10.0.0.2 no=such\n  3. one more machine with no=such\n  and 1 more of these kinds (--all names them)\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload stuck.service\n',
       exit: 1,
     },
+    'load 10': { exit: 1 },
+    'start-unschedulable 3': { exit: 1 },
     'start-unschedulable 1': {
       stderr:
         'pin.service: waits, 0 of 3 machines can run it\n\n3 machines: MachineID asks for ffffffff...\n  pin.service:8: MachineID=ffffffffffffffffffffffffffffffff\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. drop MachineID=ffffffff... from pin.service\n  2. bring back machine ffffffff...\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload pin.service\n',
@@ -373,8 +378,12 @@ const byReason: Readonly<Record<string, Readonly<Record<string, Found>>>> = {
   },
 }
 
-export const fleetctlDeviations: StepDeviations = Object.fromEntries(
-  Object.entries(byReason).flatMap(([because, steps]) =>
-    Object.entries(steps).map(([step, found]) => [step, { because, found }]),
-  ),
-)
+/** The same list as the players look it up. */
+export const byStep = (reasons: ByReason): StepDeviations =>
+  Object.fromEntries(
+    Object.entries(reasons).flatMap(([because, steps]) =>
+      Object.entries(steps).map(([step, found]) => [step, { because, found }]),
+    ),
+  )
+
+export const fleetctlDeviations = byStep(byReason)

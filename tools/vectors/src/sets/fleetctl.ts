@@ -1,6 +1,11 @@
-import type { VectorSet } from '../vector-set.ts'
+import { hostFacts, missingRequirements } from '@cluster/lab/machines'
+import { type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
+import { playOnMachines } from '../replay/machine-script.ts'
+import { openSshMachines } from '../replay/ssh-machines.ts'
+import type { Difference, VectorSet } from '../vector-set.ts'
 import { deviationNotes, scripts } from './fleet-api.ts'
 import { fleetctlDeviations } from './fleetctl-deviations.ts'
+import { fleetctlLabDeviations } from './fleetctl-lab-deviations.ts'
 
 /** They are about ssh, systemctl and journalctl, which only real machines have. */
 const onMachines: ReadonlySet<string> = new Set(['status-journal', 'ssh', 'ssh-known-hosts', 'tunnel', 'fd-forward'])
@@ -10,7 +15,41 @@ export const fleetctl: VectorSet = {
   name: 'fleetctl',
   cases: (folder) => scripts(folder, fleetctlDeviations, (name) => onMachines.has(name)),
   notes: (folder) => [
-    `not played, as they need systemctl and sshd; the lab tests these commands (ssh.e2e.test.ts): ${[...onMachines].join(', ')}`,
+    `the set fleetctl-lab plays what needs systemd and sshd: ${[...onMachines].join(', ')}`,
+    'steps of fleetctl 0.11.8 are not played: they need that program',
+    'deviation in all pages of help: they have words of our own, as they describe more commands and flags',
     ...deviationNotes(folder, fleetctlDeviations),
   ],
+}
+
+/** The rest of them, on machines of the lab. Needs root. */
+export const fleetctlLab: VectorSet = {
+  name: 'fleetctl-lab',
+  recordedAs: fleetctl.name,
+  cases: (folder) => {
+    const wanted = recordedFiles(folder, ['name', 'steps']).flatMap(({ file, cases }) =>
+      cases.filter((script) => onMachines.has(textIn(script, 'name'))).map((script) => ({ file, script })),
+    )
+    let played: ReturnType<typeof playAll> | undefined
+    return wanted.map(({ file, script }, index) => ({
+      name: `${file}: ${script['name']}`,
+      run: async () => {
+        played ??= playAll(wanted.map((one) => one.script))
+        return (await played)[index] ?? []
+      },
+    }))
+  },
+  notes: (folder) => [
+    "deviation in all questions and warnings about host keys: the system's ssh words them, and takes `yes` or `no` from the terminal",
+    ...deviationNotes(folder, fleetctlLabDeviations),
+  ],
+  obstacles: () => missingRequirements(hostFacts()),
+}
+
+/** One after the other, on machines that are booted once. */
+async function playAll(all: readonly RecordedCase[]): Promise<readonly (readonly Difference[])[]> {
+  await using machines = await openSshMachines()
+  const found: (readonly Difference[])[] = []
+  for (const script of all) found.push(await playOnMachines(machines, script, fleetctlLabDeviations))
+  return found
 }

@@ -1,0 +1,102 @@
+/**
+ * Three machines of the lab as the recordings of fleetctl had them: systemd, sshd, the user `core`, fleetd on its socket
+ * and on port 49153, and an ssh-agent on the first.
+ */
+import {
+  bringUpCluster,
+  type Lab,
+  labNames,
+  programs,
+  silentProgress,
+  storeUrl,
+  takeDown,
+  waitForFleet,
+} from '@cluster/lab/machines'
+
+export type SshMachines = AsyncDisposable & {
+  readonly lab: Lab
+  /** The templates of the recordings with their values here. A value comes before those that are a part of it. */
+  readonly templates: readonly (readonly [template: string, value: string])[]
+}
+
+/** Of the person on the first machine. */
+export const personEnvironment = {
+  HOME: '/root',
+  FLEETCTL_SSH_TIMEOUT: '50',
+  LANG: 'C.UTF-8',
+  SSH_AUTH_SOCK: '/run/agent.sock',
+  // ssh asks the terminal, not stdin. This program shows the question, and types $ANSWER.
+  SSH_ASKPASS: '/usr/local/sbin/answer',
+  SSH_ASKPASS_REQUIRE: 'force',
+}
+
+/** Prints the public key. The person is root, so sudo has nothing to do; the machines have none. */
+const personSetUp = `cd /usr/local/sbin
+printf '#!/bin/sh\\nprintf %%s "$1" >&2; echo "$ANSWER"\\n' >answer
+printf '#!/bin/sh\\nexec "$@"\\n' >sudo
+chmod +x answer sudo
+ssh-keygen -q -t ecdsa -N '' -f /run/key
+ssh-agent -a "$SSH_AUTH_SOCK" >/dev/null
+ssh-add -q /run/key
+cat /run/key.pub`
+
+/** Lets in the key $1, and prints the machine's own. */
+const machineSetUp = `useradd -m -s /bin/bash core
+for home in /root /home/core; do mkdir -p $home/.ssh; echo "$1" >$home/.ssh/authorized_keys; touch $home/.hushlogin; done
+printf '[Socket]\\nListenStream=/run/fleet.sock\\nListenStream=0.0.0.0:49153\\nSocketMode=0660\\nSocketGroup=core\\n' >/run/systemd/system/fleetd.socket
+systemctl daemon-reload; systemctl stop fleetd; systemctl start fleetd.socket fleetd
+ssh-keygen -q -t ecdsa -N '' -f /run/host-key
+mkdir -p /run/sshd
+systemd-run -q -p Type=notify /usr/sbin/sshd -D -h /run/host-key -o PasswordAuthentication=no -o KexAlgorithms=ecdh-sha2-nistp256
+cat /run/host-key.pub`
+
+/** Boots them, as the lab `CLUSTER_LAB_NAME` or `vectors`. */
+export async function openSshMachines(): Promise<SshMachines> {
+  const names = labNames(process.env, 'vectors')
+  const configuration = ['agent_ttl = "30s"', 'insecure_allow_network = true']
+  const options = { machines: 3, programs, environment: process.env, ownerPid: process.pid, configuration }
+  const interrupted = new AbortController()
+  const booting = bringUpCluster(names, { ...options, store: 'kvd' }, silentProgress, interrupted.signal)
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> => {
+    interrupted.abort()
+    // A lab that does not come up removes itself.
+    closing ??= booting.then(
+      async () => void (await takeDown(names, silentProgress)),
+      () => undefined,
+    )
+    return closing
+  }
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void close())
+  try {
+    const lab = await booting
+    return { lab, templates: await setUp(lab), [Symbol.asyncDispose]: close }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+async function setUp(lab: Lab): Promise<SshMachines['templates']> {
+  const key = await lab.run('m1', ['sh', '-ec', personSetUp], { environment: personEnvironment })
+  const bare = (publicKey: string): string => publicKey.split(' ')[1] ?? ''
+  const ofMachines = await Promise.all(
+    lab.machines.map(async ({ name, machineId, address }): Promise<SshMachines['templates']> => {
+      const hostKey = await lab.run(name, ['sh', '-ec', machineSetUp, 'sh', key])
+      return [
+        [`{{${name}}}`, machineId],
+        [`{{${name}.short}}`, machineId.slice(0, 8)],
+        [`{{${name}.ip}}`, address],
+        [`{{${name}.hostkey}}`, bare(hostKey)],
+        [`{{${name}.fingerprint}}`, bare(await lab.run(name, ['ssh-keygen', '-lf', '/run/host-key']))],
+      ]
+    }),
+  )
+  await waitForFleet(lab)
+  return [
+    ...ofMachines.flat(),
+    ['{{etcd}}', new URL(storeUrl).host],
+    ['{{home}}', personEnvironment.HOME],
+    ['{{otherkey}}', bare(key)],
+  ]
+}
