@@ -101,7 +101,7 @@ const retryMs = 10
 const changeRetryMs = 250
 const removedAfterMs = 1000
 /** For the hash of a member that ends because of it: the others shall name that member, too. */
-const lastWordsMs = 100
+const lastWordsMs = 1000
 const slowFlushSeconds = 0.1
 
 /**
