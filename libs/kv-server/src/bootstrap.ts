@@ -74,6 +74,8 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
 export async function bootstrap(replica: Replica, settings: MemberSettings, signal?: AbortSignal): Promise<void> {
   const { store, status } = replica
   const { memberId } = status
+  // It was removed while it started, and ends in a moment. If it registered again, no other member could start any more.
+  if (isRemovedMember(store, memberId)) return
   // Those of another cluster, whose data this is.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0 && settings.isForcedNewCluster !== true) {

@@ -553,7 +553,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       await new Promise<void>((resolve) => this.#options.timers.after(retryMs, resolve))
     }
     if (snapshotter.newest.index < index) await snapshotter.take()
-    assert(snapshotter.newest.index >= index, `a snapshot contains entry ${index}`)
+    if (snapshotter.newest.index < index) throw new Error(`no snapshot with entry ${index} could be written`)
     return snapshotter.newest
   }
 
