@@ -8,7 +8,7 @@ import { type PlantedBug, plantedBugs } from './planted-bugs.ts'
 import { runSeeds, type SeedsRun } from './run-seeds.ts'
 
 const usage = `usage: npm run simulate -- [--seeds N | --minutes M] [--from S] [--plant BUG | --plant all]
-       npm run simulate -- --seed S [--plant BUG]
+       npm run simulate -- --seed S [--seeds N] [--plant BUG]
        npm run simulate -- --list
 
 Each seed is 30 s in the life of a cluster, with everything that can go wrong. Stops at the first seed that breaks a
@@ -21,7 +21,7 @@ const print = (line: string): void => {
 
 const { values } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '1000' },
+    seeds: { type: 'string' },
     minutes: { type: 'string' },
     from: { type: 'string', default: '1' },
     seed: { type: 'string' },
@@ -30,7 +30,11 @@ const { values } = parseArgs({
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
-const numbers = [values.seeds, values.minutes ?? '1', values.from, values.seed ?? '1'].map(Number)
+const numbers = [
+  values.seeds ?? (values.seed === undefined ? '2000' : '1'),
+  values.minutes ?? '1',
+  values.seed ?? values.from,
+].map(Number)
 const bug = plantedBugs.find(({ name }) => name === values.plant)
 
 if (values.help) print(usage)
@@ -54,13 +58,14 @@ async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readon
   // Both src/main.ts and dist/simulate.js are three folders below the root.
   const root = fileURLToPath(new URL('../../../', import.meta.url))
   const simulation = await bundleSimulation(root, planted)
-  const [seeds = 0, minutes = 0, from = 1, only = 1] = numbers
+  const [seeds = 0, minutes = 0, from = 1] = numbers
   const startMs = performance.now()
   const secondsSince = (): number => (performance.now() - startMs) / 1000
   let toldAt = 0
   const count = values.minutes === undefined ? seeds : Number.POSITIVE_INFINITY
   const found = await runSeeds(simulation, {
-    ...(values.seed === undefined ? { first: from, count } : { first: only, count: 1 }),
+    first: from,
+    count,
     isTimeUp: () => values.minutes !== undefined && secondsSince() >= minutes * 60,
     onProgress: (livedSoFar) => {
       if (secondsSince() - toldAt < 10) return
@@ -74,7 +79,10 @@ async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readon
 async function findOne(): Promise<number> {
   const { lived, entries, broken, seconds } = await run(bug)
   if (broken !== undefined) show(broken)
-  else print(`${lived} seeds, ${entries} entries, no promise broken, in ${seconds.toFixed(0)} s`)
+  else
+    print(
+      `${lived} seeds, ${entries} entries, no promise broken, in ${seconds.toFixed(0)} s: ${Math.round((lived / seconds) * 60)} seeds a minute`,
+    )
   return (broken === undefined) === (bug === undefined) ? 0 : 1
 }
 

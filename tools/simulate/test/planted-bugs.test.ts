@@ -27,6 +27,12 @@ it('a bug is found, at the lowest seed that shows it, with its story', async () 
   expect(story).toContain(' → ')
 })
 
+it('a stale read is found, although the store catches what its callers throw', async () => {
+  const bug = plantedBugs.find(({ name }) => name === 'local-quorum-read')
+  const { broken } = await runSeeds(await bundleSimulation(root, bug), until(200))
+  expect(broken?.outcome.broken).toMatch(/^operations see what ended before them/)
+})
+
 it('without one, nothing is found, and no more seeds run than asked for', async () => {
   const { lived, broken } = await runSeeds(await bundleSimulation(root, undefined), until(21))
   expect([lived, broken]).toEqual([21, undefined])

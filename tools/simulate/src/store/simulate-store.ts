@@ -23,7 +23,8 @@ export async function simulateStore(seed: number, options: SimOptions = {}): Pro
     await life.storm()
     await life.recover()
   } catch (error) {
-    promise = promiseOf(error)
+    // Long values are filled with dots.
+    promise = promiseOf(error).replaceAll(/\.{4,}/g, '…')
   }
   const { world, judge, logJudge } = life
   const { timeline, transcript } = world
