@@ -1,9 +1,10 @@
-/** The traps in names of tests are those of docs/rules/raft.md. */
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import { emptyConfiguration } from '@cluster/raft'
 import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
 import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
+import { bootstrap } from '../src/bootstrap.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
@@ -73,7 +74,7 @@ describe('three members', () => {
     await settle(Promise.all(again.map((member) => member.close(20))))
   })
 
-  it('send a snapshot to one that was away for long', async () => {
+  it('§6.2 send a snapshot to one that was away for long', async () => {
     const { network, settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     const leader = await until(() => members.find(isLeader))
@@ -94,7 +95,7 @@ describe('three members', () => {
     await settle(Promise.all([back, ...others].map((member) => member.close(20))))
   })
 
-  it('trap 9: send a snapshot to one that was cut off for long and serves: it goes on, and its watches end', async () => {
+  it('§6.10 trap 9: send a snapshot to one that was cut off for long and serves: it goes on, and its watches end', async () => {
     const { network, settle, start, until } = createCluster({ recentMax: 10 })
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     const leader = await until(() => members.find(isLeader))
@@ -176,7 +177,7 @@ describe('three members', () => {
     await settle(Promise.all([back, ...others].map((member) => member.close(20))))
   })
 
-  it('have one clock, whatever their own ones show', async () => {
+  it('§11.2 §11.3 have one clock, whatever their own ones show', async () => {
     const hourMs = 3_600_000
     const { pass, settle, start, until } = createCluster({ aheadMs: (id) => ids.indexOf(id) * hourMs })
     const members = await settle(Promise.all(ids.map((id) => start(id))))
@@ -220,7 +221,7 @@ describe('three members', () => {
     await settle(Promise.all([again, ...members.slice(1)].map((member) => member.close(20))))
   })
 
-  it('take in a new member, give it a vote when it has everything, and let another one go', async () => {
+  it('§5.6 take in a new member, give it a vote when it has everything, and let another one go', async () => {
     const { pass, settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     const [first] = members
@@ -299,7 +300,7 @@ describe('three members', () => {
     await settle(Promise.all([joined, ...members].map((member) => member.close(20))))
   })
 
-  it('trap 3, trap 4, §10.3: have the same rights after a snapshot of the leader, and after a restart', async () => {
+  it('§10.2 trap 3, trap 4, §10.3: have the same rights after a snapshot of the leader, and after a restart', async () => {
     const { network, settle, start, until } = createCluster({ recentMax: 10 })
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     const leader = await until(() => members.find(isLeader))
@@ -336,7 +337,7 @@ describe('three members', () => {
     await settle(Promise.all([again, ...members].map((member) => member.close(20))))
   })
 
-  it('lose two for good: the third goes on alone when it is told to, and stays alone', async () => {
+  it('§5.10 lose two for good: the third goes on alone when it is told to, and stays alone', async () => {
     const { disks, settle, start } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     for (const member of members) await settle(propose(member, append('x')))
@@ -353,6 +354,46 @@ describe('three members', () => {
     await settle(Promise.all([left, again].map((member) => member.close(20))))
   })
 
+  it('§11.4 trap 36: a leader that is cut off answers no quorum read with old data, and ends no renewed key', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const old = await until(() => members.find(isLeader))
+    const other = await until(() => members.find((member) => member !== old))
+    await settle(propose(old, set('lock', 'old', old.nowMs() + 500)))
+    const { memberId } = old.status
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    await settle(propose(other, set('lock', 'renewed', other.nowMs() + 60_000)))
+    const read = propose(old, { kind: 'get', path: '/1/lock', isRecursive: false, isSorted: false })
+    await pass(500)
+    network.passes = () => true
+    expect(await settle(read)).toMatchObject({ outcome: { node: { value: 'renewed' } } })
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('§11.8 keep their leader when all of them stood still for a minute', async () => {
+    const { pass, settle, standStill, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const term = leader.appliedTerm
+    standStill(60_000)
+    await pass(500)
+    expect(await settle(propose(leader, set('after', 'x')))).toMatchObject({ kind: 'applied', term })
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('trap 23: do not list a member again that was removed while it started', async () => {
+    const { settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const gone = await until(() => members.find((member) => member !== leader))
+    await settle(gone.changeMembers({ kind: 'remove', id: gone.status.memberId }))
+    await settle(
+      bootstrap(gone, { name: 'gone', peerUrls: [], clientUrls: [], clusterToken: '', clusterVersion: '2.3.0' }),
+    )
+    expect(leader.store.childrenOf('/0/members')).toEqual(leader.members)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('need no timer for a write', async () => {
     const { settle, start } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
@@ -363,7 +404,7 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
-  it('talk over sockets, and only to their own cluster', async () => {
+  it('§1.6 talk over sockets, and only to their own cluster', async () => {
     const open = () =>
       openSocketPeers({
         listen: [{ address: { kind: 'tcp', host: '127.0.0.1', port: 0 } }],

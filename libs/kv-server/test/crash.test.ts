@@ -42,7 +42,7 @@ const survivals: readonly (readonly [string, Survival])[] = [
 const newDisk = (): MemoryDisk => createMemoryDisk(['/data'])
 const newKnown = (): Known => ({ proposed: new Map(), acknowledged: new Map() })
 
-it('trap 1: keeps every acknowledged write, none of them half, wherever the machine stops', async () => {
+it('§10.1 trap 1: keeps every acknowledged write, none of them half, wherever the machine stops', async () => {
   const whole = newDisk()
   await history(whole, newKnown())
   const { operations } = whole

@@ -77,5 +77,9 @@ export function createCluster({
       member: { id, peers: (join ?? network.join)(id), founding },
     })
   }
-  return { network, disks, until, pass, settle, start }
+  /** Time passes, and no timer fires meanwhile. */
+  const standStill = (ms: number): void => {
+    clock.elapsedMs += ms
+  }
+  return { network, disks, standStill, until, pass, settle, start }
 }

@@ -1,3 +1,4 @@
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import type { Command } from '@cluster/kv-store/v2'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
@@ -19,7 +20,7 @@ const failureOf = (settled: Settled): string => (settled.kind === 'failed' ? set
 const stored = (replica: RunningReplica, key: string): string | undefined => replica.store.valueOf(`/1/${key}`)
 
 describe('time', () => {
-  it('ends what is over by the clock that only grows, whatever the wall clock shows', async () => {
+  it('§11.1 ends what is over by the clock that only grows, whatever the wall clock shows', async () => {
     const clock = createTestClock()
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1, clock })
     await propose(replica, set('a', 'x', replica.nowMs() + 10_000))
@@ -33,7 +34,7 @@ describe('time', () => {
     await replica.close(20)
   })
 
-  it('never goes back across a restart, when the wall clock does', async () => {
+  it('§11.7 never goes back across a restart, when the wall clock does', async () => {
     const disk = newDisk()
     const clock = createTestClock()
     const first = await openLocalReplica({ disk, origin: 1, clock })
@@ -156,7 +157,7 @@ describe('a disk', () => {
 })
 
 describe('proposals', () => {
-  it('are refused beyond the limit, when they are too large, and after the close', async () => {
+  it('§10.10 §12 are refused beyond the limit, when they are too large, and after the close', async () => {
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
     const settled: string[] = []
     for (let count = 0; count < 16_390; count++) {
@@ -170,7 +171,7 @@ describe('proposals', () => {
     expect(failureOf(await propose(replica, set('late', 'x')))).toBe('stopped')
   })
 
-  it('S1: that throw while they are encoded fail alone, at once or behind others that wait for room', async () => {
+  it('§10.4 S1: that throw while they are encoded fail alone, at once or behind others that wait for room', async () => {
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
     const settled = new Map<string, string>()
     const write = (key: string, command: Command): void =>
@@ -224,7 +225,7 @@ describe('proposals', () => {
     await replica.close(20)
   })
 
-  it('are answered in the order and the turn in which they are applied', async () => {
+  it('§10.6 are answered in the order and the turn in which they are applied', async () => {
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
     const seen: string[] = []
     for (let count = 0; count < 100; count++) {
@@ -247,7 +248,7 @@ describe('proposals', () => {
 })
 
 describe('snapshots', () => {
-  it('are taken while writes go on, and what they hold and the log after them is everything', async () => {
+  it('§6.1 §10.7 are taken while writes go on, and what they hold and the log after them is everything', async () => {
     const disk = newDisk()
     const first = await openLocalReplica({ disk, origin: 1, limits: { entryCount: 50, entriesKept: 10 } })
     for (let round = 0; round < 20; round++) {
@@ -296,4 +297,30 @@ describe('snapshots', () => {
     expect(replica.appliedIndex).toBe(32)
     await replica.close(20)
   })
+})
+
+it('trap 18: a read in the same batch as a deletion sees it', async () => {
+  const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
+  const [, , read] = await Promise.all([
+    propose(replica, set('a', 'x')),
+    propose(replica, { kind: 'delete', path: '/1/a', isDirectory: false, isRecursive: false }),
+    propose(replica, { kind: 'get', path: '/1/a', isRecursive: false, isSorted: false }),
+  ])
+  expect(read).toMatchObject({ outcome: { kind: 'refused', code: 100 } })
+  await replica.close(20)
+})
+
+it('§11.5 §11.6 trap 25, trap 37: renewals are in the log; a late one fails, and the next holder has a higher index', async () => {
+  const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
+  const after = (hours: number): number => replica.nowMs() + hours * 3_600_000
+  const renew = (hours: number) =>
+    propose(replica, { kind: 'update', path: '/1/lock', value: '', deadlineMs: after(hours), isRefresh: true })
+  const expire = (hours: number) => propose(replica, { kind: 'sync', timeMs: after(hours) })
+  await propose(replica, set('lock', 'first', after(1)))
+  await Promise.all([renew(3), expire(2)])
+  expect(stored(replica, 'lock')).toBe('first')
+  const [, late] = await Promise.all([expire(4), renew(5)])
+  expect(late).toMatchObject({ outcome: { kind: 'refused', code: 100 } })
+  expect(await propose(replica, set('lock', 'second'))).toMatchObject({ outcome: { event: { index: 4 } } })
+  await replica.close(20)
 })

@@ -1,4 +1,5 @@
 /** Three whole servers with their threads, as three processes would run them. */
+// The numbers in names of tests are those of docs/rules/raft.md.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,7 +24,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-it('three servers are one store, and two of them go on when one ends', async () => {
+it('§5.7 three servers are one store; two go on when one ends, and refuse it with an empty disk', async () => {
   const ports = await Promise.all([freePort(), freePort(), freePort()])
   const founders = ports.map((port) => [`http://127.0.0.1:${port}`])
   const start = (at: number): Promise<Server> =>

@@ -23,7 +23,7 @@ function fill(api: TestApi): void {
 const keysOf = (body: string): string[] => JSON.parse(body).node.nodes.map(({ key }: { key: string }) => key)
 
 describe('a large directory', () => {
-  it('goes out over several turns, as of the index of its head', () => {
+  it('goes out over several turns, as of the index of its head (docs/rules/raft.md §4.6)', () => {
     const api = createTestApi()
     fill(api)
     const reading = api.send('GET /v2/keys/big?sorted=true')

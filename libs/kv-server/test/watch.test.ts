@@ -209,3 +209,11 @@ describe('many watches', () => {
     expect(streams.every(({ chunks }) => chunks.length === 2)).toBe(true)
   })
 })
+
+it('docs/rules/raft.md trap 15: a watch from a future index hears nothing that comes before it', () => {
+  const api = createTestApi()
+  const watch = api.send('GET /v2/keys/a?wait=true&waitIndex=3')
+  put(api, 4)
+  api.settle()
+  expect(JSON.parse(watch.answer?.body ?? '').node.modifiedIndex).toBe(3)
+})

@@ -112,7 +112,7 @@ it('§4.7 without a leader a read fails at once', () => {
   expect(reads).toEqual([{ kind: 'failed', read }])
 })
 
-it('§4.9 trap 21: a leader that slept through an election answers no read with old data', () => {
+it('§4.5 §4.9 trap 21: a leader that slept through an election answers no read with old data', () => {
   const cluster = new Cluster('abc')
   const reads = listen(cluster)
   const sleeper = cluster.elect('a').raft

@@ -27,7 +27,7 @@ const propose = ({ raft }: Machine, count: number): void => {
   for (let value = 1; value <= count; value += 1) raft.propose(command(value))
 }
 
-describe('§3.2 probe and replicate', () => {
+describe('§3.1 §3.2 probe and replicate', () => {
   it('one append at a time until the follower has answered', () => {
     const machine = leader()
     propose(machine, 1)

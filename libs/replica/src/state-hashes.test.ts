@@ -16,7 +16,7 @@ function among(a: StateHashes, others: Readonly<Record<string, StateHashes>>) {
   return [Object.values(a.compare('a', voters)).join(), a.comparedIndex]
 }
 
-it('a member that the majority contradicts ends, and the majority names it', () => {
+it('a member that the majority contradicts ends, and the majority names it (docs/rules/raft.md §9.5)', () => {
   expect(() => among(hashed('xb'), { b: hashed('ab'), c: hashed('ab') })).toThrow(/differs .* after entry 7/)
   expect(among(hashed('ab'), { b: hashed('ab'), c: hashed('xb') })).toEqual([
     expect.stringMatching(/^member c .* replace/),

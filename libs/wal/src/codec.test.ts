@@ -1,3 +1,4 @@
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -33,7 +34,7 @@ it('gives the same checksum by table as by zlib, for any part and seed', () => {
     }),
   )
 })
-it('reads back every record, with no other seed, and none with a flipped bit', () => {
+it('§8.2 reads back every record, with no other seed, and none with a flipped bit', () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 300 }),

@@ -1,4 +1,4 @@
-/** The traps in names of tests are those of docs/rules/raft.md. */
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import { allSurvives, createMemoryDisk, type Log, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/wal'
 import { expect, it } from 'vitest'
 import { contentOf, entries, Model, open, putSnapshot, reopen } from './history.ts'
@@ -122,7 +122,7 @@ function check(disk: MemoryDisk, model: Model, story: string): void {
 const reopenAfterKill = (disk: MemoryDisk): number =>
   [...open(disk.fork(), { segmentSizeBytes: 4096 }).recovered.entries].length
 
-it('trap 29: every acknowledged batch is there after a power cut at any change of the disk, and no half one', async () => {
+it('§6.4 trap 29: every acknowledged batch is there after a power cut at any change of the disk, and no half one', async () => {
   let [crashes, isDone] = [0, false]
   for (let number = 1; !isDone; number++) {
     const run = await runUntil(number)

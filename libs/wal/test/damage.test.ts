@@ -1,4 +1,5 @@
 /** Damage to what was flushed: every outcome is "all acknowledged entries are there" or a refusal. Never a silent loss. */
+// The numbers in names of tests are those of docs/rules/raft.md.
 import { isClusterError } from '@cluster/prelude'
 import { createMemoryDisk, inspectLog, type MemoryDisk } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
@@ -142,7 +143,7 @@ describe.each(stories.map((story) => [story.name, story] as const))('a log that 
   }
   const sectors = [...Array(segmentSizeBytes / sectorBytes).keys()].map((number) => number * sectorBytes)
 
-  it('survives or refuses every flipped bit of its last three records', () => {
+  it('§8.6 trap 35: survives or refuses every flipped bit of its last three records', () => {
     const from = story.recordOffsets[0] ?? 0
     const bits = Array.from({ length: (story.usedBytes - from) * 8 }, (_, at) => flip(from * 8 + at))
     expect(all(bits)).toEqual([])

@@ -1,4 +1,4 @@
-/** The traps in names of tests are those of docs/rules/raft.md. */
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import { createMemoryDisk, inspectLog, nothingSurvives, openLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import {
@@ -159,7 +159,7 @@ describe('a disk that fails', () => {
     ['a short write', 'write', { kind: 'short-write', bytes: 7 }],
     ['a write that finds the disk full', 'write', { kind: 'error', code: 'ENOSPC' }],
     ['a flush', 'sync', { kind: 'error', code: 'EIO' }],
-  ] as const)('%s ends the log for good', (_, kind, fault) => {
+  ] as const)('§9.1 %s ends the log for good', (_, kind, fault) => {
     const { disk, log } = logOf(2)
     let isFirst = true
     disk.onOperation = (operation) => {
@@ -178,7 +178,7 @@ describe('a disk that fails', () => {
     log.close()
     expect(reopen(disk).entries.slice(0, 2)).toEqual(entries(1, 2, 1).map(textOf))
   })
-  it('tells how long each flush took', () => {
+  it('§9.4 tells how long each flush took', () => {
     const disk = createMemoryDisk()
     let nowMs = 0
     const took: number[] = []
@@ -195,7 +195,7 @@ describe('a disk that fails', () => {
 })
 
 describe('a disk without room', () => {
-  it('trap 27: refuses before anything is written, keeps what is there, and goes on when room returns', () => {
+  it('§9.2 trap 27: refuses before anything is written, keeps what is there, and goes on when room returns', () => {
     const { disk, log } = logOf(1)
     while (log.tend());
     disk.capacityBytes = 3 * segmentSizeBytes - 1
@@ -263,7 +263,7 @@ describe('a disk without room', () => {
 })
 
 describe('segments', () => {
-  it('are prepared while idle, in slices, and taken over again when a snapshot covers them', async () => {
+  it('§8.3 are prepared while idle, in slices, and taken over again when a snapshot covers them', async () => {
     const { disk, log } = logOf(0)
     expect(disk.stat('/data/log/spare')).toBeUndefined()
     while (log.tend());
@@ -300,7 +300,7 @@ describe('segments', () => {
     expect(found.snapshotIndex).toBe(at.index)
     expect(found.entries).toEqual(entries(at.index + 1, log.lastIndex, 1).map(textOf))
   })
-  it('keep what is asked to be kept', async () => {
+  it('§6.11 keep what is asked to be kept', async () => {
     const { disk, log } = logOf(60)
     await putSnapshot(disk, 50, 1)
     log.release({ index: 50, term: 1 }, 20)
@@ -471,7 +471,7 @@ describe('opening refuses', () => {
 })
 
 describe('a torn tail', () => {
-  it('trap 28: is set aside and the log goes on', () => {
+  it('§8.5 trap 28: is set aside and the log goes on', () => {
     const { disk, log } = logOf(5)
     log.append({ entries: entries(6, 9, 1) })
     const torn = disk.crash({ ofName: () => true, ofWrite: ({ lengthBytes }) => [[64, lengthBytes]] })

@@ -1,4 +1,5 @@
 /** The machine's own disk: the same log on it, and the lock with real processes. */
+// The numbers in names of tests are those of docs/rules/raft.md.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import {
   closeSync,
@@ -113,7 +114,7 @@ it('keeps a log and its snapshots over restarts', async () => {
     parts.push(String(Buffer.from(part)))
   expect(parts).toEqual(['state'])
 })
-it('makes directories 0700 and files 0600', () => {
+it('§8.9 makes directories 0700 and files 0600', () => {
   const { log } = open()
   log.close()
   const modeOf = (...path: string[]): number => statSync(join(directory, ...path)).mode & 0o777
@@ -131,7 +132,7 @@ it('lets one hold a directory at a time, also within a process', () => {
   log.close()
   disk.lock(directory).release()
 })
-it('names the process that has it, and takes over when that one is killed', async () => {
+it('§8.8 names the process that has it, and takes over when that one is killed', async () => {
   open().log.close()
   const { child, said } = await holder()
   expect(said).toBe('held')

@@ -1,4 +1,4 @@
-/** The traps in names of tests are those of docs/rules/raft.md. */
+/** The numbers in names of tests are those of docs/rules/raft.md. */
 import { createMemoryDisk, type MemoryDisk, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -74,7 +74,7 @@ it('S11: that cannot be renamed says so and leaves nothing', async () => {
   await writer.abort()
   expect(disk.list('/data/snapshots')).toEqual([])
 })
-it('gives nothing of a file with any bit flipped, any byte missing or one too many', async () => {
+it('§9.6 gives nothing of a file with any bit flipped, any byte missing or one too many', async () => {
   const disk = createMemoryDisk(['/data'])
   await putSnapshot(disk, at.index, at.term, ['one', '', 'three'])
   const name = onlyName(disk)
@@ -96,7 +96,7 @@ it('gives nothing of a file with any bit flipped, any byte missing or one too ma
   for (let length = 0; length < whole.length; length++) await attempt(whole.slice(0, length))
   await attempt(new Uint8Array([...whole, 0]))
 })
-it('trap 7, trap 31: is the old ones or the old ones and a whole new one after a power cut at any change', async () => {
+it('§6.3 §9.7 trap 7, trap 31: is the old ones or the old ones and a whole new one after a power cut at any change', async () => {
   for (let number = 1, isDone = false; !isDone; number++) {
     const disk = createMemoryDisk(['/data'])
     await putSnapshot(disk, 1, 1, ['old'])

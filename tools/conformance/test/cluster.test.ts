@@ -67,7 +67,7 @@ it('a member joins, is removed, and ends without a failure, also when it is star
   await expect.poll(() => ctl('cluster-health')).toContain('cluster is healthy')
 })
 
-it('--strict-reconfig-check refuses so many new members that those that run would be no majority', async () => {
+it('--strict-reconfig-check refuses so many new members that those that run would be no majority (docs/rules/raft.md §5.4)', async () => {
   const add = async (): Promise<readonly [status: number, id: string]> => {
     const [{ clientUrl } = { clientUrl: '' }] = servers
     const answer = await fetch(`${clientUrl}/v2/members`, {
