@@ -75,7 +75,7 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   const { store, status } = replica
   const { memberId } = status
   // It was removed while it started, and ends in a moment. If it registered again, no other member could start any more.
-  if (isRemovedMember(store, memberId)) return
+  if (isRemovedMember(store, memberId) && settings.isForcedNewCluster !== true) return
   // Those of another cluster, whose data this is.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0 && settings.isForcedNewCluster !== true) {

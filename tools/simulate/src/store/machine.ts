@@ -153,7 +153,8 @@ export class Machine {
       this.isRegistered = true
     } catch (error) {
       // Its writes may time out, like those of any client.
-      if (!isClusterError(error, 'kv-server/start-failed')) throw error
+      if (!isClusterError(error, 'kv-server/start-failed') && !isClusterError(error, 'kv-server/not-committed'))
+        throw error
     }
   }
 

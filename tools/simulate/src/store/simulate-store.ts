@@ -177,7 +177,9 @@ class StoreLife {
     const fresh = ids[this.#machines.size]
     if (fresh !== undefined && world.chance(0.5)) {
       world.say(`${at} is asked to add ${fresh}`)
-      replica.changeMembers({ kind: 'add', id: fresh, peerUrls: peerUrlsOf(fresh) }).catch(() => undefined)
+      replica
+        .changeMembers({ kind: 'add', id: fresh, peerUrls: peerUrlsOf(fresh), votesAtOnce: world.chance(0.3) })
+        .catch(() => undefined)
       this.#install(fresh, null)
       return
     }
