@@ -78,7 +78,9 @@ const zerosAfter = (end: number): number => sectorAfter(end) + headerBytes - end
 /** Writes all of it or throws: a short write is a failure like any other. */
 export function writeAll(file: DiskFile, bytes: Uint8Array, position: number): void {
   const count = file.write(bytes, position)
-  if (count !== bytes.length) throw new Error(`short write: ${count} of ${bytes.length} bytes into ${file.path}`)
+  if (count === bytes.length) return
+  const what = `short write: ${count} of ${bytes.length} bytes into ${file.path}`
+  throw Object.assign(new Error(what), { code: 'ENOSPC' })
 }
 
 export class DurableLog implements Log {
