@@ -184,6 +184,16 @@ export const badDays: Readonly<Record<string, BadDay>> = {
       member.build = build
       member.start()
       await cluster.whole()
+      await until(() => member.ask('PUT', '/v2/keys/brief', 'ttl=1'), {
+        what: 'a TTL',
+        is: ({ body }) => body.includes('"expiration"'),
+      })
+      for (const one of cluster.members) {
+        await until(() => one.ask('GET', '/v2/keys/brief?quorum=true'), {
+          what: `the end of a TTL at ${one.name}`,
+          is: ({ body }) => body.includes('"errorCode":100'),
+        })
+      }
       say(`${member.name} runs the next version`)
     }
     await follower.restart({ build: builtKvd })

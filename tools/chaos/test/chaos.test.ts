@@ -8,7 +8,9 @@ import { storm } from '../src/storm.ts'
 const options = { seed: 1, restMs: 300, say: (): void => undefined }
 
 describe.skipIf(overlayObstacles().length > 0)('three kvd in network namespaces', () => {
-  it('stay linearizable through a storm, bad days and an upgrade', { timeout: 900_000 }, async () => {
+  it('stay linearizable through a storm, bad days and an upgrade (docs/rules/raft.md trap 5)', {
+    timeout: 900_000,
+  }, async () => {
     const days = ['other-member', 'hanging-disk', 'one-way', 'wrong-state', 'upgrade']
     const { written, watched } = await runUnderLoad(options, async (scene) => {
       await storm(scene, 0)
