@@ -100,7 +100,9 @@ class StoreLife {
     const { terms } = logJudge
     this.#check(() => logJudge.sent(message))
     if (logJudge.terms > terms) this.#elected(from)
+    const sentMs = world.timeline.nowMs
     const isSent = world.carry(message, () => {
+      if (message.type === 'clock') this.judge.clockWasLate(world.timeline.nowMs - sentMs)
       const receiver = this.#machines.get(to)
       // As the peer port answers.
       if (receiver?.known?.removed.includes(from))
