@@ -52,6 +52,14 @@ it('status names a store member that is away, and a certificate that was not ren
   expect(seen.stdout).toMatchSnapshot()
 })
 
+it('status passes on what a store member complains of', async () => {
+  const world = await runningWorld()
+  world.cluster.engine = first
+  world.cluster.store = { mayFail: 0, members: members(0).map((one) => ({ ...one, problems: ['the disk is slow'] })) }
+  const seen = await fleetctlIn(world, ['status'])
+  expect([seen.exit, seen.stdout]).toEqual([1, expect.stringContaining('10.77.0.11:2380 says: the disk is slow')])
+})
+
 it('status of a store without a majority says who is missing', async () => {
   const world = await runningWorld()
   world.cluster.store = { mayFail: -1, members: members(0, undefined, undefined) }

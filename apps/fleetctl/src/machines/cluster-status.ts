@@ -143,14 +143,14 @@ async function storeOf({ fleet, signal }: Pick<FleetContext, 'fleet' | 'signal'>
 }
 
 const troublesOf = (store: FleetStore | undefined): readonly Trouble[] =>
-  (store?.members ?? [])
-    .filter(({ behind }) => behind === undefined)
-    .map(({ id, peerUrls: [place = id] }) => ({
+  (store?.members ?? []).flatMap(({ id, peerUrls: [place = id], behind, problems = [] }) =>
+    (behind === undefined ? ['does not answer'] : problems.map((problem) => `says: ${problem}`)).map((what) => ({
       kind: 'store',
       about: id,
-      message: `the store member at ${place} does not answer`,
+      message: `the store member at ${place} ${what}`,
       next: 'fleetctl store',
-    }))
+    })),
+  )
 
 function storeLine({ mayFail, members }: FleetStore): string {
   const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `${mayFail || 'none'} may fail`

@@ -7,7 +7,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { Logins } from './logins.ts'
 
-/** The certificates of machines, as far as this one knows them. */
+/** The certificates of machines that joined by a token. */
 export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCertificate[]>
 
 /** The members of a store that fleetds keep. */
