@@ -12,6 +12,8 @@ import type { Method } from './method.ts'
 export type GrpcClientOptions = {
   /** `http://HOST:PORT`, or `https://` for TLS. */
   readonly url: string
+  /** Connect to this unix socket; `url` then only names the server. */
+  readonly socketPath?: string | undefined
   readonly tls?: TlsOptions | undefined
   /** Told when files of `tls` have changed. */
   readonly log?: Logger | undefined
@@ -81,6 +83,7 @@ export type GrpcClient = AsyncDisposable & {
 /** A client of one server. Nothing is sent yet. */
 export function createGrpcClient({
   url,
+  socketPath,
   tls = {},
   log,
   connectTimeoutMs = 5000,
@@ -88,7 +91,7 @@ export function createGrpcClient({
   keepAliveTimeoutMs = 5000,
   messageSizeBytesMax: sizeBytesMax = 4 * 1024 * 1024,
 }: GrpcClientOptions): GrpcClient {
-  const connection = new Connection({ url, tls, log, connectTimeoutMs, keepAliveMs, keepAliveTimeoutMs })
+  const connection = new Connection({ socketPath, url, tls, log, connectTimeoutMs, keepAliveMs, keepAliveTimeoutMs })
   const headersFor = (path: string, metadata: Metadata | undefined) => ({
     ...metadata,
     [constants.HTTP2_HEADER_METHOD]: 'POST',

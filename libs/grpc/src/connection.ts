@@ -10,6 +10,7 @@ import { GrpcError } from './errors.ts'
 
 export type ConnectionOptions = {
   readonly url: string
+  readonly socketPath: string | undefined
   readonly tls: TlsOptions
   readonly log: Logger | undefined
   readonly connectTimeoutMs: number
@@ -101,7 +102,7 @@ export class Connection {
 
   /** @param forget called when the connection takes nothing new */
   #open(secure: TlsConnectionOptions, forget: () => void): Promise<ClientHttp2Session> {
-    const { url, connectTimeoutMs, keepAliveMs } = this.#options
+    const { url, socketPath, connectTimeoutMs, keepAliveMs } = this.#options
     if (this.#isClosed) {
       return Promise.reject(
         new GrpcError('grpc/cancelled', `the client of ${url} is closed`, { mayHaveArrived: false }),
@@ -110,6 +111,7 @@ export class Connection {
     return new Promise<ClientHttp2Session>((resolve, reject) => {
       const session = connect(url, {
         ...secure,
+        path: socketPath,
         settings: { enablePush: false, initialWindowSize: windowSizeBytes },
         // In megabytes. Node refuses answers beyond it; what a message may have is checked elsewhere.
         maxSessionMemory: 1024,

@@ -19,7 +19,7 @@ export type EtcdConnectOptions = {
   readonly password?: string | undefined
   /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
   readonly tls?: TlsOptions | undefined
-  /** Every connection goes to this socket, the near end of a tunnel to the endpoint. By the v2 API only. */
+  /** Every connection goes to this socket, the near end of a tunnel to the endpoint. */
   readonly socketPath?: string | undefined
   /**
    * How long one endpoint may take to begin its answer, and to stay silent in the middle of it. Default 1000. A read

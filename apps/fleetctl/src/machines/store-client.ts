@@ -12,7 +12,7 @@ import {
 } from '@cluster/fleet-api'
 import { type Handler, type HttpBody, readText } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
-import { connectEtcd, connectEtcd2 } from '@cluster/kv-client'
+import { connectEtcd } from '@cluster/kv-client'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { version } from '../version.ts'
@@ -29,8 +29,8 @@ export function openStore(
   { settings, clock }: Pick<Context, 'settings' | 'clock'>,
   { endpoints, socketPath, tls }: StorePlace,
 ): FleetClient & AsyncDisposable {
-  const options = { endpoints, tls, requestTimeoutMs: settings.number('request-timeout') * 1000, clock }
-  const kv = socketPath === undefined ? connectEtcd(options) : connectEtcd2({ ...options, socketPath })
+  const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.number('request-timeout') * 1000, clock }
+  const kv = connectEtcd(options)
   const client = clientOfStore(kv, { prefix: settings.text('etcd-key-prefix'), clock, endpoint: endpoints.join(',') })
   return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }
 }

@@ -24,6 +24,7 @@ export function connectEtcd3({
   username,
   password = '',
   tls,
+  socketPath,
   requestTimeoutMs = 1000,
   clock = systemClock,
   random = systemRandom,
@@ -31,7 +32,17 @@ export function connectEtcd3({
 }: Etcd3ConnectOptions): EtcdStore {
   checkPrefix(root)
   const endpoints = createEndpoints(urls, clock, random)
-  const members = createMembers({ endpoints, tls, username, password, requestTimeoutMs, clock, random, log })
+  const members = createMembers({
+    endpoints,
+    tls,
+    socketPath,
+    username,
+    password,
+    requestTimeoutMs,
+    clock,
+    random,
+    log,
+  })
   const kv = createEtcd3Kv({ members, endpoints, clock, random, log, root })
   return {
     ...kv,

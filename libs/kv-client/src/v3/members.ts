@@ -14,6 +14,7 @@ import { authenticate, range } from './messages.ts'
 
 export type MembersOptions = {
   readonly endpoints: Endpoints
+  readonly socketPath?: string | undefined
   readonly tls: TlsOptions | undefined
   readonly username: string | undefined
   readonly password: string
@@ -66,6 +67,7 @@ export function createMembers(options: MembersOptions): Members {
     let client = clients.get(endpoint)
     if (client === undefined) {
       client = createGrpcClient({
+        socketPath: options.socketPath,
         url: endpoint,
         tls,
         log,
