@@ -112,7 +112,7 @@ it('passwords of the store stay secret in kvd, kvctl, fleetd and flanneld', asyn
   expect(leaksIn([...texts, kvd.said()])).toEqual([])
 })
 
-it('tokens and keys of a cluster stay secret in fleetd and fleetctl', async () => {
+it('tokens, passwords and keys of a cluster stay secret in fleetd and fleetctl', async () => {
   const [port, api] = [await threeFreePorts(), `http://127.0.0.1:${await freePort()}`]
   const [first, second] = ['--config=first.conf --dir=first', `--config=second.conf --dir=second ${machine(2)}`]
   const texts = [await run(`fleetctl cluster init 127.0.0.1 --port=${port} ${first} ${machine(1)}`, 0)]
@@ -125,7 +125,10 @@ it('tokens and keys of a cluster stay secret in fleetd and fleetctl', async () =
   const [bearer = ''] = /\S{32,}/.exec(await run(`${auth} token ann`, 0)) ?? []
   const showing = (text: string) => ({ headers: [['Authorization', `Bearer ${text}`]] as const })
   texts.push(
+    await run(`${auth} password ann`, 0, { input: `long ${canary}\nlong ${canary}\n` }),
     await run(`${auth} on`, 0),
+    await ask(401, { url: `${api}/fleet/v1/units`, headers: [['Authorization', `Basic ${btoa(`${canary}:ann`)}`]] }),
+    await ask(401, { url: `${api}/fleet/v1/units`, headers: [['Authorization', `Basic ${btoa(`ann:${canary}`)}`]] }),
     await run(`${auth} list --output=json`, 0),
     await run(`fleetctl cluster join ${second}`, 1, { input: token.slice(1) }),
     await run(`fleetctl cluster join ${second}`, 1, { input: token.replace(/\d\.(?=[\w-]{43}$)/, '.') }),

@@ -132,7 +132,7 @@ export async function bringUpLocal(
     const token = await createToken(first)
     await untilUp(() => answers(joinUrlOf(first)), `${first.name} letting others join`, founder.started, signal)
     await Promise.all(others.map((machine) => joinCluster(machine, token)))
-    progress.done(`certificates: two machines have joined the first by a token after ${took()}`)
+    progress.done('certificates: two machines have joined the first by a token')
   } else configure()
   progress.step('fleetd …')
   daemons.push(...machines.slice(daemons.length).map(startOne))

@@ -46,7 +46,7 @@ it('machines join by a token, get new certificates and a new authority while the
   expect([forAgents.exit, forAgents.stderr]).toEqual([1, expect.stringContaining('token create --store')])
   const [, storeToken] = (await first.fleetctl(['token', 'create', '--store'])).stdout.split("'")
   expect(await third.fleetctl(['cluster', 'join', ...keepsStore], storeToken)).toMatchObject({ exit: 0 })
-  const stopSecond = second.start()
+  let stopSecond = second.start()
   const stopThird = third.start()
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
   expect(await helloWithout(port)).toBe('refused')
@@ -72,6 +72,10 @@ it('machines join by a token, get new certificates and a new authority while the
 
   const trusted = () => [first, second, third].map(({ home }) => readFileSync(join(home, 'trust/ca.crt'), 'utf8'))
   const [old = ''] = trusted()
+  await stopSecond()
+  const waiting = { exit: 1, stderr: expect.stringMatching(`revoke":\n  ${idOf(2)} 127.0.0.1\n$`) }
+  await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--timeout', '3'])).toMatchObject(waiting)
+  stopSecond = second.start()
   const rotated = await third.fleetctl(['cluster', 'rotate-ca'])
   expect([rotated.exit, rotated.stdout.match(/\d{32}/g)?.sort()]).toEqual([0, [1, 2, 3].map(idOf)])
   await expect.poll(() => trusted().join()).not.toContain(old)
