@@ -130,7 +130,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
   },
 
   flood: async ({ cluster, say }, leader, follower) => {
-    for (const member of cluster.members) member.setFaults({ flushMs: 500 })
+    for (const member of cluster.members) member.setFaults({ flushMs: 150 })
     for (const member of [leader, follower]) {
       const flood = write(member, { connections: 100, valueBytes: 1e6, count: 2000 })
       const [line, { failures, latenciesMs }] = await Promise.all([member.reports(/too many writes/), flood])

@@ -93,6 +93,8 @@ const handOverMs = 1000
 const ticksPerLook = 10
 /** Proposals that were passed to the leader and are not committed; the others wait. */
 const underWayBytesMax = 8 * 1024 * 1024
+/** Own proposals that a leader hands to its disk at once. A longer line would look like a disk that hangs, and cost its office. */
+const unflushedBytesMax = 4 * 1024 * 1024
 /** Proposals in one message to the leader. */
 const passedAtOnceMax = 256
 /** The commit in the hard state is a hint for the next start. It is written once for so many entries. */
@@ -127,6 +129,7 @@ type Write = {
   /** What the log's count of records is when they are. */
   readonly recordCount: number
   readonly tick: number
+  readonly appendedBytes: number
   readonly sendAfterSync: readonly Message[]
 }
 
@@ -153,6 +156,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const writes: Write[] = []
   /** Records for the log since the start, modulo 2^32. */
   let recordCount = 0
+  /** Of own proposals since the start: what this member has appended as a leader, and how much of it is durable. */
+  let appendedBytes = 0
+  let flushedBytes = 0
   let latest: HardState = { term: 0, votedFor: undefined, commit: 0 }
   /** What the log has of it. */
   let written = latest
@@ -517,6 +523,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     let last: Write | undefined
     for (let write = writes[0]; write !== undefined && ((count - write.recordCount) | 0) >= 0; write = writes[0]) {
       last = write
+      flushedBytes = write.appendedBytes
       writes.shift()
       for (const message of write.sendAfterSync) peers.send(message)
     }
@@ -574,7 +581,9 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     if (leader === undefined || term !== settledTerm) return
     if (kind === 'leader') {
       for (let data = own.next; data !== undefined; data = own.next) {
+        if (!isAlone && appendedBytes - flushedBytes >= unflushedBytesMax) return
         if (current.propose(data).kind !== 'appended') return
+        appendedBytes += data.length
         own.passed()
       }
       return
@@ -612,7 +621,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     persist(ready)
     if (ready.persist.snapshot !== undefined) lookAtMembers(current)
     if (writes.length > 0 || recordCount !== countBefore) {
-      writes.push({ number: ready.number, recordCount, tick: ticks, sendAfterSync: ready.sendAfterSync })
+      writes.push({ number: ready.number, recordCount, tick: ticks, appendedBytes, sendAfterSync: ready.sendAfterSync })
     } else {
       // Nothing to wait for, as after most commits.
       for (const message of ready.sendAfterSync) peers.send(message)
