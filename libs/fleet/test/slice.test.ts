@@ -111,3 +111,13 @@ it('a store that has lost everything stops nothing', async () => {
   await cluster.clock.advance(20_000)
   expect(machine.systemd.upNames()).toEqual(['a.service'])
 })
+
+it('a change that the leader has missed reaches the machine when the leader is back', async () => {
+  await using cluster = await start()
+  cluster.machine(0).kv.setUnavailable(true)
+  await cluster.clock.advance(100)
+  await cluster.store.put(keyspace.targetState('a.service'), 'loaded')
+  cluster.machine(0).kv.setUnavailable(false)
+  await cluster.clock.advance(2000)
+  expect(cluster.runsOn('a.service')).toEqual([])
+})

@@ -39,6 +39,7 @@ export function runNotices(
   let changes: Changes = { since: revision, units: new Map(), machines: new Map() }
   let stored: Awaited<ReturnType<EngineWrites['readNotices']>> = new Map()
   let checkAtMs = 0
+  let states: ClusterView['states'] = new Map()
 
   observed.onChange((change) => {
     const view = observed.view()
@@ -47,7 +48,9 @@ export function runNotices(
     if (view.revision < revision) changes = { since: view.revision, units: new Map(), machines: new Map() }
     revision = view.revision
     if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
-    if (noteChanges(changes, change, view) || checkAtMs === 0) doorbell.ring()
+    const news = change.resync ? newsOfResync(change, states, view) : change
+    states = view.states
+    if (noteChanges(changes, news, view) || checkAtMs === 0) doorbell.ring()
   })
 
   const round = async (): Promise<number> => {
@@ -76,6 +79,19 @@ export function runNotices(
     return checkAtMs === 0 ? 500 : checkEveryMs
   }
   return runReconcileLoop({ doorbell, round, onFailure: events.engineFailed, random }, signal)
+}
+
+/** After a new start of the watch, every key counts as changed, and removed ones are not told. The views know better. */
+function newsOfResync(change: RegistryChange, before: ClusterView['states'], { states }: ClusterView): RegistryChange {
+  const meanings = change.meanings.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
+  for (const unit of change.units) meanings.push({ kind: 'job-object', unit })
+  for (const machine of change.machines) meanings.push({ kind: 'machine', machine })
+  for (const [unit, byMachine] of before) {
+    for (const machine of byMachine.keys()) {
+      if (states.get(unit)?.has(machine) !== true) meanings.push({ kind: 'unit-state', unit, machine })
+    }
+  }
+  return { ...change, meanings }
 }
 
 /** Returns whether an agent has to know any of it. */
