@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { runningPlace, unitOn } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
-import { fleetctlDone, freshCluster, keyOf, theLab } from './scenario.ts'
+import { fleetctlDone, freshCluster, keyOf, prefix, theLab } from './scenario.ts'
 
 const mount = 'srv-work.mount'
 /** Leaves a file on the mount. Only the services say where they belong: what starts them follows by itself. */
@@ -23,7 +23,11 @@ const loaded = {
 }
 
 beforeAll(freshCluster)
-afterAll(freshCluster)
+afterAll(async () => {
+  // Nobody has accepted the connection, so the socket would start its service again after every stop.
+  await theLab().keys.remove(`${prefix}/job/door.socket`)
+  await freshCluster()
+})
 
 /** Triggers the socket and the path, and gives the files that the services have left. */
 async function use(machine: string): Promise<string> {
