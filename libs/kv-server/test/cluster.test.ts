@@ -1,5 +1,4 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { emptyConfiguration } from '@cluster/raft'
 import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
 import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
@@ -435,7 +434,7 @@ describe('three members', () => {
     const news = {
       self: 'd4',
       clusterId: 'c2',
-      configuration: emptyConfiguration,
+      configuration: { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false },
       members: [{ id: 'a1', peerUrls: [urlOf('a1')] }],
       removed: [],
       rendered: '[]',
