@@ -468,6 +468,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const { members, removed } = roster.read(clusterId)
     if (removed.includes(self)) throw wasRemoved()
     if (this.members.length > 0 && !this.members.includes(self)) throw foreignData(self, this.members)
+    // A backup has an id that its roster does not list. Whoever keeps the roster says how to restore it.
+    if (!members.some(({ id }) => id === self)) return
     // Two processes with one id could vote twice.
     const here = members.filter(({ peerUrls }) => peerUrls.some((url) => configured?.peerUrls.includes(url)))
     const meant = here.find(({ name }) => name === configured?.name)
