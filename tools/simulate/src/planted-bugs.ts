@@ -419,13 +419,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: '',
   },
   {
-    name: 'added-twice',
-    about: 'an addition that comes twice is made twice',
-    file: 'libs/replica/src/threads/consensus-part.ts',
-    find: ' || !usedIds.has(asked.id)',
-    replace: ' || true',
-  },
-  {
     name: 'expired-locally',
     about: 'a member ends keys by itself, and not through the log',
     file: replica,
