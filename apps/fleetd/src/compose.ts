@@ -11,7 +11,7 @@ import {
   systemClock,
   systemRandom,
 } from '@cluster/daemon'
-import { findPublicIp } from '@cluster/daemon/system'
+import { findPublicIp, isRestarting } from '@cluster/daemon/system'
 import {
   checkListener,
   createFleet,
@@ -195,6 +195,7 @@ export async function composeFleetd(
       brake: brakeOf(config),
       drainOnStop: config.drainOnStop,
     },
+    isRestarting,
     records: createRecordFile(recordPath(config)),
     store: store.members,
     certificates:

@@ -6,6 +6,7 @@
 
 // With a daemon's other needs, so that one import is enough.
 export { systemClock, systemRandom } from '@cluster/prelude/system'
+export { isRestarting } from './is-restarting.ts'
 export { makeFolder } from './make-folder.ts'
 export { findPublicIp } from './public-ip.ts'
 export { replaceFile } from './replace-file.ts'

@@ -11,7 +11,7 @@ import type { UnitManager } from '@cluster/unit-manager'
 import { createAgent } from './agent/agent.ts'
 import { createClaims } from './agent/claims.ts'
 import { createVolatileRecordStore, openLocalMemory, type RecordStore } from './agent/local-record.ts'
-import { createPresence } from './agent/presence.ts'
+import { createPresence, restartSeconds } from './agent/presence.ts'
 import { createPublisher } from './agent/publisher.ts'
 import { createSeenUnits } from './agent/seen-units.ts'
 import { stopAllUnits } from './agent/stop-all-units.ts'
@@ -74,6 +74,8 @@ export type FleetOptions = {
   readonly policy?: Policy | undefined
   /** Where to remember what must survive a crash of the process; default: nowhere. */
   readonly records?: RecordStore | undefined
+  /** Asked at the stop: will this daemon start again at once? Then the cluster waits 20 s for it. Default: no. */
+  readonly isRestarting?: (() => Promise<boolean>) | undefined
   /** Default: machines have none. */
   readonly certificates?: ListCertificates | undefined
   /** Who keeps the store together; default: nobody is told. */
@@ -290,11 +292,12 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     await timer
   }
 
-  const farewell = async (): Promise<void> => {
+  const farewell = async (isRestarting: boolean): Promise<void> => {
     const deadline = new AbortController()
     const timer = clock.sleep(farewellMs, deadline.signal).then(() => deadline.abort())
     const attempts = [engine.release(deadline.signal), claims.close(deadline.signal)]
     if (drainOnStop) attempts.push(publisher.withdraw(deadline.signal).then(() => presence.leave(deadline.signal)))
+    else attempts.push(presence.linger(isRestarting ? restartSeconds : 0, deadline.signal))
     await Promise.allSettled(attempts)
     deadline.abort()
     await timer
@@ -338,9 +341,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         ...(engineDisabled ? [] : [part(afterRegistration(engine.run)), part(afterRegistration(notify))]),
       ])
       if (drainOnStop) await takeUnitsAlong()
+      const isRestarting = (await options.isRestarting?.()) ?? false
       leaving.abort()
       const outcomes = [...(await standing), ...worked]
-      await farewell()
+      await farewell(isRestarting)
       const failure = outcomes.find((outcome) => outcome.status === 'rejected')
       if (failure !== undefined) throw failure.reason
     },

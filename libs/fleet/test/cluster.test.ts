@@ -219,6 +219,35 @@ describe('a machine', () => {
     expect(starts.sort()).toEqual(['start a.service', 'start once.service'])
   })
 
+  it.each([
+    ['stop', 4900, 1],
+    ['stop', 8000, 2],
+    ['stopForRestart', 19_000, 1],
+    ['stopForRestart', 23_000, 2],
+  ] as const)('whose fleetd is away after %s for %d ms has its unit started %d times', async (how, awayMs, times) => {
+    const cluster = await start()
+    await cluster.put('a.service', service())
+    await cluster.clock.advance(21_000)
+    const machine = cluster.machine(cluster.runsOn('a.service')[0] ?? 0)
+    await machine[how]()
+    await cluster.clock.advance(awayMs)
+    await machine.start()
+    await cluster.clock.advance(30_000)
+    const calls = cluster.machines.flatMap(({ systemd }) => systemd.calls())
+    expect(calls.filter((call) => call === 'start a.service')).toHaveLength(times)
+    expect(cluster.runsOn('a.service')).toHaveLength(1)
+  })
+
+  it('whose fleetd restarts knows its last beat also without its record', async () => {
+    const cluster = await start()
+    const machine = cluster.machine(1)
+    await machine.stopForRestart()
+    machine.forget()
+    await machine.start()
+    await cluster.clock.advance(100)
+    expect(machine.fleet().isServing()).toBe(true)
+  })
+
   it('whose fleetd stops leaves its units running; told to drain it takes them along', async () => {
     const cluster = await start()
     await cluster.put('a.service', service())

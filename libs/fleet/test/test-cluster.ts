@@ -22,6 +22,8 @@ export type TestMachine = {
   readonly systemd: FakeSystemd
   /** This machine's connection to the store. */
   readonly kv: ModelKv
+  /** The first half of `systemctl restart`. */
+  readonly stopForRestart: () => Promise<void>
   /** Another store from the next start on. */
   readonly use: (store: Pick<ModelKv, 'connect'>) => void
   readonly fleet: () => Fleet
@@ -156,6 +158,7 @@ export function createMachine({
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
   let kv = firstKv
   let boot = 1
+  let isRestarting = false
   let record: string | undefined
   let fleet: Fleet | undefined
   let running: { readonly abort: AbortController; readonly ended: Promise<void> } | undefined
@@ -203,6 +206,7 @@ export function createMachine({
         version: '1.0.0',
         config: { ...config, ...extra },
         records,
+        isRestarting: async () => isRestarting,
         readLog: async function* ({ unit, lines }) {
           yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
             timeMs: at,
@@ -236,6 +240,11 @@ export function createMachine({
       for (let turn = 0; turn < 20; turn++) await setImmediate()
     },
     stop: halt,
+    async stopForRestart() {
+      isRestarting = true
+      await halt()
+      isRestarting = false
+    },
     async kill() {
       // Its connection goes first, so that nothing it does in dying reaches the store.
       kv.setUnavailable(true)

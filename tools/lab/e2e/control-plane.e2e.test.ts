@@ -83,6 +83,16 @@ describe('fleetd', () => {
     await staysTheSame(before, presenceTtlMs)
   })
 
+  it('restarted by systemd keeps its key for longer than the TTL', async () => {
+    const dropIn = '/run/systemd/system/fleetd.service.d/wait.conf'
+    const sh = (script: string) => theLab().run('m2', ['sh', '-ec', script])
+    await sh(`mkdir -p $(dirname ${dropIn}); printf '[Service]\\nExecStartPre=/bin/sleep 7\\n' >${dropIn}`)
+    await sh(`systemctl daemon-reload; systemctl restart fleetd; rm ${dropIn}; systemctl daemon-reload`)
+    const log = 'journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID fleetd)'
+    const said = await until(() => sh(log), { what: 'the registration', is: (text) => text.includes(' how=') })
+    expect(said).toContain('how=resumed')
+  })
+
   it('takes changed metadata at SIGHUP, in the life it is in', async () => {
     // Written in place: the file is bound into the machine.
     const file = `${theLab().names.runtimeFolder}/m1/fleet.conf`

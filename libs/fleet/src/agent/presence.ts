@@ -18,6 +18,9 @@ import type { LocalMemory } from './local-record.ts'
  */
 export type Standing = 'joining' | 'registered' | 'displaced'
 
+/** How long the cluster waits for a daemon that restarts. It may have to read a store, on a machine that is busy upgrading. */
+export const restartSeconds = 20
+
 export type Presence = {
   /** Registers and keeps registered until the signal fires. The key is left to expire: see `leave`. */
   readonly run: (signal: AbortSignal) => Promise<void>
@@ -30,6 +33,8 @@ export type Presence = {
   readonly trouble: () => unknown
   /** Writes the key again now: what the machine says of itself has changed. */
   readonly refresh: () => void
+  /** The last beat, after `run`: the key stays for so long, and at least for its TTL. */
+  readonly linger: (seconds: number, signal: AbortSignal) => Promise<void>
   /** Removes the key, so that nobody waits for it to expire. */
   readonly leave: (signal: AbortSignal) => Promise<void>
 }
@@ -58,6 +63,8 @@ export function createPresence(options: PresenceOptions): Presence {
   /** A write whose outcome is unknown: the key found afterwards may be ours. */
   let inDoubt: string | undefined
   let refusedSinceMs: number | undefined
+  /** When the key that was in the way at first has expired, unless somebody keeps it alive. */
+  let expiredMs = 0
   let isDisplaced = false
   let trouble: unknown
   let onRegistered: (() => void)[] = []
@@ -89,7 +96,11 @@ export function createPresence(options: PresenceOptions): Presence {
    * machine at all, as each has its key expire: a restored store may hold such a one, and so may a hostile one.
    */
   const isOurs = (found: KvEntry): boolean =>
-    found.revision === memory.record().presenceRevision || found.value === inDoubt || found.ttlSeconds === undefined
+    found.revision === memory.record().presenceRevision ||
+    found.value === inDoubt ||
+    found.ttlSeconds === undefined ||
+    // The last beat before a restart, if its answer was lost or another store was used meanwhile.
+    (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const beat = async (signal: AbortSignal): Promise<void> => {
     const self = machine()
@@ -133,7 +144,8 @@ export function createPresence(options: PresenceOptions): Presence {
     const nowMs = clock.monotonicMs()
     const isFirst = refusedSinceMs === undefined
     refusedSinceMs ??= nowMs
-    const isAlive = nowMs - refusedSinceMs > ttlMs + 1000
+    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, restartSeconds)) * 1000
+    const isAlive = nowMs > expiredMs + 1000
     if (isDisplaced || (!isFirst && !isAlive)) return
     isDisplaced = isAlive
     const other = found === undefined ? undefined : decodeMachine(found.value)
@@ -143,11 +155,13 @@ export function createPresence(options: PresenceOptions): Presence {
           hint: 'give this machine an ID of its own: rm /etc/machine-id, systemd-machine-id-setup, reboot',
         })
       : new FleetError('fleet/machine-id-in-use', `a key of machine ${ownId}${at} stands in the registry`, {
-          hint: `if it is of an earlier run of this daemon it expires within ${ttlSeconds} s`,
+          hint: `if it is of an earlier run of this daemon it expires within ${Math.round((expiredMs - nowMs) / 1000)} s`,
         })
     trouble = reason
     events.registrationRefused({ machine: ownId, reason: `${reason.message}; ${reason.hint}` })
   }
+
+  const isCurrent = (): boolean => isRegistered && refusedSinceMs === undefined && clock.monotonicMs() < currentUntilMs
 
   return {
     async run(signal) {
@@ -179,9 +193,14 @@ export function createPresence(options: PresenceOptions): Presence {
       })
     },
     standing: () => (isDisplaced ? 'displaced' : isRegistered ? 'registered' : 'joining'),
-    isCurrent: () => isRegistered && refusedSinceMs === undefined && clock.monotonicMs() < currentUntilMs,
+    isCurrent,
     trouble: () => trouble,
     refresh: doorbell.ring,
+    async linger(seconds, signal) {
+      if (!isCurrent()) return
+      const written = await agent.writeMachine(machine(), Math.max(seconds, ttlSeconds), { kind: 'present' }, signal)
+      if (written.ok) memory.remember({ presenceRevision: written.value })
+    },
     leave: (signal) => agent.removeMachine(ownId, signal),
   }
 }

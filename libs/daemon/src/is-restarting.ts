@@ -1,0 +1,16 @@
+/** A restart and a stop send the same signal. Only systemd's list of jobs tells them apart. */
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { promisify } from 'node:util'
+
+/** Whether systemd is restarting the service that this process belongs to. False where nobody says so in time. */
+export async function isRestarting(): Promise<boolean> {
+  try {
+    const [, unit] = /\/([^/\n]+\.service)$/m.exec(await readFile('/proc/self/cgroup', 'utf8')) ?? []
+    if (unit === undefined) return false
+    const words = ['list-jobs', '--no-legend', '--full', '--', unit]
+    return / restart /.test((await promisify(execFile)('systemctl', words, { timeout: 3000 })).stdout)
+  } catch {
+    return false
+  }
+}
