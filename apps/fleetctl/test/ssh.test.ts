@@ -108,3 +108,10 @@ it('tells a person which machines and units there are', async () => {
   expect(await told('m2.exmaple.org')).toContain('did you mean m2.example.org')
   expect(await told('db2')).toContain('up are 1a000000.../10.77.0.11, 2b000000.../10.77.0.12')
 })
+
+it.each(["x'$(reboot)'", 'root@10.77.0.11'])('does not give ssh the published address %s', async (ip) => {
+  const world = await runningWorld()
+  world.cluster.machines.push({ id: '4d'.repeat(16), ip, metadata: {} })
+  const { exit, stderr } = await fleetctlIn(world, ['ssh', '-m', '4d', 'true'])
+  expect([exit, stderr, world.programs]).toEqual([1, expect.stringContaining('publishes no address'), []])
+})

@@ -39,7 +39,8 @@ export async function runOnMachine(
 /** Whether ssh can get to the machine from here; if not, it is told why. */
 export function isReachable({ io }: FleetContext, machine: FleetMachine): boolean {
   const cell = machineCell(machine.id, machinesById([machine]))
-  if (machine.primaryIp === '') {
+  // A machine can publish any text, and ssh puts it into the shell command of a tunnel.
+  if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {
     io.stderr.write(
       `Error getting machine IP: machine ${cell} publishes no address\nSet public_ip in its fleet.conf.\n`,
     )
