@@ -12,6 +12,8 @@ import { dayMs } from '../libs/pki/src/profile.ts'
 export type AnyCertificate = {
   readonly subject?: string
   readonly key: KeyObject
+  /** Written in place of the key. */
+  readonly keyDer?: Buffer
   readonly issuer: Pick<Authority, 'key'> & { readonly certificate?: Certificate }
   readonly extensions?: readonly Buffer[]
   /** Days from now. */
@@ -34,7 +36,7 @@ export function anyCertificateDer(options: AnyCertificate): Buffer {
     issuer.certificate?.encoded.subject ?? encodeName(subject),
     sequence(day(from), day(until)),
     encodeName(subject),
-    publicKeyDer(key),
+    options.keyDer ?? publicKeyDer(key),
     der(wrapper(3), sequence(...extensions)),
   )
   return sequence(body, algorithm, bitString(sign(hash, body, issuer.key)))

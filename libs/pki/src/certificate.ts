@@ -75,7 +75,10 @@ export function serialOf(value: DerValue): string {
 
 export function readPublicKey(der: Buffer): KeyObject {
   try {
-    return createPublicKey({ key: der, format: 'der', type: 'spki' })
+    const key = createPublicKey({ key: der, format: 'der', type: 'spki' })
+    // Node reads the point at infinity as a key, and aborts the process when asked for its curve. Writing it only throws.
+    key.export({ format: 'der', type: 'spki' })
+    return key
   } catch (cause) {
     throw malformed('its public key cannot be read', cause)
   }

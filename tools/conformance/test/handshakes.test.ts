@@ -12,6 +12,7 @@ import {
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
 import { afterEach, describe, expect, it } from 'vitest'
 import {
+  belowInfinity,
   knock,
   oldProtocols,
   ours,
@@ -63,6 +64,15 @@ describe.each([
     expect(await knock(listener.url, ours.client)).toBe('in')
   })
 
+  it('survives a key at which Node would abort', async () => {
+    const lines: LogFields[] = []
+    const listener = await start({ ...ours.server, ...trusted }, logTo(lines))
+    toStop.push(() => listener.close(0))
+    expect(await knock(listener.url, belowInfinity())).toBe('refused')
+    await expect.poll(() => lines).toMatchObject([{ reason: 'client certificate that cannot be read' }])
+    expect(await knock(listener.url, ours.client)).toBe('in')
+  })
+
   it.each(oldProtocols)('refuses %s', async (_what, reason, old) => {
     const lines: LogFields[] = []
     const listener = await start({ ...ours.server, ...trusted }, logTo(lines))
@@ -100,6 +110,12 @@ describe.each([
     },
   ],
 ])('%s', (_, ask) => {
+  it('survives a key at which Node would abort', async () => {
+    const { url, requests } = await startHostile(belowInfinity())
+    await expect(ask(url, trusted)).rejects.toThrow()
+    expect(requests()).toBe(0)
+  })
+
   it.each(refusedByClients)('refuses a server certificate %s', async (_what, text, make) => {
     const { url, requests } = await startHostile(pair(make()))
     const error = await ask(url, trusted).catch((thrown: unknown) => thrown)

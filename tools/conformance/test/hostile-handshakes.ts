@@ -2,7 +2,7 @@
  * Handshakes that must be refused, and the careless client and server that try them. The table of all that can be wrong with a
  * certificate is in libs/pki/test/hostile-certificates.test.ts; these are the cases that come over the wire.
  */
-import { generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, request } from 'node:https'
 import type { TlsOptions as NodeTls } from 'node:tls'
@@ -19,6 +19,7 @@ import { onTestFinished } from 'vitest'
 import {
   type AnyCertificate,
   anyCertificate,
+  anyCertificateDer,
   anyDnsNames,
   anyExtension,
   anyNames,
@@ -79,6 +80,16 @@ function deep(purpose: Purpose, count: number): Shown {
     issuer = { certificate, key }
   }
   return { chain: [...leaf(purpose, { issuer }).chain.slice(0, 1), ...chain] }
+}
+
+/** A stranger's leaf, and an issuer whose key is the point at infinity of P-256. */
+export function belowInfinity() {
+  const keyDer = Buffer.from('3019301306072a8648ce3d020106082a8648ce3d03010703020000', 'hex')
+  const issuer = { subject: 'odd', key, issuer: { key }, extensions: authorityRights(), now }
+  const own = pair({
+    chain: leaf('client', { issuer: { certificate: anyCertificate(issuer), key } }).chain.slice(0, 1),
+  })
+  return { ...own, cert: `${own.cert}${new X509Certificate(anyCertificateDer({ ...issuer, keyDer }))}` }
 }
 
 /** For both sides: what is shown, the reason in the log of a listener, and what a client says. */
