@@ -3,24 +3,26 @@ import { openReplica } from '@cluster/replica'
 
 // Three members in one program. Usually each has a machine of its own.
 const { PORT = '7380' } = process.env
-const urlOf = (number: number) => `http://127.0.0.1:${Number(PORT) + number}`
+const urlOf = (number = 0) => `http://127.0.0.1:${Number(PORT) + number}`
 const members = { a: urlOf(0), b: urlOf(1), c: urlOf(2) }
 
-async function openCounter(id: string) {
-  const counter = {
-    total: 0,
-    apply(amount: number) {
-      this.total += amount
-      return this.total
+async function openCounter(id = 'a') {
+  const counter = { total: 0 }
+  const replica = await openReplica({
+    id,
+    members,
+    directory: `counter-${id}`,
+    machine: {
+      apply(amount) {
+        counter.total += Number(amount)
+        return counter.total
+      },
+      snapshot: () => [Buffer.from(String(counter.total))],
+      async restore(parts) {
+        counter.total = Number(await text(parts))
+      },
     },
-    snapshot() {
-      return [Buffer.from(String(this.total))]
-    },
-    async restore(parts: AsyncIterable<Uint8Array>) {
-      this.total = Number(await text(parts))
-    },
-  }
-  const replica = await openReplica({ id, members, directory: `counter-${id}`, machine: counter })
+  })
   return { counter, replica }
 }
 
