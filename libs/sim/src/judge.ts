@@ -17,6 +17,8 @@ export class Judge {
   readonly #leaders = new Map<number, string>()
   /** The term of each committed entry. */
   readonly #committed: (number | undefined)[] = []
+  /** The term of the leader that committed it. */
+  readonly #committedIn: (number | undefined)[] = []
   /** Content of each entry that anybody applied. */
   readonly #applied: string[] = []
   readonly #configurations: InForce[] = []
@@ -39,6 +41,11 @@ export class Judge {
   /** Whoever starts an operation now has to see at least so many commands. */
   get doneThrough(): number {
     return this.#doneThrough
+  }
+
+  /** The latest configuration that is in force anywhere. */
+  get configuration(): Configuration | undefined {
+    return this.#configurations.at(-1)?.configuration
   }
 
   watch(id: string, disk: Disk): void {
@@ -88,6 +95,8 @@ export class Judge {
     const supports = (voter: string): boolean => voter === id || this.#votes.get(`${voter} ${term}`) === id
     if (!hasMajority(members, supports)) broken('a majority elects a leader', `${id} leads in term ${term} without one`)
     for (let index = firstIndex; index < this.#committed.length; index += 1) {
+      // Late votes can elect a leader of a term that is over. It cannot know what later terms committed.
+      if ((this.#committedIn[index] ?? 0) > term) continue
       if (raft.termAt(index) === this.#committed[index]) continue
       broken('a leader has all that is committed', `${id} leads in term ${term} without entry ${index}`)
     }
@@ -115,7 +124,10 @@ export class Judge {
     }
     const isSafe = hasMajority(this.#configurationAt(applied), (voter) => this.#disks.get(voter)?.holds(commit, term))
     if (!isSafe) broken('a majority has what is committed', `${id} commits entry ${commit}, which is on fewer disks`)
-    for (let index = this.#committed.length; index <= commit; index += 1) this.#committed[index] = raft.termAt(index)
+    for (let index = this.#committed.length; index <= commit; index += 1) {
+      this.#committed[index] = raft.termAt(index)
+      this.#committedIn[index] = term
+    }
   }
 
   applied(id: string, { index, term, kind, data }: Entry): void {

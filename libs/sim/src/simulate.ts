@@ -2,7 +2,7 @@
  * One life of a cluster of `@cluster/raft`: twenty seconds in which everything may happen, then ten in which nothing does
  * and all must work again. The seed decides everything.
  */
-import { firstSnapshot, type Message, type Raft } from '@cluster/raft'
+import { type Configuration, firstSnapshot, type Message, type Raft } from '@cluster/raft'
 import { broken, promiseOf } from './broken.ts'
 import { Judge } from './judge.ts'
 import { Server } from './server.ts'
@@ -24,6 +24,9 @@ export type SimOptions = {
 }
 
 const everybody = ['a', 'b', 'c', 'd', 'e']
+
+const membersOf = (configuration: Configuration | undefined): readonly string[] =>
+  configuration === undefined ? [] : [...configuration.voters, ...configuration.outgoing, ...configuration.learners]
 
 export function simulate(seed: number, options: SimOptions = {}): SimOutcome {
   const life = new Life(seed, options)
@@ -195,6 +198,7 @@ class Life {
       if (voter !== undefined && !this.#votersOf(leader).includes(leader?.id ?? '')) {
         leader?.tell((raft) => raft.transferLeadership(voter))
       }
+      this.#startMembers()
       this.#stopRemoved(leader)
       if (left === recoveryMs / 2) terms = this.judge.terms
       if (left > 1_000) {
@@ -215,15 +219,19 @@ class Life {
     if (new Set(states).size !== 1) broken('all voters come to the same state', `there are ${new Set(states).size}`)
   }
 
+  /** A change from the storm can come into force late, and add a server that was stopped. An election may need it. */
+  #startMembers(): void {
+    const members = membersOf(this.judge.configuration)
+    for (const server of this.#servers.values()) if (members.includes(server.id)) this.#start(server)
+  }
+
   /** Who missed its own removal would stand for election for ever; a real service tells it to stop. */
   #stopRemoved(leader: Server | undefined): void {
     const status = leader?.raft?.status
     if (status === undefined || status.applied < this.judge.entries - 1) return
-    const { voters, outgoing, learners } = status.configuration
-    const members = [...voters, ...outgoing, ...learners]
+    const members = membersOf(status.configuration)
     for (const server of this.#servers.values()) {
-      if (members.includes(server.id)) this.#start(server)
-      else if (server !== leader && server.raft !== undefined) server.crash()
+      if (!members.includes(server.id) && server !== leader && server.raft !== undefined) server.crash()
     }
   }
 

@@ -9,6 +9,13 @@ it('forty lives keep every promise', () => {
   expect(broken).toEqual([])
 })
 
+it.each([
+  [2959, 'late votes elect a leader of a term that is over'],
+  [3067, 'a change adds a stopped server after the storm, and nobody leads'],
+])('seed %i keeps every promise: %s', (seed) => {
+  expect(simulate(seed).broken).toBeUndefined()
+})
+
 it('the same seed lives the same life, message by message', () => {
   const life = simulate(7, { isDetailed: true })
   expect(life.transcript.length).toBeGreaterThan(1_000)

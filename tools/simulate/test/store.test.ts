@@ -5,6 +5,13 @@ it('eight lives of the store keep every promise', async () => {
   for (let seed = 1; seed <= 8; seed += 1) expect([seed, (await simulateStore(seed)).broken]).toEqual([seed, undefined])
 }, 300_000)
 
+it.each([
+  [2164, 'a key expires while all watchers are at removed members'],
+  [3684, 'the same, in a store that is often idle'],
+])('seed %i keeps every promise: %s', { timeout: 300_000 }, async (seed) => {
+  expect((await simulateStore(seed)).broken).toBeUndefined()
+})
+
 it('the same seed lives the same life, message by message', async () => {
   const life = await simulateStore(3, { isDetailed: true })
   expect(life.transcript.length).toBeGreaterThan(1_000)

@@ -227,6 +227,8 @@ class StoreLife {
     }
     this.#compare()
     this.#clients.end()
+    // All watchers may have been at members that are gone. Only they tell the judge of keys that expired.
+    for (const machine of this.#members) for (const watch of this.#watches) watch.resume(machine)
     for (const watch of this.#watches) watch.end()
     this.judge.checkHistory()
   }
