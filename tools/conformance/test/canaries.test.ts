@@ -184,7 +184,7 @@ it.each([
   `fleetd --etcd-pasword=${canary}`,
   `kvctl --debug --endpoints=${withPassword} ls`,
   `kvctl --usernam=root:${canary} ls`,
-  'kvd --cert-file=broken.key --key-file=broken.key',
+  'kvd --cert-file=broken.key --key-file=broken.key --listen-client-urls=https://127.0.0.1:1 --advertise-client-urls=https://127.0.0.1:1',
 ])('%s does not repeat the secret', async (line) => {
   const { ended, said } = programs.start(line)
   await ended

@@ -98,7 +98,7 @@ describe('kvd', () => {
       500,
       '{"message":"this server runs as one member: its last member cannot be removed"}',
     ])
-    const added = await ask('POST', '/v2/members', '{"peerURLs":["http://10.0.0.9:2380"]}', json)
+    const added = await ask('POST', '/v2/members?learner=true', '{"peerURLs":["http://127.0.0.1:1"]}', json)
     expect(added.status).toBe(201)
     // It may never come: nobody waits for it.
     expect((await put('/alone', 'value=1')).status).toBe(201)
