@@ -1,6 +1,9 @@
 /** An exchange without a socket: what was asked, and everything that was answered. */
 import type { AnswerStream, Exchange, HttpPeer } from '@cluster/http'
 
+/** All requests come over one connection, as from a proxy: none may get the rights of the one before. */
+const peer: HttpPeer = { kind: 'tcp', address: '127.0.0.1', port: 1 }
+
 export type FakeRequest = {
   readonly method?: string
   readonly target: string
@@ -24,7 +27,7 @@ export class FakeExchange implements Exchange {
   readonly target: string
   readonly body: Uint8Array
   readonly isBodyCut: boolean
-  readonly peer: HttpPeer = { kind: 'tcp', address: '127.0.0.1', port: 1 }
+  readonly peer = peer
   readonly #headers: Readonly<Record<string, string>>
   readonly #goneCallbacks: (() => void)[] = []
   #drain: (() => void) | undefined

@@ -3,6 +3,7 @@
  * (docs/rules/etcd-v2.md §4.2).
  */
 import { decide, etcdV2Rules, type Principal, parseAuthorization, principalOf, type User } from '@cluster/auth'
+import type { HttpPeer } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { Access, Authorizer, Permission } from '../http/api-ports.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -39,13 +40,27 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
     return user?.passwordHash === before?.passwordHash ? user : undefined
   }
 
+  /** By connection. Decoding and digesting the same header again would slow every read. */
+  const logins = new WeakMap<
+    HttpPeer,
+    { readonly header: string | undefined; readonly name: ByteString; readonly user: User }
+  >()
+
   return {
     get isEnabled() {
       return records.isEnabled
     },
     check(exchange, access, settle) {
       if (!counted.isEnabled) return settle('allowed')
-      const credentials = parseAuthorization(exchange.header('authorization'))
+      const { peer } = exchange
+      const header = exchange.header('authorization')
+      const login = logins.get(peer)
+      // A record that has changed is another object.
+      if (login !== undefined && login.header === header && records.userOf(login.name) === login.user) {
+        store.countRead(true)
+        return settle(permissionOf(principalOf(login.user), access))
+      }
+      const credentials = parseAuthorization(header)
       switch (credentials.kind) {
         case 'none':
           return settle(permissionOf({ kind: 'guest' }, access))
@@ -57,6 +72,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
           return passwords.check(name, password, asked?.passwordHash, exchange, (finding) => {
             if (finding === 'unchecked') return settle('unchecked')
             const user = finding === 'right' ? unchanged(name, asked) : undefined
+            if (user !== undefined) logins.set(peer, { header, name, user })
             const why = asked === undefined ? `there is no user ${name}` : `wrong password for user ${name}`
             settle(permissionOf(user === undefined ? { kind: 'stranger', why } : principalOf(user), access))
           })

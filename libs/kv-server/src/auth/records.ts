@@ -48,14 +48,14 @@ const cachedMax = 4096
 /** The records of a store. Decoded ones are kept until what is stored has changed. */
 export function createAuthRecords(store: Store): AuthRecords {
   const flag = createFlag(store)
-  const users = createCache(store, decodeUser)
-  const roles = createCache(store, decodeRole)
+  const users = createCache(store, userPath, decodeUser)
+  const roles = createCache(store, rolePath, decodeRole)
   return {
     get isEnabled() {
       return flag() === 'true'
     },
-    userOf: (name) => (isPathElement(name) ? users(userPath(name)) : undefined),
-    roleOf: (name) => (name === rootName ? rootRole : isPathElement(name) ? roles(rolePath(name)) : undefined),
+    userOf: (name) => (isPathElement(name) ? users(name) : undefined),
+    roleOf: (name) => (name === rootName ? rootRole : isPathElement(name) ? roles(name) : undefined),
     userNames: () => visible(store.childrenOf(usersPath)),
     roleNames: () => [...visible(store.childrenOf(rolesPath)), rootName].sort(),
   }
@@ -100,16 +100,17 @@ function createFlag(store: Store): () => ByteString | undefined {
 
 function createCache<Value>(
   store: Store,
+  pathOf: (name: ByteString) => StorePath,
   decode: (json: ByteString) => Value | undefined,
-): (path: StorePath) => Value | undefined {
+): (name: ByteString) => Value | undefined {
   type Cached = { readAtIndex: number; readonly json: ByteString; readonly value: Value | undefined }
-  const cache = new Map<StorePath, Cached>()
-  return (path) => {
-    const cached = cache.get(path)
+  const cache = new Map<ByteString, Cached>()
+  return (name) => {
+    const cached = cache.get(name)
     if (cached !== undefined && cached.readAtIndex === store.index) return cached.value
-    const json = store.valueOf(path)
+    const json = store.valueOf(pathOf(name))
     if (json === undefined) {
-      cache.delete(path)
+      cache.delete(name)
       return undefined
     }
     if (cached !== undefined && cached.json === json) {
@@ -120,7 +121,7 @@ function createCache<Value>(
     // The oldest goes first.
     if (cached === undefined && cache.size >= cachedMax)
       for (const [oldest] of [...cache].slice(0, 1)) cache.delete(oldest)
-    cache.set(path, { readAtIndex: store.index, json, value })
+    cache.set(name, { readAtIndex: store.index, json, value })
     return value
   }
 }
