@@ -299,13 +299,16 @@ const possible = (state: NetworkState): NetworkState => {
 }
 
 describe('any two states', () => {
-  it('a plan applied to its state leaves an empty plan', () => {
+  it.each([
+    ['', {}],
+    [', also with two routes to one subnet', { seed: 2043904423 }],
+  ])('a plan applied to its state leaves an empty plan%s', (_, cases) => {
     fc.assert(
       fc.property(desiredState, observedState.map(possible), (desired, observed) => {
         const after = applied(desired, observed)
         expect(diff(desired, after, ownership).commands).toEqual([])
       }),
-      { numRuns: 2000 },
+      { numRuns: 2000, ...cases },
     )
   })
   it('what is desired and not refused is there afterwards', () => {

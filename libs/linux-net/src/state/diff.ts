@@ -221,6 +221,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const refusals: Refusal[] = []
   /** The observed route that stays, or is replaced, by key. */
   const settled = new Map<string, Route | undefined>()
+  const deleted = new Set<Route>()
   for (const route of desired.routes) {
     const key = routeKey(route)
     if (settled.has(key) || (route.device !== undefined && !usable.has(route.device))) continue
@@ -241,11 +242,19 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
     const match = more.find((other) => sameRoute(route, protocol, other))
     // replace changes the first route of a destination and metric and leaves the others
     settled.set(key, match ?? first)
-    if (match === undefined) upsert.push({ kind: 'replace-route', route: { ...route, protocol } })
+    if (match !== undefined) continue
+    // A delete takes the first route by that gateway, which after the replace would be the new one.
+    for (const twin of more.filter(
+      (one) => one.gateway === route.gateway && isOurRoute(one, networks, kept, ownership),
+    )) {
+      upsert.push({ kind: 'delete-route', route: twin })
+      deleted.add(twin)
+    }
+    upsert.push({ kind: 'replace-route', route: { ...route, protocol } })
   }
   for (const route of there) {
     const key = routeKey(route)
-    if (settled.has(key) && settled.get(key) === route) continue
+    if (settled.get(key) === route || deleted.has(route)) continue
     if (isOurRoute(route, networks, kept, ownership)) remove.push({ kind: 'delete-route', route })
   }
   return { upsert, remove, refusals }
