@@ -6,6 +6,8 @@ import { type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { setTimeout } from 'node:timers/promises'
 import { bringUpLocal, fleetctlEnvironment, makeLocalFolder, takeDownLocal } from '@cluster/lab/local-cluster'
 import { assert } from '@cluster/prelude'
 import type { BenchContext } from '../bench.ts'
@@ -64,6 +66,8 @@ export async function benchStart(
       { step: say, done: say },
       new AbortController().signal,
     )
+    // For some seconds, members still tell of the trouble that they had at their start.
+    await setTimeout(6000)
     const [machine] = cluster.machines
     assert(machine !== undefined, 'a cluster has machines')
     const where = { cwd: place, env: fleetctlEnvironment(cluster, machine) }
@@ -90,7 +94,8 @@ const ms = (values: readonly number[] = []): string => `${median(values).toFixed
 
 async function timeOf(name: string, words: readonly string[], where: SpawnOptions): Promise<number> {
   const startedMs = performance.now()
-  const [code] = await once(spawn(process.execPath, words, { ...where, stdio: 'ignore' }), 'exit')
-  if (code !== 0) throw new BenchError('bench/program-failed', `${name} ended with ${code}`)
+  const child = spawn(process.execPath, words, { ...where, stdio: ['ignore', 'pipe', 'pipe'] })
+  const [[code], ...said] = await Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)])
+  if (code !== 0) throw new BenchError('bench/program-failed', `${name} ended with ${code}: ${said.join('')}`)
   return performance.now() - startedMs
 }
