@@ -1,0 +1,10 @@
+/** In CI, property tests draw the same cases at every run, so that a commit has one result. Elsewhere they look for new ones. */
+import { readFileSync } from 'node:fs'
+import { expect } from 'vitest'
+
+const { testPath } = expect.getState()
+// Loading fast-check for the other files would add half a minute to a run.
+if (process.env['CI'] && testPath !== undefined && readFileSync(testPath, 'utf8').includes("from 'fast-check'")) {
+  const { configureGlobal } = await import('fast-check')
+  configureGlobal({ seed: 1 })
+}
