@@ -44,6 +44,7 @@ export class SnapshotExchange {
   #incoming: Incoming | undefined
   /** Requests and parts are worked off one after the other. */
   #working: Promise<void> = Promise.resolve()
+  #isClosed = false
 
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options
@@ -60,12 +61,15 @@ export class SnapshotExchange {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     await this.#working
     await this.#incoming?.writer.abort()
     for (const { parts } of this.#outgoing.values()) await parts.return?.()
   }
 
   #queue(what: string, work: () => Promise<void>): void {
+    // A file that was closed half way would look as if it ended there.
+    if (this.#isClosed) return
     this.#working = this.#working.then(work).catch((error: unknown) => {
       // It is asked for again.
       this.#options.log.warn(what, { reason: describeError(error).join('; ') })
@@ -78,6 +82,7 @@ export class SnapshotExchange {
     // Asked twice while it was made: the first part goes out again.
     const isBegun = outgoing?.sent?.number === 0 && outgoing.at.index >= atLeast
     if (number === 0 && !isBegun) {
+      this.#outgoing.delete(member)
       await outgoing?.parts.return?.()
       const at = await this.#options.snapshotWith(atLeast)
       const parts = snapshots.read(at, { verify: 'along' })[Symbol.asyncIterator]()
