@@ -9,6 +9,7 @@ it.each([
   [2164, 'a key expires while all watchers are at removed members'],
   [3684, 'the same, in a store that is often idle'],
   [7384, 'the same, and the key is written again after the storm'],
+  [9124, 'the same, and the key is written again in the storm'],
   [7672, 'a leader is told to stop while it sends a snapshot'],
 ])('seed %i keeps every promise: %s', { timeout: 300_000 }, async (seed) => {
   expect((await simulateStore(seed)).broken).toBeUndefined()
