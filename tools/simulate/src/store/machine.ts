@@ -223,10 +223,12 @@ export class Machine {
     }
   }
 
-  receive(message: PeerMessage): void {
+  /** @param onReadAtStart called when the member reads it and does not serve yet, which may be after a pause */
+  receive(message: PeerMessage, onReadAtStart?: () => void): void {
     if (!this.#isUp) return
     if (message.type === 'clock') this.#checkTime(message)
     const take = (): void => {
+      if (this.#replica === undefined) onReadAtStart?.()
       this.#inbox.push(message)
       this.#onMessage()
     }
