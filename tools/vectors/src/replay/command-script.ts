@@ -54,12 +54,16 @@ export async function playCommandScript(
       if (step['sleepMs'] !== undefined) await pause(Number(step['sleepMs']))
       else if (step['stopMember'] !== undefined) await members[Number(step['stopMember'])]?.stop()
       else if (typeof step['background'] === 'string') {
-        running.set(step['background'], launch(command, step, variables, member))
+        const before = await watchersOf(members)
+        const one = launch(command, step, variables, member)
+        running.set(step['background'], one)
+        await giveTime(one, async () => one.stdout() !== '' || (await watchersOf(members)) > before)
         await pause(Number(step['settleMs'] ?? 700))
       } else if (step['await'] !== undefined) {
         const one = running.get(String(step['await']))
         if (one === undefined) throw new Error(`step ${index + 1}: no such command was begun`)
         if (typeof step['signal'] === 'string') {
+          await giveTime(one, () => compareText('stdout', step['stdout'], one.stdout(), variables).length === 0)
           await pause(Number(step['settleMs'] ?? 700))
           process.kill(one.child.pid ?? 0, step['signal'])
         }
@@ -73,9 +77,29 @@ export async function playCommandScript(
 }
 
 type Seen = { readonly stdout: string; readonly stderr: string; readonly exit: number | string }
-type Running = { readonly child: ChildProcessWithoutNullStreams; readonly ended: Promise<Seen> }
+type Running = {
+  readonly child: ChildProcessWithoutNullStreams
+  readonly ended: Promise<Seen>
+  readonly stdout: () => string
+}
 
-const stepLimitMs = 20_000
+const stepLimitMs = 60_000
+
+/** On a busy machine, a command needs longer than the recorded pause to start or to print. What it did is judged later. */
+async function giveTime({ child }: Running, isReady: () => boolean | Promise<boolean>): Promise<void> {
+  for (let looks = 0; looks < 150 && child.exitCode === null && !(await isReady()); looks += 1) await pause(100)
+}
+
+/** A member that was stopped has none. */
+async function watchersOf(members: readonly Member[]): Promise<number> {
+  const counts = members.map(({ clientUrl }) =>
+    get(clientUrl, '/v2/stats/store').then(
+      ({ text }) => Number(JSON.parse(text).watchers),
+      () => 0,
+    ),
+  )
+  return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
+}
 
 /** On a busy machine an answer takes longer than the second that the client waits by itself. A step's own word counts more. */
 const patience = ['--timeout', '15s', '--total-timeout', '15s']
@@ -115,7 +139,7 @@ function launch(command: readonly string[], step: RecordedCase, variables: Varia
       resolve({ stdout, stderr, exit: code ?? signal ?? 'unknown' })
     })
   })
-  return { child, ended }
+  return { child, ended, stdout: () => stdout }
 }
 
 /**
