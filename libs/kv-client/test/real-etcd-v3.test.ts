@@ -318,11 +318,12 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
       proxy.kill('SIGKILL')
       await once(proxy, 'exit')
     })
-    const kv = connect([`http://${address}`])
+    // If a keep-alive follows another at once, the proxy may answer only with its own next one, a third of the TTL later.
+    const kv = connect([`http://${address}`], { requestTimeoutMs: 60_000 })
     while ((await kv.get('/p/a').catch(() => 'not yet')) === 'not yet') await systemClock.sleep(50)
-    const revision = await put(kv, '/p/a', 'here', 100)
+    const revision = await put(kv, '/p/a', 'here', 60)
     for (let count = 0; count < 3; count++) {
-      expect(await refresh(kv, '/p/a', 'here', 100)).toEqual({ ok: true, value: revision })
+      expect(await refresh(kv, '/p/a', 'here', 60)).toEqual({ ok: true, value: revision })
     }
     await put(kv, '/p/b', '1')
     expect(await first(kv.watch('/p', revision, signal()))).toMatchObject({ key: '/p/b' })

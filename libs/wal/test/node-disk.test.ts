@@ -27,10 +27,12 @@ const segmentSizeBytes = 65_536
 
 let root = ''
 let directory = ''
+let program: string | undefined
 const children: ChildProcess[] = []
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'wal-test-'))
   directory = join(root, 'data')
+  program = undefined
 })
 afterEach(async () => {
   await Promise.all(children.splice(0).map(kill))
@@ -48,7 +50,9 @@ async function kill(child: ChildProcess): Promise<void> {
 
 /** A process that holds the directory's lock; resolves with what it printed first: `held` or the code of the refusal. */
 async function holder(): Promise<{ readonly child: ChildProcess; readonly said: string }> {
-  const child = spawn(process.execPath, [script(), directory], { stdio: ['ignore', 'pipe', 'inherit'] })
+  // Written once: a process that starts meanwhile would read an empty file.
+  program ??= script()
+  const child = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'pipe', 'inherit'] })
   children.push(child)
   const [said] = await new Promise<string[]>((resolve) => {
     createInterface({ input: child.stdout }).once('line', (line) => resolve([line]))
