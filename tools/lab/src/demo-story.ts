@@ -58,8 +58,8 @@ type Telling<Machine extends StageMachine> = {
   readonly paint: Paint
   readonly say: (text?: string) => void
   readonly heading: (text: string) => void
-  /** Types a command on a machine, the first unless given, and shows what it prints. */
-  readonly type: (command: string, on?: Machine) => Promise<void>
+  /** Types a command on a machine, the first unless given, and shows what it prints, once that `isReady`. */
+  readonly type: (command: string, on?: Machine, isReady?: (output: string) => boolean) => Promise<void>
 }
 
 /** A line that opens a chapter. */
@@ -173,7 +173,10 @@ async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<num
   await everyMachineRuns(telling, 'monitor.service')
   const tookMs = stage.nowMs() - returnedMs
   say(`  ${lost.name} runs its global unit ${paint.good(`${seconds(tookMs)} s`)} later; web@1 stays.`)
-  await type('fleetctl list-units --fields unit,machine,active', lost)
+  // The machine tells the store a moment after the unit is active.
+  const hasAll = (list: string): boolean =>
+    list.match(/^monitor\.service.*\sactive$/gm)?.length === stage.machines.length
+  await type('fleetctl list-units --fields unit,machine,active', lost, hasAll)
   return moveMs
 }
 
@@ -202,12 +205,16 @@ function typist<M extends StageMachine>(
   signal: AbortSignal,
 ): Telling<M>['type'] {
   const [first] = stage.machines
-  return async (command, on = first) => {
+  return async (command, on = first, isReady = () => true) => {
     if (on === undefined) return
     signal.throwIfAborted()
     io.stdout.write(`\n  ${paint.dim(`${on.name} $`)} ${command}\n`)
     const [, ...args] = command.split(' ')
-    const result = await stage.fleetctl(args, on)
+    const result = await until(() => stage.fleetctl(args, on), {
+      what: `the answer to "${command}"`,
+      is: ({ code, stdout }) => code !== 0 || isReady(stdout),
+      signal,
+    })
     signal.throwIfAborted()
     const output = `${result.stdout}${result.stderr}`.trimEnd()
     if (output !== '') io.stdout.write(output.split('\n').map(indented).join(''))

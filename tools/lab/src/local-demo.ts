@@ -59,7 +59,9 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     activeOn: async (unit) => {
       const asked = machines.find(isUp)
       const ids = asked === undefined ? [] : await activeOn(asked, unit)
-      return machines.filter((machine) => isUp(machine) && ids.includes(machineIdOf(machine)))
+      // For a moment after a machine has returned, the store still has what it said before its loss.
+      const hasStarted = (machine: LocalMachine): boolean => startedAtMs(machine, unit) !== undefined
+      return machines.filter((machine) => isUp(machine) && ids.includes(machineIdOf(machine)) && hasStarted(machine))
     },
     nowMs: Date.now,
     becameActiveMs: async (unit, on) => startedAtMs(on, unit) ?? Date.now(),
