@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
 import { createDoorbell } from './doorbell.ts'
 import type { Clock } from './ports.ts'
@@ -34,3 +35,11 @@ it('wakes who waits, and keeps a ring for who comes later, but only one', async 
 })
 
 it('does not wait for a time that has passed', () => createDoorbell(clock).wait(0, never))
+
+it('leaves nothing on a signal that outlives the wait', async () => {
+  const doorbell = createDoorbell(clock)
+  const waiting = doorbell.wait(1000, never)
+  doorbell.ring()
+  await waiting
+  expect(getEventListeners(never, 'abort')).toEqual([])
+})

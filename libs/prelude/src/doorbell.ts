@@ -19,8 +19,12 @@ export function createDoorbell(clock: Clock): Doorbell {
     async wait(ms, signal) {
       if (!isRung && !signal.aborted && ms > 0) {
         const stopSleeping = new AbortController()
-        wake = () => stopSleeping.abort()
-        await clock.sleep(ms, AbortSignal.any([signal, stopSleeping.signal]))
+        // With a reason, no exception is made. Not `AbortSignal.any`: on Node 20, `signal` keeps a little of each one for ever.
+        const stop = (): void => stopSleeping.abort('woken')
+        wake = stop
+        signal.addEventListener('abort', stop)
+        await clock.sleep(ms, stopSleeping.signal)
+        signal.removeEventListener('abort', stop)
         wake = undefined
       }
       isRung = false
