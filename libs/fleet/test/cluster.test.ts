@@ -67,13 +67,16 @@ describe('a unit', () => {
   it('is restarted by a fleetctl that asks for loaded and then waits until it is launched (trap 25)', async () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
-    const state = async () => (await cluster.ask('GET', '/fleet/v1/units/a.service')).json['currentState']
+    const state = async (query = '?alt=json') =>
+      (await cluster.ask('GET', `/fleet/v1/units/a.service${query}`)).json['currentState']
     await cluster.put('a.service', service())
     await cluster.clock.advance(5000)
     await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
     await cluster.clock.advance(250)
     expect(systemd.upNames()).toEqual([])
     expect(await state()).toBe('launched')
+    // Other clients do not wait for that.
+    expect(await state('')).toBe('loaded')
     await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'launched' })
     await cluster.clock.advance(250)
     expect(systemd.upNames()).toEqual(['a.service'])

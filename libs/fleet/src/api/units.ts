@@ -33,15 +33,30 @@ const bodyBytesMax = 8 * 1024 * 1024
 
 export const noSuchUnit = (): HttpResponse => errorAnswer(404, 'unit does not exist')
 
+/**
+ * A machine calls a stopped unit launched for one more second (`stopNoticeMs`), for the original fleetctl. That one adds
+ * `alt=json` to every request. Everybody else is told of the stop at once.
+ */
+function stateFor(
+  query: URLSearchParams | undefined,
+  view: Pick<ClusterView, 'states' | 'machines'>,
+  unit: RegistryUnit,
+) {
+  const { activeState, report } = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine) ?? {}
+  const isStopped = unit.targetState === 'loaded' && activeState === 'inactive' && report?.job?.kind === 'stop'
+  return isStopped && query?.has('alt') !== true ? 'loaded' : currentStateOf(view, unit)
+}
+
 /** A global unit is everywhere or nowhere: it has no machine, and its state is said in lists only (trap 13). */
 export function wireUnit(
   view: Pick<ClusterView, 'states' | 'machines'>,
   unit: RegistryUnit,
   place: 'list' | 'single',
+  query?: URLSearchParams,
 ): FleetUnit {
   const targetState = unit.targetState ?? unit.unknownTargetState
   const isGlobal = unit.requirements.global
-  const currentState = isGlobal ? (place === 'list' ? 'inactive' : undefined) : currentStateOf(view, unit)
+  const currentState = isGlobal ? (place === 'list' ? 'inactive' : undefined) : stateFor(query, view, unit)
   return {
     name: unit.name,
     options: unit.options,
@@ -61,7 +76,7 @@ export async function listUnits({ readView, tokenLimit }: ApiContext, request: H
   const view = await readView(page.value, request.signal)
   const units = [...view.units.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
   const { items, nextPageToken } = pageOf(units, page.value, tokenLimit)
-  const encoded = items.map((unit) => encodeUnit(wireUnit(view, unit, 'list')))
+  const encoded = items.map((unit) => encodeUnit(wireUnit(view, unit, 'list', request.query)))
   return jsonAnswer(encodePage('units', encoded, nextPageToken), brakeWarning(view))
 }
 
@@ -72,7 +87,7 @@ export async function getUnit({ registry }: ApiContext, request: HttpRequest, na
   if (!canExist(name)) return noSuchUnit()
   const stored = await registry.readUnit(name, request.signal)
   if (stored === undefined) return noSuchUnit()
-  return jsonAnswer(encodeUnit(wireUnit(stored, readableUnit(stored, name), 'single')))
+  return jsonAnswer(encodeUnit(wireUnit(stored, readableUnit(stored, name), 'single', request.query)))
 }
 
 /** A unit that cannot be read can be destroyed all the same: there may be no other way to be rid of it. */
