@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { type DaemonContext, type Metrics, makeFolder, systemClock } from '@cluster/daemon'
 import { type AuditEntry, FleetError, type StoreMembers } from '@cluster/fleet'
-import type { BrowserAccess, ListenAddress, TlsOptions } from '@cluster/http'
+import { type BrowserAccess, createHttpClient, type ListenAddress, type TlsOptions } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
@@ -100,5 +100,8 @@ export async function openEmbeddedStore({
   onClose('store', () => store.close(200))
   if (peers !== undefined) void rememberPeers(directory, store.members, waiting)
   log.info('the store is open in this process', { directory, url: store.url })
-  return { kv: store, failed, members: peers && createStoreMembers(store.members, peers.tls) }
+  // Kept, with its connections: a handshake with every member would be most of what `fleetctl status` takes.
+  const client = createHttpClient({ tls: peers?.tls })
+  onClose('questions to members', async () => await client[Symbol.asyncDispose]())
+  return { kv: store, failed, members: peers && createStoreMembers(store.members, client) }
 }

@@ -1,12 +1,11 @@
 /** Who keeps the store together, for the API: the list is the store's, and each member says how it is. */
 import { FleetError, type StoreMembers } from '@cluster/fleet'
-import { createHttpClient, type TlsOptions } from '@cluster/http'
+import type { HttpClient } from '@cluster/http'
 import { type EmbeddedMembers, readMemberStates } from '@cluster/kv-server'
 
-export const createStoreMembers = (members: EmbeddedMembers, tls: TlsOptions | undefined): StoreMembers => ({
+export const createStoreMembers = (members: EmbeddedMembers, client: HttpClient): StoreMembers => ({
   async list() {
     const listed = await members.list()
-    await using client = createHttpClient({ tls })
     const states = await readMemberStates(listed, client)
     if (states.some(({ behind }) => behind !== undefined)) return states
     const urls = listed.flatMap(({ peerUrls }) => peerUrls).join(', ')

@@ -1,5 +1,5 @@
-/** Unit files on this computer. */
-import { open, readdir, realpath, stat } from 'node:fs/promises'
+/** Unit files on this computer. Read synchronously: they are small, and `fs/promises` takes longer to load than they do. */
+import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FoundDropIn, FoundFile } from '@cluster/advice'
 
@@ -18,27 +18,28 @@ export const unitFileBytesMax = 4 * 1024 * 1024
 
 /** The files as seen from a folder. */
 export function filesIn(folder: string): LocalFiles {
-  const listings = new Map<string, Promise<readonly string[]>>()
+  const listings = new Map<string, readonly string[]>()
   /** Read once each: all units of a folder ask for the same. One that is not there or not ours to read is empty. */
-  const list = (path: string): Promise<readonly string[]> => {
-    const known = listings.get(path) ?? readdir(path).catch(() => [])
+  const list = (path: string): readonly string[] => {
+    const known = listings.get(path) ?? unlessFailed(() => readdirSync(path)) ?? []
     listings.set(path, known)
     return known
   }
   return {
-    read: (path) => readUnit(resolve(folder, path)),
+    read: async (path) => readUnit(resolve(folder, path)),
     dropIns: (path) => readDropIns(resolve(folder, path), path, list),
-    exists: (path) =>
-      stat(resolve(folder, path)).then(
-        () => true,
-        () => false,
-      ),
-    isFolder: (path) =>
-      stat(resolve(folder, path)).then(
-        (found) => found.isDirectory(),
-        () => false,
-      ),
+    exists: async (path) => unlessFailed(() => statSync(resolve(folder, path))) !== undefined,
+    isFolder: async (path) => unlessFailed(() => statSync(resolve(folder, path)))?.isDirectory() === true,
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
+  }
+}
+
+/** What a call gives; `undefined` where it throws. */
+export function unlessFailed<Value>(call: () => Value): Value | undefined {
+  try {
+    return call()
+  } catch {
+    return undefined
   }
 }
 
@@ -46,38 +47,34 @@ export function filesIn(folder: string): LocalFiles {
 async function readDropIns(
   path: string,
   asNamed: string,
-  list: (path: string) => Promise<readonly string[]>,
+  list: (path: string) => readonly string[],
 ): Promise<readonly FoundDropIn[]> {
   const beside = dirname(path)
   const ofType = `${path.slice(path.lastIndexOf('.'))}.d`
-  const folders = (await list(beside)).filter((name) => `.${name}`.endsWith(ofType))
+  const folders = list(beside).filter((name) => `.${name}`.endsWith(ofType))
   if (folders.length === 0) return []
-  const files = await Promise.all(
-    folders.map(async (name) => (await list(join(beside, name))).map((file) => `${name}/${file}`)),
-  )
+  const files = folders.flatMap((name) => list(join(beside, name)).map((file) => `${name}/${file}`))
   const { dropInsAmong } = await import('./drop-in-files.ts')
-  return await Promise.all(
-    dropInsAmong(files.flat(), basename(path)).map(async ({ path: place, isOwn }) => {
-      const file = await readDropIn(join(beside, place))
-      return { path: join(dirname(asNamed), place), isOwn, file }
-    }),
-  )
+  return dropInsAmong(files, basename(path)).map(({ path: place, isOwn }) => ({
+    path: join(dirname(asNamed), place),
+    isOwn,
+    file: readDropIn(join(beside, place)),
+  }))
 }
 
 /** A link to /dev/null takes away what a lower place has under this name, and adds nothing. */
-async function readDropIn(path: string): Promise<FoundFile> {
-  const isMask = (await realpath(path).catch(() => path)) === '/dev/null'
-  return isMask ? { kind: 'text', text: '' } : await readUnit(path)
+function readDropIn(path: string): FoundFile {
+  const isMask = unlessFailed(() => realpathSync(path)) === '/dev/null'
+  return isMask ? { kind: 'text', text: '' } : readUnit(path)
 }
 
-async function readUnit(path: string): Promise<FoundFile> {
+function readUnit(path: string): FoundFile {
   try {
-    const found = await stat(path)
+    const found = statSync(path)
     if (found.isDirectory()) return unreadable('it is a folder', 'name the files in it, such as FOLDER/*.service')
     if (!found.isFile()) return unreadable('it is no regular file', 'name a file with the text of a unit')
     if (found.size > unitFileBytesMax) return tooLarge(found.size)
-    await using file = await open(path)
-    return decode(await file.readFile())
+    return decode(readFileSync(path))
   } catch (error) {
     return fileOfError(error)
   }

@@ -1,14 +1,17 @@
-/** The computer that fleetctl runs on, as far as only some commands need it: programs, folders, questions. */
-import { spawn } from 'node:child_process'
-import { mkdir, readFile } from 'node:fs/promises'
+/**
+ * The computer that fleetctl runs on, as far as only some commands need it: programs, folders, questions. Each module of
+ * Node costs milliseconds to load, `fs/promises` and `child_process` most of all.
+ */
+import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isatty } from 'node:tty'
 import type { RunProgram } from '../context.ts'
+import { unlessFailed } from '../files/local-files.ts'
 
 export { filesIn } from '../files/local-files.ts'
 
-export const runProgram: RunProgram = ([program, ...args], signal) =>
-  new Promise((resolve, reject) => {
+export const runProgram: RunProgram = async ([program, ...args], signal) => {
+  const { spawn } = await import('node:child_process')
+  return await new Promise((resolve, reject) => {
     signal.throwIfAborted()
     const child = spawn(program, args, { stdio: 'inherit' })
     const stop = (): void => void child.kill('SIGINT')
@@ -20,22 +23,23 @@ export const runProgram: RunProgram = ([program, ...args], signal) =>
       else resolve(code ?? 1)
     })
   })
+}
 
-export const hasTerminal = (): boolean => isatty(0) && isatty(1)
+export async function hasTerminal(): Promise<boolean> {
+  const { isatty } = await import('node:tty')
+  return isatty(0) && isatty(1)
+}
 
-export const readMachineId = async (): Promise<string | undefined> =>
-  (await readFile('/etc/machine-id', 'utf8').catch(() => undefined))?.trim()
+export const readMachineId = (folder = '/etc'): string | undefined =>
+  unlessFailed(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
 /** Where the folder cannot be made, ssh says so. */
-export const makeFolderFor = async (path: string): Promise<void> =>
-  await mkdir(dirname(path), { mode: 0o700 }).catch(() => undefined)
+export const makeFolderFor = (path: string): void => unlessFailed(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
-export async function findProcessMachines(folders: readonly string[]): Promise<ReadonlyMap<string, string>> {
-  const found = await Promise.all(
-    folders.map(async (folder) => {
-      const id = (await readFile(join(folder, 'machine-id'), 'utf8').catch(() => '')).trim()
-      return id === '' ? [] : [[id, folder] as const]
+export const findProcessMachines = (folders: readonly string[]): ReadonlyMap<string, string> =>
+  new Map(
+    folders.flatMap((folder) => {
+      const id = readMachineId(folder)
+      return id ? [[id, folder] as const] : []
     }),
   )
-  return new Map(found.flat())
-}

@@ -35,7 +35,6 @@ export const attemptMs = 2000
 export const timeoutOf = (attempts: number): { readonly timeoutMs?: number } =>
   attempts <= 0 ? {} : { timeoutMs: attempts * attemptMs }
 
-const firstPauseMs = 50
 const pauseMsMax = 250
 
 /** A daemon that fails for longer than this while it is waited for is an error; shorter, it may be restarting. */
@@ -59,6 +58,7 @@ export async function waitForUnits<Outcome>(
   const progress = startProgress(io, clock)
   const outcomes = new Map<string, Outcome | undefined>(names.map((name) => [name, undefined]))
   const pendingNames = (): readonly string[] => names.filter((name) => outcomes.get(name) === undefined)
+  const firstPauseMs = names.length > singleQuestionsMax ? 50 : 15
   let pending = names
   let failingSinceMs: number | undefined
   let latest: ReadonlyMap<string, Sighting> = new Map()
