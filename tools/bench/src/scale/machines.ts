@@ -23,6 +23,8 @@ export type Census = Work & {
   readonly registered: number
   /** A name for each copy that runs. */
   readonly running: readonly string[]
+  /** How often the daemons have logged each warning or error. */
+  readonly complaints: Readonly<Record<string, number>>
 }
 
 export type Group = {
@@ -46,6 +48,10 @@ export function bootGroup(
       },
     }),
   }
+  const complaints: Record<string, number> = {}
+  const complain = (message: string): void => {
+    complaints[message] = (complaints[message] ?? 0) + 1
+  }
   const machines = Array.from({ length: count }, (_, at) => {
     const power = new AbortController()
     const systemd = createFakeSystemd({ clock })
@@ -61,7 +67,7 @@ export function bootGroup(
         config: { agentView, agentTtlSeconds },
         clock,
         random: seededRandom(first + at + 1),
-        log: silentLogger,
+        log: { ...silentLogger, warn: complain, error: complain },
         meter,
       })
       await fleet.run(power.signal)
@@ -71,6 +77,7 @@ export function bootGroup(
   return {
     census: async () => ({
       ...work,
+      complaints,
       registered: machines.filter(({ isRegistered }) => isRegistered()).length,
       running: machines.flatMap(({ systemd }) => systemd.upNames()),
     }),

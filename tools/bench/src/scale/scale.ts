@@ -29,6 +29,7 @@ export type Phase = Work & {
 }
 
 const engines = 3
+const bootMs = 30_000
 const idleMs = 20_000
 const giveUpMs = 600_000
 const counts = ['placements', 'starts', 'reads', 'writes', 'events'] as const
@@ -46,6 +47,7 @@ export async function benchScale({ parts, ttl, ...size }: ScaleOptions, context:
       units,
       ttl,
       agentView: part === 'whole' ? 'cluster' : 'slice',
+      say: context.say,
     })) {
       const time = phase.seconds === undefined ? `NOT DONE after ${giveUpMs / 1000} s` : `${phase.seconds.toFixed(1)} s`
       const row = [phase.name, time, ...counts.map((count) => `${phase[count]}`), ...phase.costs.values()]
@@ -60,14 +62,17 @@ export async function benchScale({ parts, ttl, ...size }: ScaleOptions, context:
   return reports.join('\n\n')
 }
 
+type Play = Omit<ScaleOptions, 'parts'> & {
+  readonly agentView: 'cluster' | 'slice'
+  /** Told how far a long phase is. */
+  readonly say?: (line: string) => void
+}
+
 /** The life of a cluster. A phase ends when every machine is registered and every unit runs exactly once. */
-export async function* playScale(
-  site: Site,
-  { machines, units, ttl, agentView }: Omit<ScaleOptions, 'parts'> & { readonly agentView: 'cluster' | 'slice' },
-): AsyncGenerator<Phase> {
-  const { bootWithinMs } = site
+export async function* playScale(site: Site, { machines, units, ttl, agentView, say }: Play): AsyncGenerator<Phase> {
+  const everyMs = 1000 / site.startsPerSecondMax
   let groups: readonly Group[] = []
-  const boot = async (bootId: string): Promise<void> => {
+  const boot = async (bootId: string, withinMs: number): Promise<void> => {
     const count = machines - engines
     groups = [
       site.boot(`${engines} engines`, {
@@ -84,7 +89,7 @@ export async function* playScale(
         agentView,
         agentTtlSeconds: ttl,
         bootId,
-        withinMs: bootWithinMs,
+        withinMs,
       }),
     ]
   }
@@ -104,7 +109,11 @@ export async function* playScale(
     }
     await act()
     let after = await census()
-    for (; !isDone(after) && site.nowMs() - startMs < giveUpMs; after = await census()) await site.pass(500)
+    for (let look = 1; !isDone(after) && site.nowMs() - startMs < giveUpMs; look++) {
+      await site.pass(500)
+      after = await census()
+      if (look % 20 === 0) say?.(`${name}: ${progressOf(after)}`)
+    }
     const work: Work = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
     for (const count of counts) work[count] = sum(after, count) - sum(before, count)
     const costs = Array.from(site.processes(), ([what, pid]) => {
@@ -119,11 +128,13 @@ export async function* playScale(
     }
   }
 
-  const within = `within ${bootWithinMs / 1000} s`
-  yield await phase(`machines boot ${within}`, { machines, units: 0 }, () => boot('first'))
+  yield await phase(`machines boot within ${bootMs / 1000} s`, { machines, units: 0 }, () => boot('first', bootMs))
   yield await phase('all units are started', { machines, units }, async () => {
     const { api } = createRegistry(site.kv, createKeyspace())
+    const firstMs = site.nowMs()
     for (let at = 0; at < units; at++) {
+      const earlyMs = firstMs + at * everyMs - site.nowMs()
+      if (earlyMs > 0) await site.pass(earlyMs)
       const content = loadableUnit(`[Service]\nExecStart=/usr/bin/app${at % 100}\n`)
       await api.createUnit({ name: `app${at % 100}@${at}.service`, ...content }, 'launched')
     }
@@ -134,8 +145,17 @@ export async function* playScale(
   yield await phase('one machine is lost', { machines: machines - 1, units }, async () => groups.at(-1)?.powerOff(1))
   await site.cutPower()
   groups = []
-  yield await phase(`power cut of all; they boot ${within}`, { machines, units }, () => boot('second'))
+  const withinMs = Math.max(bootMs, units * everyMs)
+  const name = `power cut of all; they boot within ${withinMs / 1000} s`
+  yield await phase(name, { machines, units }, () => boot('second', withinMs))
 }
+
+const progressOf = (all: readonly Census[]): string =>
+  [
+    `${sum(all, 'registered')} machines`,
+    `${all.flatMap(({ running }) => running).length} copies of units`,
+    ...all.flatMap(({ complaints }) => Object.entries(complaints).map(([message, count]) => `${count} × ${message}`)),
+  ].join(', ')
 
 const sum = (all: readonly Census[], count: keyof Work | 'registered'): number =>
   all.reduce((total, group) => total + group[count], 0)

@@ -14,8 +14,8 @@ import { bootGroup, type Census, type Group, type GroupPlan } from './machines.t
 export type Site = AsyncDisposable & {
   /** Until the power cut. */
   readonly kv: Kv
-  /** How long it takes until the last machine has booted. */
-  readonly bootWithinMs: number
+  /** Units are submitted no faster, and machines boot no faster than their units can start at this rate. */
+  readonly startsPerSecondMax: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
   readonly boot: (name: string, plan: GroupPlan) => Group
@@ -35,7 +35,7 @@ export function openVirtualSite(): Site {
   }
   return {
     kv,
-    bootWithinMs: 30_000,
+    startsPerSecondMax: Number.POSITIVE_INFINITY,
     nowMs: clock.monotonicMs,
     async pass(ms) {
       for (let passedMs = 0; passedMs < ms; passedMs += 50) {
@@ -68,8 +68,8 @@ export async function openRealSite({ root, folder: parent }: BenchContext): Prom
   }
   return {
     kv,
-    // One processor does the work of all machines.
-    bootWithinMs: 120_000,
+    // One processor does the work of all machines. With more, it makes their heartbeats too late.
+    startsPerSecondMax: 50,
     nowMs: systemClock.monotonicMs,
     pass: systemClock.sleep,
     boot(name, plan) {
