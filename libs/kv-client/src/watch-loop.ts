@@ -2,6 +2,9 @@
  * A watch as one long poll after the other. Each asks for what follows the last event, so that a cut loses nothing; a
  * second request now and then finds out whether the server at the other end still lives.
  *
+ * etcd answers each poll with one event. kvd knows `batch=true` and answers with all that it has: with one request for
+ * each event, a watcher falls out of the history of a busy store.
+ *
  * The index to ask from moves with events only. It could follow the store's index while a prefix is quiet, so that it
  * never falls out of etcd's thousand events; but no sign on the wire proves that the last event below the prefix had
  * come through before a cut. So history may be gone after a cut, and then the caller reads again.
@@ -88,12 +91,14 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
     const opened = await openPoll(options, next)
     const outcome = await finishPoll(options, opened)
     if (signal.aborted) return
-    if (outcome.kind === 'event') {
+    if (outcome.kind === 'events') {
       connection.endpoints.succeeded(opened.endpoint)
       failuresInRow = 0
-      next = outcome.answer.node.modifiedIndex + 1
-      const event = eventOf(outcome.answer, prefix)
-      if (event !== undefined) emit(event)
+      for (const answer of outcome.answers) {
+        next = answer.node.modifiedIndex + 1
+        const event = eventOf(answer, prefix)
+        if (event !== undefined) emit(event)
+      }
       continue
     }
     // A poll that lasted was a good one, whatever ended it.
@@ -112,7 +117,7 @@ type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; r
 /** A poll that some server has taken up: its head has come. Asks all endpoints once. */
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   const { connection, path, signal, clusterId } = options
-  const target = `${path}?wait=true&recursive=true&waitIndex=${next}`
+  const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
   let failure: KvError | undefined
   for (const endpoint of connection.endpoints.inOrder()) {
     const cut = new AbortController()
@@ -176,10 +181,10 @@ async function checkNotRewound({ connection, path, signal }: WatchOptions, seen:
 }
 
 type PollOutcome =
-  | { readonly kind: 'event'; readonly answer: Answer & { kind: 'done' } }
+  | { readonly kind: 'events'; readonly answers: readonly (Answer & { kind: 'done' })[] }
   | { readonly kind: 'cut'; readonly error: KvError }
 
-/** Waits for the event of an open poll, as long as its server lives. */
+/** Waits for the events of an open poll, as long as its server lives. */
 async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Opened): Promise<PollOutcome> {
   let dead: KvError | undefined
   const done = new AbortController()
@@ -191,10 +196,14 @@ async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Op
     const text = await readText(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
     // A server that ends closes its polls with nothing in them.
     if (text === '') return { kind: 'cut', error: new KvError('kv/unavailable', `${endpoint} ended the watch`) }
-    const decoded = decodeAnswer(response.status, response.headers, text)
-    if (!decoded.ok) return { kind: 'cut', error: invalidAnswer(endpoint, decoded.error.found) }
-    if (decoded.value.kind === 'done') return { kind: 'event', answer: decoded.value }
-    return { kind: 'cut', error: invalidAnswer(endpoint, decoded.value.reason) }
+    const answers: (Answer & { kind: 'done' })[] = []
+    for (const line of text.split(/\n(?=\{)/)) {
+      const decoded = decodeAnswer(response.status, response.headers, line)
+      if (!decoded.ok) return { kind: 'cut', error: invalidAnswer(endpoint, decoded.error.found) }
+      if (decoded.value.kind !== 'done') return { kind: 'cut', error: invalidAnswer(endpoint, decoded.value.reason) }
+      answers.push(decoded.value)
+    }
+    return { kind: 'events', answers }
   } catch (error) {
     return { kind: 'cut', error: dead ?? toKvError(error, endpoint) }
   } finally {

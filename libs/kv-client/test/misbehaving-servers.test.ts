@@ -321,6 +321,15 @@ describe('a watch', () => {
     expect(asked.slice(0, 5)).toEqual([8, 9, 9, 9, 9])
   })
 
+  it('takes several events from one answer, and goes on after the last', async () => {
+    const url = await pollServer(({ waitIndex, request }) => {
+      if (waitIndex === 13) return quiet(request, 12)
+      const indexes = waitIndex === 8 && request.query.get('batch') === 'true' ? [8, 9, 11] : [waitIndex]
+      return { ...event(12), body: indexes.map((index) => `${event(index).body}\n`).join('') }
+    })
+    expect(revisions(await take(connect([url]).watch('/p', toRevision(7), forever), 4))).toEqual([8, 9, 11, 12])
+  })
+
   it('moves to another endpoint when the server freezes under it', async () => {
     let isFrozen = false
     const freezing = await listen((request) => {

@@ -22,6 +22,31 @@ it('hostile 3: a large event is the same memory for all who are told of it', () 
   expect(JSON.parse(watches[0]?.answer?.body ?? '').node.value).toBe(value)
 })
 
+describe('a long poll with batch=true', () => {
+  const indexesOf = (api: TestApi, query: string): readonly number[] => {
+    const watch = api.send(`GET /v2/keys/a?wait=true&batch=true&${query}`)
+    api.settle()
+    return (watch.answer?.body ?? '').split(/(?<=\n)/).map((line) => JSON.parse(line).node.modifiedIndex)
+  }
+
+  it('gives all events of its key that there are, one on each line', () => {
+    const api = createTestApi()
+    put(api, 2)
+    put(api, 2, 'other')
+    put(api, 1)
+    expect(indexesOf(api, 'waitIndex=2')).toEqual([2, 5])
+  })
+
+  it('ends before a long event, which comes alone, and when it has become long itself', () => {
+    const api = createTestApi()
+    const lengths = [1, 100_000, ...Array.from({ length: 100 }, () => 5000)]
+    for (const length of lengths) {
+      api.ask({ method: 'PUT', target: '/v2/keys/a', body: `value=${'x'.repeat(length)}` })
+    }
+    expect([1, 2, 4].map((index) => indexesOf(api, `waitIndex=${index}`).length)).toEqual([1, 1, 26])
+  })
+})
+
 describe('a long poll', () => {
   it('gives its head at once, one event, and ends', () => {
     const api = createTestApi()

@@ -24,6 +24,7 @@ export type Form = {
   wait: ByteString | undefined
   waitIndex: ByteString | undefined
   stream: ByteString | undefined
+  batch: ByteString | undefined
 }
 
 /** A form without fields. */
@@ -41,6 +42,7 @@ export const emptyForm = (): Form => ({
   wait: undefined,
   waitIndex: undefined,
   stream: undefined,
+  batch: undefined,
 })
 
 /** What comes before `;` and parameters in nearly every PUT. */

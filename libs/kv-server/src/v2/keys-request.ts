@@ -17,6 +17,8 @@ export type KeysRequest =
       readonly kind: 'watch'
       readonly isRecursive: boolean
       readonly isStream: boolean
+      /** `batch=true`, which etcd ignores: a long poll ends with all events that there are, not only with the first. */
+      readonly isBatch: boolean
       /** 0: from now on. */
       readonly fromIndex: number
     }
@@ -61,8 +63,10 @@ export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form
   if (method === 'GET' && isTrue(form.quorum) === true) {
     return { kind: 'propose', isRecursive, command: { kind: 'get', path, isRecursive, isSorted } }
   }
-  if (isWait)
-    return { kind: 'watch', isRecursive, isStream: isTrue(form.stream) === true, fromIndex: watchable(waitIndex) }
+  if (isWait) {
+    const [isStream, isBatch] = [isTrue(form.stream) === true, isTrue(form.batch) === true]
+    return { kind: 'watch', isRecursive, isStream, isBatch, fromIndex: watchable(waitIndex) }
+  }
   if (method === 'GET' || method === 'HEAD') return { kind: 'read', isRecursive, isSorted }
 
   const write: Write = { path, form, ttl, nowMs, isRefresh, compare: compareOf(form.prevValue, prevIndex) }

@@ -45,11 +45,16 @@ const eventsPerRelief = 50
 /** How many events may wait here for a turn, beyond the watcher's own queue; then the reader counts as fallen behind. */
 const pendingMax = 1000
 
+/** A batch has no further event once it is this long. */
+const batchBytes = 256 * 1024
+
 /** One open answer. */
 type Reader = {
   readonly watcher: Watcher
   readonly answer: AnswerStream
   readonly isStream: boolean
+  /** Of a batch: what a long poll from the next index would be answered with at once. */
+  readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined
   /** Whether rights that were changed since the start still allow it. */
   readonly mayRead: () => boolean
   /** Taken from the watcher, not written yet: from `written` on. */
@@ -93,6 +98,20 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
     reader.written = 0
   }
 
+  /** Ends a long poll. In a batch, each event is a line; a long one stays alone, as its memory is shared. */
+  const answerWith = (reader: Reader, first: StoreEvent): void => {
+    close(reader)
+    let body = bodies.sharedOf(first)
+    for (let event = reader.eventAfter?.(first); event !== undefined; event = reader.eventAfter?.(event)) {
+      if (typeof body !== 'string' || body.length >= batchBytes) break
+      const line = bodies.sharedOf(event)
+      if (typeof line !== 'string') break
+      body += line
+    }
+    writtenBytes += body.length
+    reader.answer.end(body)
+  }
+
   const write = (reader: Reader): void => {
     if (reader.isClosed || reader.isBlocked) return
     take(reader)
@@ -102,13 +121,12 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
         return
       }
       reader.written += 1
-      const body = bodies.sharedOf(event)
-      writtenBytes += body.length
       if (!reader.isStream) {
-        close(reader)
-        reader.answer.end(body)
+        answerWith(reader, event)
         return
       }
+      const body = bodies.sharedOf(event)
+      writtenBytes += body.length
       const isOpen = reader.answer.write(body)
       if (!isOpen) {
         reader.isBlocked = true
@@ -153,7 +171,7 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
   }
 
   return {
-    begin: (exchange, path, { isRecursive, isStream, fromIndex }, mayRead) => {
+    begin: (exchange, path, { isRecursive, isStream, isBatch, fromIndex }, mayRead) => {
       const { store } = replica
       let reader: Reader | undefined
       let isAwake = false
@@ -168,10 +186,17 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
       const { watcher } = watching
       // The head leaves before any event: clients wait for it to know that they are subscribed.
       const head = answers.headOf(watcher.startIndex, replica.appliedIndex, replica.appliedTerm)
+      const eventAfter = ({ index }: StoreEvent): StoreEvent | undefined => {
+        const past = replica.store.watch(path, { isRecursive, isStream: false, fromIndex: index + 1 }, () => undefined)
+        if (past.kind === 'refused') return undefined
+        past.watcher.close()
+        return past.watcher.take()[0]
+      }
       const opened: Reader = {
         watcher,
         answer: exchange.stream(200, head),
         isStream,
+        eventAfter: isBatch ? eventAfter : undefined,
         mayRead,
         pending: nothingPending,
         written: 0,
