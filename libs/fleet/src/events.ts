@@ -142,7 +142,8 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       brakeUnits.set(units)
       if (!isNews) return
       log.error(`the brake holds: ${text}`, {
-        machines,
+        // Said again for each machine that returns: all of a thousand would fill the log.
+        machines: machines.slice(0, 10),
         units,
         hint: 'bring the machines back; or, if they are lost, run: fleetctl brake release',
       })

@@ -136,3 +136,26 @@ it('the loss of one of three is never held back, nor is that of many when it is 
   expect(await stranded(without, half)).toBe(0)
   expect(await brake(without)).toEqual({ held: false, released: [] })
 })
+
+it('the first machine back from a long power cut does not get the units of all, which had nowhere to go', async () => {
+  const metadata = Array.from({ length: 10 }, (_, index) => ({ role: half.includes(index) ? 'worker' : 'other' }))
+  const cluster = await startCluster({ size: 10, metadata })
+  clusters.push(cluster)
+  await cluster.clock.advance(10_000)
+  for (const unit of units) await cluster.put(unit, service('MachineMetadata=role=worker'))
+  await cluster.clock.advance(100)
+  const before = await placesOf(cluster)
+  await lose(cluster, half)
+  await cluster.clock.advance(300_000)
+  expect(await brake(cluster)).toMatchObject({ held: false })
+  await cluster.machine(5).start()
+  await cluster.clock.advance(10_000)
+  expect(await brake(cluster)).toMatchObject({ held: true, wouldMove: 16 })
+  for (const index of half.slice(1)) {
+    await cluster.machine(index).start()
+    await cluster.clock.advance(10_000)
+  }
+  expect([await placesOf(cluster), running(cluster)]).toEqual([before, 20])
+  expect(await brake(cluster)).toEqual({ held: false, released: [] })
+  expect(said(cluster, /^a machine is lost/)).toHaveLength(5)
+})

@@ -60,6 +60,11 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
   let returnedAtMs: number | undefined
   /** Lost, and not held back: what they still have fits nowhere so far. */
   let gone = new Set<string>()
+  /**
+   * Gone together, with more units than may move. They are judged in every round as if they had just vanished: else the
+   * first machine that returns would get the units of all.
+   */
+  let stranded = new Set<string>()
   let previewed: { readonly tasks: readonly ClusterTask[]; readonly atMs: number } | undefined
 
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
@@ -86,13 +91,14 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
       held = new Set([...held].filter((id) => !view.machines.has(id) && unitsOn.has(id)))
       const before = held
       const released = releasedIn(view)
-      const undecided = lost.filter((id) => !gone.has(id))
+      const undecided = lost.filter((id) => !gone.has(id) || stranded.has(id))
       const letGo = (ids: readonly string[]): readonly string[] => {
+        const news = ids.filter((id) => !gone.has(id))
         for (const id of ids) {
           gone.add(id)
           held.delete(id)
         }
-        return ids
+        return news
       }
       const wasReleased = [...before].some((id) => released.has(id))
       if (policy === 'off') {
@@ -100,7 +106,7 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
       }
       const sinceMs = nowMs - policy.windowMs
       movedAtMs = movedAtMs.filter((at) => at > sinceMs)
-      for (const id of undecided) if (!lostAtMs.has(id)) lostAtMs.set(id, nowMs)
+      for (const id of undecided) if (!lostAtMs.has(id) || stranded.has(id)) lostAtMs.set(id, nowMs)
       for (const [id, at] of lostAtMs) if (at <= sinceMs && !unitsOn.has(id)) lostAtMs.delete(id)
 
       const free = undecided.filter((id) => released.has(id))
@@ -123,6 +129,7 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )
       const decision = brake(tasks, situation, policy)
+      const allowed = Math.floor(placedUnits * policy.movedShareMax)
       if (decision.kind === 'held' || isStanding) {
         const reason: BrakeReason =
           decision.kind === 'held'
@@ -131,13 +138,18 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
                 lostMachines: [...braked].sort(),
                 wouldMove: unitsLeaving(tasks, view).size,
                 moved: movedAtMs.length,
-                allowed: Math.floor(placedUnits * policy.movedShareMax),
+                allowed,
                 placedUnits,
               }
         const go = letGo(free)
         held = new Set(braked)
+        for (const id of held) gone.delete(id)
+        stranded = new Set()
         return { withheld: held, letGo: go, state: { kind: 'held', reason }, wasReleased }
       }
+      const together = lost.filter((id) => !released.has(id) && (lostAtMs.get(id) ?? sinceMs) > sinceMs)
+      const unitsThere = together.reduce((sum, id) => sum + (unitsOn.get(id) ?? 0), 0)
+      stranded = new Set(together.length > policy.freeLosses && unitsThere > allowed ? together : [])
       const go = letGo(undecided)
       return { withheld: new Set(), letGo: go, state: { kind: held.size > 0 ? 'as-before' : 'idle' }, wasReleased }
     },
@@ -148,6 +160,7 @@ export function createBrakeWatch(policy: BrakePolicy | 'off'): BrakeWatch {
       movedAtMs = []
       held = new Set()
       gone = new Set()
+      stranded = new Set()
       returnedAtMs = undefined
     },
   }

@@ -55,6 +55,11 @@ describe('brake', () => {
     )
   })
 
+  it('names ten machines at most', () => {
+    const reason = { lostMachines: [...'abcdefghijk'], wouldMove: 11, moved: 0, allowed: 4, placedUnits: 12 }
+    expect(brakeText(reason)).toContain('11 machines vanished at once (a, b, c, d, e, f, g, h, i, j, …): ')
+  })
+
   it('lets two of ten go, which is less than a third', () => {
     expect(decide(loss(10, 'm1', 'm2')).kind).toBe('allowed')
     expect(decide(loss(6, 'm1', 'm2')).kind).toBe('allowed')

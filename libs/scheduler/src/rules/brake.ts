@@ -92,11 +92,14 @@ export function brake(
   }
 }
 
-/** The reason as a sentence with its remedy. */
+const namedMax = 10
+
+/** The reason as a sentence with its remedy. It names ten machines at most. */
 export function brakeText({ lostMachines, wouldMove, moved, allowed, placedUnits }: BrakeReason): string {
   const before = moved === 0 ? '' : ` after ${moved} that moved already`
+  const named = lostMachines.length > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines
   return (
-    `${lostMachines.length} machines vanished at once (${lostMachines.join(', ')}): ${wouldMove} units would move${before}, ` +
+    `${lostMachines.length} machines vanished at once (${named.join(', ')}): ${wouldMove} units would move${before}, ` +
     `more than ${allowed} of ${placedUnits}; they stay until the machines return or the brake is released`
   )
 }
