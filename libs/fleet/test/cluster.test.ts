@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import {
   idOf,
   optionsOf,
@@ -84,6 +84,21 @@ describe('a unit', () => {
       await cluster.clock.advance(500)
       expect(await state()).toBe('launched')
     }
+  })
+
+  it('has its states listed without a read of the whole registry, and none once its machine is lost', async () => {
+    const cluster = await start({ size: 2 })
+    await cluster.put('a.service', service(`MachineID=${cluster.machine(1).id}`))
+    await cluster.clock.advance(100)
+    const { json: all } = await cluster.ask('GET', '/fleet/v1/state')
+    expect(all['states']).toHaveLength(1)
+    const range = vi.spyOn(cluster.machine(0).kv, 'range')
+    const listed = async () => (await cluster.ask('GET', '/fleet/v1/state?unitName=a.service')).json
+    expect(await listed()).toEqual(all)
+    expect(range.mock.calls.map(([prefix]) => prefix)).toEqual(['/_coreos.com/fleet/states/a.service'])
+    await cluster.machine(1).powerOff()
+    await cluster.clock.advance(10_000)
+    expect(await listed()).toEqual({})
   })
 
   it('that is replaced is loaded anew with its new text', async () => {

@@ -17,13 +17,17 @@ export const wireState = (
   { machine, hash, loadState, activeState, subState, report }: UnitState,
 ): FleetUnitState => ({ name, machineId: machine, hash, loadState, activeState, subState, report })
 
-export async function listStates({ readView, tokenLimit }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+export async function listStates(
+  { registry, readView, tokenLimit }: ApiContext,
+  request: HttpRequest,
+): Promise<HttpResponse> {
   const page = requestedPage(request.query, tokenLimit)
   if (!page.ok) return refused(page.error)
   // The first value of a filter counts, and an empty one is none.
   const machine = request.query.get('machineID') ?? ''
   const unit = request.query.get('unitName') ?? ''
-  const view = await readView(page.value, request.signal)
+  // Whoever waits for a unit asks several times a second, and a large registry takes a second to read.
+  const view = (await registry.readStates(unit, request.signal)) ?? (await readView(page.value, request.signal))
   const states = allStates(view).filter(
     (state) => (machine === '' || state.machineId === machine) && (unit === '' || state.name === unit),
   )

@@ -19,6 +19,11 @@ export type Registry = {
   readonly readView: (signal?: AbortSignal) => Promise<ClusterView>
   /** The same of one unit only, with its machine, states and orders; `undefined` when there is no such unit. */
   readonly readUnit: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
+  /**
+   * What machines say of one unit, and those machines. `undefined` where it takes the whole view: for a unit that is on many
+   * machines, while the brake holds, and for an odd name.
+   */
+  readonly readStates: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
   /** The key of a machine as it stands now; `undefined`: the machine is not listed. */
   readonly readMachine: (machine: string, signal?: AbortSignal) => Promise<KvEntry | undefined>
   readonly readAccess: (signal?: AbortSignal) => Promise<AccessRules>
@@ -29,6 +34,8 @@ export type Registry = {
   readonly agent: AgentWrites
   readonly claims: ClaimWrites
 }
+
+const machineReadsMax = 8
 
 /** The registry of one cluster, over any store. Legacy states are keys that all machines share, for original readers. */
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): Registry {
@@ -60,6 +67,22 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       ])
       const beside = [text, machine].filter((entry) => entry !== undefined)
       return createViewReader(keyspace).read([...job.entries, ...states.entries, ...beside], job.revision)
+    },
+    async readStates(name, signal) {
+      if (!/^[a-z\d][\w:.@-]{0,255}$/i.test(name)) return undefined
+      const [states, brake] = await Promise.all([
+        kv.range(keyspace.unitStates(name), signal),
+        kv.get(keyspace.brake, signal),
+      ])
+      if (brake !== undefined || states.entries.length > machineReadsMax) return undefined
+      const machines = await Promise.all(
+        states.entries.map(({ key }) => {
+          const meaning = keyspace.parse(key)
+          return meaning.kind === 'unit-state' ? kv.get(keyspace.machine(meaning.machine), signal) : undefined
+        }),
+      )
+      const entries = [...states.entries, ...machines.filter((entry) => entry !== undefined)]
+      return createViewReader(keyspace).read(entries, states.revision)
     },
     readMachine: (machine, signal) => kv.get(keyspace.machine(machine), signal),
     readAccess: async (signal) => decodeAccess((await kv.get(keyspace.access, signal))?.value),
