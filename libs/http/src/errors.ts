@@ -56,9 +56,11 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
 /** Whether a client's error says that the request certainly never reached the other side, so that asking elsewhere is safe. */
 export const wasNotSent = (error: unknown): boolean => error instanceof HttpError && notSent.has(error.code)
 
-/** The system's name of an error (`ECONNREFUSED`), if it has one. */
+/** The system's name of an error (`ECONNREFUSED`), if it has one. Alerts that OpenSSL 3.2 has renamed keep their old names. */
 export const errnoOf = (error: unknown): string | undefined =>
-  error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined
+  error instanceof Error && 'code' in error && typeof error.code === 'string'
+    ? error.code.replace('SSL/TLS_', 'SSLV3_')
+    : undefined
 
 type Rule = { readonly code: HttpErrorCode; readonly what: string; readonly hint: string }
 
@@ -135,6 +137,7 @@ const rules: Readonly<Record<string, Rule>> = {
 }
 
 const tlsHint = 'check that both sides speak TLS there and that each trusts the authority that signed the other'
+const weakKey = 'the server shows a certificate with a weak key: issue it again, with ECDSA or RSA of 2048 bits'
 const unknownAuthority =
   'the authority that signed the certificate of the server is not known here: give its certificate (--ca-file)'
 
@@ -161,7 +164,9 @@ export function toHttpError(error: unknown, place: string): HttpError {
   if (isTlsErrno(errno)) {
     // What we have found ourselves brings its remedy along.
     const found = error instanceof Error && 'hint' in error ? String(error.hint) : undefined
-    const hint = found ?? tlsHints[errno] ?? tlsHint
+    // OpenSSL has no name for this, and newer versions of Node leave it to OpenSSL.
+    const isWeak = error instanceof Error && error.message.endsWith('key too weak')
+    const hint = found ?? (isWeak ? weakKey : tlsHints[errno]) ?? tlsHint
     return new HttpError('http/tls', `no TLS with ${place}`, { hint, cause: error })
   }
   if (errno.startsWith('HPE_')) {

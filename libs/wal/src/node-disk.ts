@@ -93,8 +93,13 @@ export function createNodeDisk(): Disk {
     },
     list: (path) => readdirSync(path).sort(),
     stat: (path) => {
-      const stats = statSync(path, { throwIfNoEntry: false })
-      return stats === undefined ? undefined : toEntry(stats)
+      // Not `throwIfNoEntry`: newer versions of Node then also hide that a part of the path is no directory.
+      try {
+        return toEntry(statSync(path))
+      } catch (error) {
+        if (errnoOf(error) === 'ENOENT') return undefined
+        throw error
+      }
     },
     freeBytes: (path) => {
       const { bavail, bsize } = statfsSync(path)
