@@ -5,6 +5,8 @@ import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
+import { createStats } from '../src/v2/stats.ts'
+import { FakeExchange } from './fake-exchange.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
 
@@ -390,6 +392,30 @@ describe('three members', () => {
       bootstrap(gone, { name: 'gone', peerUrls: [], clientUrls: [], clusterToken: '', clusterVersion: '2.3.0' }),
     )
     expect(leader.store.childrenOf('/0/members')).toEqual(leader.members)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('show at /v2/stats/leader how each follower answers', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const [near = '', cut = ''] = ids.filter((id) => id !== leader.status.memberId)
+    network.passes = ({ to }) => to !== cut
+    await pass(3000)
+    const exchange = new FakeExchange({ target: '/v2/stats/leader' })
+    createStats({ replica: leader, name: '', utcOffsetMinutes: () => 0 }).leader(exchange)
+    const { followers } = JSON.parse(exchange.answer?.body ?? '')
+    expect(Object.keys(followers)).toEqual([near, cut])
+    expect(Object.keys(followers[near].latency)).toEqual([
+      'current',
+      'average',
+      'standardDeviation',
+      'minimum',
+      'maximum',
+    ])
+    expect(followers[near].counts.fail).toBe(0)
+    expect(followers[near].counts.success).toBeGreaterThan(followers[cut].counts.success + 15)
+    expect(followers[cut].counts.fail).toBeGreaterThan(5)
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 

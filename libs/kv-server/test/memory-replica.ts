@@ -63,6 +63,7 @@ export function createMemoryReplica({
         leaderId: replica.leaderId,
         problems: [],
         comparedIndex: 0,
+        followers: {},
         leaderSinceMs: startedMs,
         startedMs,
         isLeader: replica.leaderId === memberId,

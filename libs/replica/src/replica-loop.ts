@@ -145,6 +145,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** What consensus was told of the members last. */
   #toldMembers: string | undefined
   #leaderSinceMs = 0
+  #followers: ReplicaStatus['followers'] = {}
   #appliedIndex = 0
   #appliedTerm = 0
   /** Bytes of entries of others applied since the snapshotter heard of them last. */
@@ -263,6 +264,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       hasRoom: this.#hasRoom(),
       problems: this.#problemTexts,
       comparedIndex: this.#hashes.comparedIndex,
+      followers: this.#followers,
     }
   }
 
@@ -370,6 +372,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case recordKind.role:
         this.#role = decodeText<Role>(committed.content())
         this.#leaderSinceMs = this.#options.clock.nowMs()
+        this.#followers = {}
         if (this.#state === 'serving' && this.#role.leader !== undefined)
           this.#options.log.info('the store has a leader', { member: this.#role.leader, term: this.#role.term })
         // A leader that has just started needs to know it.
@@ -385,6 +388,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         throw decodeText<Exclusion>(committed.content()) === 'removed' ? wasRemoved() : this.#lostLog()
       case recordKind.findings:
         this.#problems.note(decodeText<Findings>(committed.content()))
+        return
+      case recordKind.followers:
+        this.#followers = decodeText<ReplicaStatus['followers']>(committed.content())
         return
       case recordKind.hash:
         this.#hashes.hear(...decodeText<[MemberId, StateHash]>(committed.content()))

@@ -1,5 +1,6 @@
 /** A member as its program sees it: a way to apply commands, and the position of the log. */
 import type { MembersChange } from './member-changes.ts'
+import type { FollowerFigures } from './threads/heartbeat-figures.ts'
 
 /** What became of a proposal. A failed one may still be applied later. */
 export type Settled<Outcome> =
@@ -36,6 +37,8 @@ export type ReplicaStatus = {
   readonly problems: readonly string[]
   /** The last entry after which a majority had the same hash of the state as this member; 0: none since its start. */
   readonly comparedIndex: number
+  /** At the leader: how each member that it has sent heartbeats to answers them. Up to a second old. */
+  readonly followers: Readonly<Record<string, FollowerFigures>>
 }
 
 export interface ReplicaPort<Command, Outcome> {

@@ -3,7 +3,7 @@ import { escapeGoJson, renderGoDuration, renderGoTime } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { StoreStats } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
-import type { ReplicaStatus } from '@cluster/replica/parts'
+import { type FollowerFigures, noFollowerFigures, type ReplicaStatus } from '@cluster/replica/parts'
 import { respondJson, respondMessage, respondMethodNotAllowed } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 
@@ -30,8 +30,11 @@ export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): 
     leader: onGet((exchange) => {
       const { status } = replica
       if (!status.isLeader) return respondMessage(exchange, 403, 'not current leader')
-      // Messages between members are not counted: docs/compatibility/etcd-v2.md.
-      respondJson(exchange, 200, `{"leader":"${status.memberId}","followers":{}}`)
+      const followers = replica.members
+        .filter((id) => id !== status.memberId)
+        .sort()
+        .map((id) => `"${id}":${renderFollower(status.followers[id] ?? noFollowerFigures)}`)
+      respondJson(exchange, 200, `{"leader":"${status.memberId}","followers":{${followers.join()}}}`)
     }),
     store: onGet((exchange) => respondJson(exchange, 200, renderStore(replica.store.stats))),
   }
@@ -48,6 +51,20 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
     // Not counted; rates are left out when they are 0.
     '"recvAppendRequestCnt":0,"sendAppendRequestCnt":0}'
   )
+}
+
+/** Of heartbeats, where etcd measures appends: docs/compatibility/etcd-v2.md. */
+function renderFollower(figures: FollowerFigures): string {
+  return JSON.stringify({
+    latency: {
+      current: figures.latestMs,
+      average: figures.averageMs,
+      standardDeviation: figures.deviationMs,
+      minimum: figures.minimumMs,
+      maximum: figures.maximumMs,
+    },
+    counts: { fail: figures.missed, success: figures.answered },
+  })
 }
 
 function renderStore(stats: StoreStats): string {

@@ -22,6 +22,7 @@ import { nameOfKind } from '../entry.ts'
 import { foundingConfiguration } from '../founding.ts'
 import { ticketedChangeOf } from '../member-changes.ts'
 import { Blocks } from './blocks.ts'
+import { HeartbeatFigures } from './heartbeat-figures.ts'
 import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
 import { OwnProposals, TakenProposals } from './own-proposals.ts'
@@ -180,6 +181,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let nextTickMs = 0
   let ticks = 0
   const elections = new QuickElections()
+  let heartbeats = new HeartbeatFigures(electionMs)
   let ticksWithoutLeader = 0
   let nextFindingsMs = 0
   /** Of the whole member, as the store's thread has told them. */
@@ -324,6 +326,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
 
   const tellFindings = (current: Raft): void => {
     nextFindingsMs = monotonicMs() + findingsEveryMs
+    if (role?.kind === 'leader') tellStore(recordKind.followers, encodeText(heartbeats.all))
     const found = { ...peers.problems?.() }
     const { configuration, lastIndex } = current.status
     const voters = configuration.voters.length
@@ -422,6 +425,10 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         // It names what is committed of the entries that this member has acknowledged.
         if (message.commit > current.status.lastIndex) tellStore(recordKind.excluded, encodeText('lost-log'))
         else current.step(message)
+        return
+      case 'heartbeat-reply':
+        if (message.term === role?.term) heartbeats.noteAnswer(message.from, message.round, monotonicMs())
+        current.step(message)
         return
       default:
         current.step(message)
@@ -611,9 +618,11 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     if (ready.role !== role) {
       role = ready.role
       roleSinceTick = ticks
+      heartbeats = new HeartbeatFigures(electionMs)
       tellStore(recordKind.role, encodeText(role))
     }
     for (const message of ready.sendNow) {
+      if (message.type === 'heartbeat') heartbeats.noteSent(message.to, message.round, monotonicMs())
       if (message.type === 'install-snapshot') fetchersUntil.set(message.to, ticks + ticksPerAnswer)
       peers.send(message)
     }

@@ -30,6 +30,7 @@ import type { RingReader, RingWriter } from './ring.ts'
  * | `report` | store → consensus | text: problems and the latest hash, once a second |
  * | `findings` | consensus → store | text: what is wrong with disk, leader and other members |
  * | `hash` | consensus → store | text: another member, and its latest hash |
+ * | `followers` | consensus → store | text: how the others answer the heartbeats of this leader, once a second |
  * | `install` | consensus → store | text: that snapshot replaces the state |
  */
 export const recordKind = {
@@ -54,6 +55,7 @@ export const recordKind = {
   report: 30,
   findings: 31,
   hash: 32,
+  followers: 33,
 } as const
 
 /** The flag of a piece that others follow. */

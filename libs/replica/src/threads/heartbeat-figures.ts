@@ -1,0 +1,78 @@
+/** How quickly and how often each follower answers the heartbeats of this leader. */
+import type { MemberId } from '@cluster/raft'
+
+/** Since this member began to lead. Times are from a heartbeat to its answer; 0 before the first answer. */
+export type FollowerFigures = {
+  readonly answered: number
+  /** Skipped by the follower, or without an answer for an election timeout. */
+  readonly missed: number
+  readonly latestMs: number
+  readonly averageMs: number
+  readonly deviationMs: number
+  readonly minimumMs: number
+  readonly maximumMs: number
+}
+
+type Follower = { figures: FollowerFigures; waiting: { readonly round: number; readonly sentMs: number }[] }
+
+export const noFollowerFigures: FollowerFigures = {
+  answered: 0,
+  missed: 0,
+  latestMs: 0,
+  averageMs: 0,
+  deviationMs: 0,
+  minimumMs: 0,
+  maximumMs: 0,
+}
+
+export class HeartbeatFigures {
+  readonly #followers = new Map<MemberId, Follower>()
+  readonly #timeoutMs: number
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
+  }
+
+  get all(): Readonly<Record<MemberId, FollowerFigures>> {
+    return Object.fromEntries([...this.#followers].map(([member, { figures }]) => [member, figures]))
+  }
+
+  noteSent(member: MemberId, round: number, nowMs: number): void {
+    const follower = this.#followers.get(member) ?? { figures: noFollowerFigures, waiting: [] }
+    this.#followers.set(member, follower)
+    follower.waiting.push({ round, sentMs: nowMs })
+    miss(
+      follower,
+      follower.waiting.findIndex(({ sentMs }) => nowMs - sentMs < this.#timeoutMs),
+    )
+  }
+
+  noteAnswer(member: MemberId, round: number, nowMs: number): void {
+    const follower = this.#followers.get(member)
+    const at = follower?.waiting.findIndex((one) => one.round === round) ?? -1
+    if (follower === undefined || at === -1) return
+    miss(follower, at)
+    follower.figures = withAnswer(follower.figures, nowMs - (follower.waiting.shift()?.sentMs ?? nowMs))
+  }
+}
+
+function miss(follower: Follower, count: number): void {
+  follower.waiting.splice(0, count)
+  follower.figures = { ...follower.figures, missed: follower.figures.missed + count }
+}
+
+/** Average and deviation by Welford's method. */
+function withAnswer(before: FollowerFigures, latestMs: number): FollowerFigures {
+  const answered = before.answered + 1
+  const averageMs = before.averageMs + (latestMs - before.averageMs) / answered
+  const squares = before.deviationMs ** 2 * before.answered + (latestMs - before.averageMs) * (latestMs - averageMs)
+  return {
+    answered,
+    missed: before.missed,
+    latestMs,
+    averageMs,
+    deviationMs: Math.sqrt(squares / answered),
+    minimumMs: answered === 1 ? latestMs : Math.min(before.minimumMs, latestMs),
+    maximumMs: Math.max(before.maximumMs, latestMs),
+  }
+}
