@@ -1,5 +1,5 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
+import { openSocketPeers, type PeerMessage, type SocketPeers } from '@cluster/replica/parts'
 import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
@@ -220,6 +220,76 @@ describe('three members', () => {
     expect((await settle(propose(again, set('after', 'x')))).kind).toBe('applied')
     await until(() => witness.store.childrenOf('/1')?.length === 2)
     await settle(Promise.all([again, ...members.slice(1)].map((member) => member.close(20))))
+  })
+
+  it.each([-3_600_000, 3_600_000])(
+    'let no member serve by a time that came late, with a clock %i ms off',
+    async (offMs) => {
+      let aheadMs = 0
+      const { network, pass, settle, start, until } = createCluster({ aheadMs: () => aheadMs })
+      const members = await settle(Promise.all(ids.map((id) => start(id))))
+      const leader = await until(() => members.find(isLeader))
+      const away = await until(() => members.find((member) => member !== leader))
+      await settle(away.close(20))
+      aheadMs = offMs
+      const held: PeerMessage[] = []
+      network.passes = (message) => message.type !== 'clock' || held.push(message) === 0
+      const starting = start(away.status.memberId).then((member) => ({
+        member,
+        offMs: member.nowMs() - leader.nowMs(),
+      }))
+      const first = await until(() => held.find(({ to }) => to === away.status.memberId))
+      await pass(3000)
+      network.deliver(first)
+      await pass(100)
+      network.passes = () => true
+      const again = await settle(starting)
+      expect(Math.abs(again.offMs)).toBeLessThan(300)
+      await settle(Promise.all([again.member, ...members].map((member) => member.close(20))))
+    },
+  )
+
+  it('keep their clock when a leader that starts with a wrong one is told the time late', async () => {
+    let aheadMs = 0
+    const { network, pass, settle, start, until } = createCluster({ aheadMs: (id) => (id === 'a1' ? aheadMs : 0) })
+    const [first, witness, third] = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    await settle(first.close(20))
+    aheadMs = 3_600_000
+    network.passes = ({ type }) => type !== 'clock'
+    const starting = start('a1')
+    await pass(3000)
+    let leads = false
+    network.passes = ({ type, from, to }) => {
+      leads ||= from === 'a1' && type === 'heartbeat'
+      const isOfRival = from === 'b2' && ['request-pre-vote', 'heartbeat', 'append-entries'].includes(type)
+      return type !== 'clock' && from !== 'c3' && to !== 'c3' && !isOfRival
+    }
+    await until(() => leads)
+    await pass(2000)
+    network.passes = () => true
+    const again = await settle(starting)
+    expect(Math.abs(again.nowMs() - witness.nowMs())).toBeLessThan(300)
+    expect(again.status.isLeader).toBe(true)
+    await settle(Promise.all([again, witness, third].map((member) => member.close(20))))
+  })
+
+  it('write no wrong clock into a snapshot while they start', async () => {
+    let aheadMs = 0
+    const { network, pass, settle, start } = createCluster({ aheadMs: () => aheadMs, limits: { entryCount: 10 } })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const [away, other] = members.filter((member) => !isLeader(member))
+    if (away === undefined || other === undefined) throw new Error('no followers')
+    await settle(away.close(20))
+    for (let at = 0; at < 20; at += 1) await settle(propose(other, set(`${at}`, 'x')))
+    aheadMs = 3_600_000
+    network.passes = ({ type }) => type !== 'clock'
+    const starting = start(away.status.memberId)
+    await pass(1000)
+    network.passes = () => true
+    await settle((await settle(starting)).close(20))
+    const again = await settle(start(away.status.memberId))
+    expect(Math.abs(again.nowMs() - other.nowMs())).toBeLessThan(300)
+    await settle(Promise.all([again, ...members].map((member) => member.close(20))))
   })
 
   it('§5.6 take in a new member, give it a vote when it has everything, and let another one go', async () => {

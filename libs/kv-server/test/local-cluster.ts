@@ -1,6 +1,6 @@
 /** Three members in one process, each with a disk of its own, over a network in memory. */
 
-import { encodeFounders, type Peers } from '@cluster/replica/parts'
+import { encodeFounders, type Peers, type SnapshotLimits } from '@cluster/replica/parts'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/wal'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica } from './local-replica.ts'
@@ -14,6 +14,7 @@ export function createCluster({
   join,
   turn = () => new Promise((resolve) => setImmediate(resolve)),
   recentMax,
+  limits = {},
   onFatal = () => undefined,
   aheadMs = () => 0,
   peerUrlOf = (id) => `http://${id}:2380`,
@@ -22,6 +23,7 @@ export function createCluster({
   readonly seed?: number
   /** Entries that members keep in memory for others. */
   readonly recentMax?: number | undefined
+  readonly limits?: Partial<SnapshotLimits>
   readonly onFatal?: (id: string, error: Error) => void
   /** How far a member's wall clock is ahead. */
   readonly aheadMs?: (id: string) => number
@@ -70,6 +72,7 @@ export function createCluster({
     return openLocalReplica({
       isForcedNewCluster,
       recentMax,
+      limits,
       onFatal: (error) => onFatal(id, error),
       disk,
       origin,

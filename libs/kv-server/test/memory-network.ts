@@ -6,6 +6,8 @@ export interface MemoryNetwork {
   readonly join: (id: string) => Peers
   /** Whether a message arrives; the test sets it. */
   passes: (message: PeerMessage) => boolean
+  /** Brings a message that the test has held back. */
+  readonly deliver: (message: PeerMessage) => void
 }
 
 type End = { readonly waiting: PeerMessage[]; callback: () => void }
@@ -14,15 +16,17 @@ export function createMemoryNetwork(): MemoryNetwork {
   const ends = new Map<string, End>()
   const network: MemoryNetwork = {
     passes: () => true,
+    deliver: (message) => {
+      const target = ends.get(message.to)
+      target?.waiting.push(message)
+      target?.callback()
+    },
     join: (id) => {
       const end: End = { waiting: [], callback: () => undefined }
       ends.set(id, end)
       return {
         send: (message) => {
-          const target = ends.get(message.to)
-          if (target === undefined || ends.get(id) !== end || !network.passes(message)) return
-          target.waiting.push(message)
-          target.callback()
+          if (ends.has(message.to) && ends.get(id) === end && network.passes(message)) network.deliver(message)
         },
         take: () => end.waiting.shift(),
         hasMessage: () => end.waiting.length > 0,

@@ -43,6 +43,9 @@ export class Problems {
 
 export const slowDisk: Findings = { disk: 'slow disk: flushes of the log take more than 0.1 s' }
 export const flood: Findings = { flood: 'too many writes wait: new ones are refused until those are committed' }
+export const noTime: Findings = {
+  time: "this member waits for the cluster's time: the others answer too slowly, or not at all",
+}
 
 /** @param aheadMs the wall clock less the cluster's time */
 export function clockFindings(aheadMs: number): Findings {

@@ -19,7 +19,7 @@ import { createExpiry, type Expiry } from './expiry.ts'
 import { createReplicaFigures } from './figures.ts'
 import { alone, decodeFounders, foundingConfiguration } from './founding.ts'
 import { type MembersChange, type Roster, ticketedChangeOf, toConfigurationChange } from './member-changes.ts'
-import { clockFindings, type Findings, flood, Problems, slowDisk } from './problems.ts'
+import { clockFindings, type Findings, flood, noTime, Problems, slowDisk } from './problems.ts'
 import { Proposals, slowSeconds, type WaitingLimits } from './proposals.ts'
 import { readSnapshot } from './read-snapshot.ts'
 import type { ProposalFailure, ReplicaPort, ReplicaStatus, Settled } from './replica.ts'
@@ -35,7 +35,7 @@ import { StateHashes } from './state-hashes.ts'
 import type { InPlaceCodec, StateMachine } from './state-machine.ts'
 import { createStoreTime } from './store-time.ts'
 import type { Opened, Release } from './threads/opened.ts'
-import type { Exclusion, MembersNews, Report, StateHash } from './threads/peers.ts'
+import type { Exclusion, MembersNews, Report, StateHash, TimeAnswer, TimeQuestion } from './threads/peers.ts'
 import type { Pipeline } from './threads/pipeline.ts'
 import { decodeText, encodeText, entryHeadBytes, recordKind } from './threads/records.ts'
 import {
@@ -44,6 +44,7 @@ import {
   type Install,
   type SnapshotRequest,
 } from './threads/snapshot-records.ts'
+import { TimeExchange } from './time-exchange.ts'
 import type { Timers } from './timers.ts'
 
 export type ReplicaOptions<Command, Outcome> = {
@@ -103,6 +104,8 @@ const removedAfterMs = 1000
 /** For the hash of a member that ends because of it: the others shall name that member, too. */
 const lastWordsMs = 1000
 const slowFlushSeconds = 0.1
+/** A member that starts needs the time in an answer that took no longer than this, or than half an election timeout. */
+const timeAnswerMsMax = 500
 
 /**
  * Reads what the log holds and begins to serve: resolves when there is a leader and everything before its term is applied.
@@ -119,6 +122,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readonly #options: ReplicaOptions<Command, Outcome>
   readonly #pipeline: Pipeline
   readonly #time: ReturnType<typeof createStoreTime>
+  readonly #timeExchange: TimeExchange
   readonly #figures: ReturnType<typeof createReplicaFigures>
   readonly #proposals: Proposals<Command, Outcome>
   readonly #hasRoom: () => boolean
@@ -173,6 +177,19 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#figures = createReplicaFigures(options.meter, options.metricsPrefix)
     const { pipeline, timers, log, directory, entryBytesMax } = options
     this.#problems = new Problems(log)
+    this.#timeExchange = new TimeExchange({
+      time: this.#time,
+      origin: pipeline.origin,
+      monotonicMs: () => options.clock.monotonicMs(),
+      timers,
+      isLeader: () => this.#role?.kind === 'leader',
+      isMajorityWith: (others) => {
+        const { voters } = this.#configuration
+        return 2 * voters.filter((id) => id === this.opened.identity.memberId || others.has(id)).length > voters.length
+      },
+      send: (question) => this.#tellIfRoom(recordKind.clockRequest, question),
+      onWaiting: () => this.#problems.note(noTime),
+    })
     this.#hashes = new StateHashes(options.machine.content, timers)
     this.#proposals = new Proposals({
       pipeline,
@@ -375,14 +392,10 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#followers = {}
         if (this.#state === 'serving' && this.#role.leader !== undefined)
           this.#options.log.info('the store has a leader', { member: this.#role.leader, term: this.#role.term })
-        // A leader that has just started needs to know it.
-        if (this.#state === 'serving') this.#tellTime()
+        this.#timeExchange.noteNewLeader()
         return
       case recordKind.caughtUp:
-        this.#state = 'serving'
-        // The others wait for it.
-        this.#tellTime()
-        this.#onStarted(this)
+        this.#serveWithTime(decodeText<number>(committed.content()))
         return
       case recordKind.excluded:
         throw decodeText<Exclusion>(committed.content()) === 'removed' ? wasRemoved() : this.#lostLog()
@@ -395,8 +408,13 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case recordKind.hash:
         this.#hashes.hear(...decodeText<[MemberId, StateHash]>(committed.content()))
         return
+      case recordKind.clockRequest: {
+        const [member, question] = decodeText<[MemberId, TimeQuestion]>(committed.content())
+        this.#tellIfRoom(recordKind.clock, [member, this.#timeExchange.answer(question)])
+        return
+      }
       case recordKind.clock:
-        this.#time.follow(decodeText<number>(committed.content()))
+        this.#timeExchange.hear(...decodeText<[MemberId, TimeAnswer]>(committed.content()))
         return
       case recordKind.snapshotRequest:
         this.#exchange.request(decodeText<SnapshotRequest>(committed.content()))
@@ -576,10 +594,14 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     sender.publish()
   }
 
-  /** The cluster has one clock: the leader's. */
-  #tellTime(): void {
-    if (this.members.length === 1) return
-    this.#tellIfRoom(recordKind.clock, this.#time.nowMs())
+  #serveWithTime(electionMs: number): void {
+    this.#timeExchange.learn(Math.max(timeAnswerMsMax, electionMs / 2), () => {
+      this.#state = 'serving'
+      // Deadlines may have passed, and no entry may come that makes anybody look.
+      this.#expiry?.look()
+      this.#onStarted(this)
+    })
+    if (this.members.length === 1 && this.#role?.kind === 'leader') this.#timeExchange.know()
   }
 
   /** Consensus needs to know where the others are. What finds no room now is told a second later. */
@@ -662,7 +684,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       clock,
       timers,
       log,
-      nowMs: () => this.#time.nowMs(),
+      // A wrong wall clock must not get into a snapshot: whoever reads it would jump to that time.
+      nowMs: () => this.#timeExchange.provedMs,
       configuration: () => this.#configuration,
       release: (snapshot, keepAfterIndex) => this.#tellIfRoom(recordKind.release, { snapshot, keepAfterIndex }),
       measured: this.#figures.snapshotEnded,
@@ -670,7 +693,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   /** Missed when the ring is full just now: the next one of its kind makes up for it. */
-  #tellIfRoom(kind: number, message: Release | Report | number): void {
+  #tellIfRoom(kind: number, message: Release | Report | TimeQuestion | [MemberId, TimeAnswer]): void {
     const { sender } = this.#pipeline
     if (this.#state === 'failed' || this.#state === 'closed') return
     if (sender.isBusy && !sender.resume()) return
@@ -708,7 +731,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       })
       if (this.#state === 'serving') {
         this.#tellMembers()
-        this.#tellTime()
+        this.#timeExchange.ask()
         this.#problems.note(clockFindings(this.#options.clock.nowMs() - this.#time.nowMs()))
       }
       this.#figuresLater()
@@ -741,6 +764,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #stopTimers(): void {
     this.#expiry?.stop()
     this.#cancelFigures?.()
+    this.#timeExchange.stop()
     this.#hashes.stop()
   }
 

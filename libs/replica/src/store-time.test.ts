@@ -11,7 +11,7 @@ function timeAt() {
     pass: (ms: number) => {
       elapsedMs += ms
     },
-    follow: (ms: number) => time.follow(startMs + ms),
+    follow: (ms: number, withinMs = 0) => time.follow(startMs + ms, withinMs),
     now: () => time.nowMs() - startMs,
   }
 }
@@ -25,21 +25,18 @@ it('follows a leader whose clock shows something else', () => {
   expect(now()).toBe(61_000)
 })
 
-it('does not go back for a message that waited while the process stood still', () => {
+it('does not go back for answers that waited while the process stood still', () => {
   const { now, pass, follow } = timeAt()
-  follow(0)
-  // Sent after one second, read after five: keys written now would end four seconds early.
-  pass(5000)
-  follow(1000)
-  expect(now()).toBe(5000)
+  pass(9000)
+  for (const askedMs of [1000, 2000, 3000, 4000]) follow(askedMs, 9000 - askedMs)
+  expect(now()).toBe(9000)
 })
 
-it('goes back when the leader says so again and again', () => {
+it('goes back only as far as an answer proves', () => {
   const { now, pass, follow } = timeAt()
-  follow(0)
-  for (let second = 1; second <= 3; second += 1) {
-    pass(1000)
-    follow(second * 1000 - 600)
-  }
-  expect(now()).toBe(2400)
+  pass(60_000)
+  follow(1000, 2000)
+  expect(now()).toBe(3000)
+  follow(2400, 10)
+  expect(now()).toBe(2410)
 })

@@ -3,16 +3,16 @@ import type { Clock } from '@cluster/prelude'
 
 export interface StoreTime {
   nowMs(): number
+  /** The latest time found in the log or a snapshot; 0: none. */
+  readonly loggedMs: number
   /** A time found in the log or a snapshot: from now on time is not before it. */
   notBefore(timeMs: number): void
-  /** The leader's time, as it has just arrived: the cluster has one clock. */
-  follow(timeMs: number): void
+  /** Another member has read `timeMs` from the cluster's clock, at some moment in the last `withinMs`. */
+  follow(timeMs: number, withinMs: number): void
 }
 
-/** Less is what a message takes. */
+/** For less, the time does not jump. */
 const toleranceMs = 250
-/** One of so many messages was not late, as all are that wait while a process stands still. */
-const messagesHeeded = 3
 
 /**
  * Time that no setting of the wall clock moves. Across a restart it goes on by the wall clock, unless that stands before
@@ -20,24 +20,26 @@ const messagesHeeded = 3
  */
 export function createStoreTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): StoreTime {
   let offsetMs = clock.nowMs() - clock.monotonicMs()
-  /** The offsets that the latest messages of leaders stand for. A late one gives too little. */
-  let heardOffsets: readonly number[] = []
-  let latestMs = Number.NEGATIVE_INFINITY
+  let loggedMs = 0
   const nowMs = (): number => offsetMs + clock.monotonicMs()
   const notBefore = (timeMs: number): void => {
-    latestMs = Math.max(latestMs, timeMs)
-    const behindMs = latestMs - nowMs()
+    loggedMs = Math.max(loggedMs, timeMs)
+    const behindMs = loggedMs - nowMs()
     if (behindMs > 0) offsetMs += behindMs
   }
   return {
     nowMs,
+    get loggedMs() {
+      return loggedMs
+    },
     notBefore,
-    follow: (timeMs) => {
-      heardOffsets = [...heardOffsets.slice(1 - messagesHeeded), timeMs - clock.monotonicMs()]
-      const behindMs = Math.max(...heardOffsets) - offsetMs
+    follow: (timeMs, withinMs) => {
+      // Only as far as it is proved wrong: so a late answer never makes it worse.
+      const ownMs = nowMs()
+      const behindMs = Math.min(Math.max(ownMs, timeMs), timeMs + withinMs) - ownMs
       if (Math.abs(behindMs) <= toleranceMs) return
       offsetMs += behindMs
-      notBefore(latestMs)
+      notBefore(loggedMs)
     },
   }
 }

@@ -232,8 +232,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'clock-goes-back',
     about: 'a late message sets the time back, and what is written then ends early',
     file: 'libs/replica/src/store-time.ts',
-    find: 'Math.max(...heardOffsets)',
-    replace: 'heardOffsets.at(-1)',
+    find: 'timeMs + withinMs',
+    replace: 'timeMs',
   },
   {
     name: 'written-twice',
@@ -253,8 +253,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'served-too-early',
     about: 'a member serves clients before it has caught up',
     file: 'libs/replica/src/threads/consensus-part.ts',
-    find: 'if (appliedIndex < startIndex || !(hasTime',
-    replace: 'if (!(hasTime',
+    find: 'if (appliedIndex < startIndex) return',
+    replace: '',
   },
   {
     name: 'snapshot-name-off',

@@ -27,7 +27,7 @@ import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
 import { OwnProposals, TakenProposals } from './own-proposals.ts'
 import { Past } from './past.ts'
-import type { MemberStatus, MembersNews, PeerMessage, Peers, Report } from './peers.ts'
+import type { MemberStatus, MembersNews, PeerMessage, Peers, Report, TimeAnswer, TimeQuestion } from './peers.ts'
 import { figureWord, type PipelineMemory } from './pipeline-memory.ts'
 import { heirOf, QuickElections } from './quick-elections.ts'
 import { RecentEntries, recentEntriesMax } from './recent-entries.ts'
@@ -109,9 +109,6 @@ const ticksPerFetch = 20
 /** So long a member may take to begin with a snapshot, and to go on behind it. Then it is asked what it has. */
 const ticksPerAnswer = 10
 
-/** So long a leader that has just started waits for somebody who knows the time. Then its own wall clock counts. */
-const ticksForTime = 3
-
 /** Nobody needs the entries of a member that is alone, and the garbage collector copies all that are kept. */
 const recentAloneMax = 256
 
@@ -150,7 +147,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let past: Past | undefined
   let raft: Raft | undefined
   let role: Role | undefined
-  let roleSinceTick = 0
   const own = new OwnProposals()
   const taken = new TakenProposals()
   const recent = new RecentEntries(recentMax)
@@ -195,8 +191,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let isAlone = false
   /** The entry that gives a new member its vote. */
   let promotedAt = 0
-  /** Somebody has said what time it is, or this member has begun to lead by its own clock. */
-  let hasTime = false
   let isClosing = false
   /** When the log is closed, whoever leads then. */
   let closeAtMs: number | undefined
@@ -402,11 +396,12 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       case 'excluded':
         tellStore(recordKind.excluded, encodeText(message.why))
         return
+      case 'clock-request':
+        tellStore(recordKind.clockRequest, encodeText([message.from, message]))
+        return
       case 'clock':
-        // The leader's; or, for a leader that has just started, that of anybody who was there before.
-        if (message.from !== current.role.leader && (hasTime || current.role.kind !== 'leader')) return
-        hasTime = true
-        tellStore(recordKind.clock, encodeText(message.timeMs))
+        if (timeSources(current).includes(message.from))
+          tellStore(recordKind.clock, encodeText([message.from, message]))
         return
       case 'snapshot-request': {
         if (!others.includes(message.from)) return
@@ -443,6 +438,10 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       asked.kind === 'add' || (asked.kind === 'remove' && !membersOf(current.status.configuration).includes(asked.id))
     )
   }
+
+  /** The leader; or, for a leader that has just started, anybody who was there before. */
+  const timeSources = ({ role: { kind, leader } }: Raft): readonly MemberId[] =>
+    kind === 'leader' ? others : leader === undefined ? [] : [leader]
 
   const isStoreBehind = (): boolean => forStore.waitingBytes > storeBehindBytesMax
 
@@ -493,11 +492,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         if (isAlone) tellFindings(current)
         return
       }
+      case recordKind.clockRequest: {
+        const question = decodeText<TimeQuestion>(proposals.content())
+        for (const to of timeSources(current)) peers.send({ type: 'clock-request', from: current.id, to, ...question })
+        return
+      }
       case recordKind.clock: {
-        const timeMs = decodeText<number>(proposals.content())
-        const { kind: office, leader } = current.role
-        const receivers = office === 'leader' ? others : leader === undefined ? [] : [leader]
-        for (const to of receivers) peers.send({ type: 'clock', from: current.id, to, timeMs })
+        const [to, answer] = decodeText<[MemberId, TimeAnswer]>(proposals.content())
+        peers.send({ type: 'clock', from: current.id, to, ...answer })
         return
       }
       case recordKind.snapshotRequest:
@@ -617,7 +619,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const doReady = (current: Raft, ready: Ready): void => {
     if (ready.role !== role) {
       role = ready.role
-      roleSinceTick = ticks
       heartbeats = new HeartbeatFigures(electionMs)
       tellStore(recordKind.role, encodeText(role))
     }
@@ -673,15 +674,13 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     settledTerm = term
   }
 
-  /** The store serves clients when it has all that was committed when this member started. */
+  /** The store serves no client before it has all that was committed when this member started. */
   const catchUp = (current: Raft): void => {
     if (isCaughtUp) return
     if (startIndex !== undefined) {
-      const countsItself = isAlone || (role?.kind === 'leader' && ticks - roleSinceTick >= ticksForTime)
-      if (appliedIndex < startIndex || !(hasTime || countsItself)) return
+      if (appliedIndex < startIndex) return
       isCaughtUp = true
-      hasTime = true
-      tellStore(recordKind.caughtUp, nothing)
+      tellStore(recordKind.caughtUp, encodeText(electionMs))
     } else if (startRead === undefined && current.role.leader !== undefined) startRead = current.readIndex()
   }
 

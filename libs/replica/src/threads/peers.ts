@@ -9,13 +9,20 @@ export type PeerMessage =
   | PassedProposals
   /** Another member says that this one cannot take part, for good. */
   | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
-  /** The store's time at the leader; or, for the leader, at a member that serves. */
-  | { readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId; readonly timeMs: number }
+  /** See time-exchange.ts. */
+  | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & TimeQuestion)
+  | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & TimeAnswer)
   /** Once a second to every other member. So each knows whom it reaches, and its streams are open when an election needs them. */
   | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
   /** See snapshot-records.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
+
+/** The life of the process that asks, and its monotonic clock at that moment. */
+export type TimeQuestion = { readonly origin: number; readonly askedMs: number }
+
+/** The question, and the store's time. Without one: this member does not know it yet. */
+export type TimeAnswer = TimeQuestion & { readonly timeMs?: number | undefined }
 
 /** The hash of the state after the entry at `index`. */
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }

@@ -20,11 +20,12 @@ import type { RingReader, RingWriter } from './ring.ts'
  * | `role` | consensus → store | text: who leads |
  * | `ownRun` | consensus → store | first index (8, float), term (8, float), first number (4), count (4) |
  * | `members` | store → consensus | text: who belongs to the cluster; the answer to `recovered`, and after each change |
- * | `caughtUp` | consensus → store | nothing: everything is applied that was committed when this member started |
+ * | `caughtUp` | consensus → store | text: the election timeout. Everything is applied that was committed when this member started |
  * | `snapshotRequest` | both ways | text: a member needs a part of a snapshot |
  * | `snapshotPart` | both ways | see snapshot-records.ts |
  * | `snapshotStored` | store → consensus | text: a snapshot of the leader is durable |
- * | `clock` | store → consensus → other members' store | text: the store's time in ms, once a second |
+ * | `clockRequest` | both ways | text: a question for the time; towards the store, with the member that asks |
+ * | `clock` | both ways | text: the other member, and the answer |
  * | `change` | store → consensus | text: a membership change to be proposed |
  * | `excluded` | consensus → store | text: why this member cannot take part any more |
  * | `report` | store → consensus | text: problems and the latest hash, once a second |
@@ -51,6 +52,7 @@ export const recordKind = {
   install: 15,
   clock: 16,
   change: 17,
+  clockRequest: 18,
   excluded: 19,
   report: 30,
   findings: 31,

@@ -28,7 +28,7 @@ export class Clients {
     const judge = this.#judge
     const ttlMs = ttlMsMax === undefined ? undefined : ttlMsMax * this.#world.random.next()
     const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
-    // Clocks drift, and a store may read the leader's time late; the next message is a second later.
+    // Clocks drift, and the member that writes and the one that ends the key may each be up to 0.75 s off.
     if (ttlMs !== undefined && 'value' in command) judge.promised(command.value, ttlMs - 1_500)
     const began = judge.endedAt
     const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }

@@ -223,12 +223,10 @@ export class Machine {
     }
   }
 
-  /** @param onReadAtStart called when the member reads it and does not serve yet, which may be after a pause */
-  receive(message: PeerMessage, onReadAtStart?: () => void): void {
+  receive(message: PeerMessage): void {
     if (!this.#isUp) return
-    if (message.type === 'clock') this.#checkTime(message)
+    if (message.type === 'clock' && message.timeMs !== undefined) this.#checkTime(message.from, message.timeMs)
     const take = (): void => {
-      if (this.#replica === undefined) onReadAtStart?.()
       this.#inbox.push(message)
       this.#onMessage()
     }
@@ -237,7 +235,7 @@ export class Machine {
   }
 
   /** However late this message is, the one before it still counts. */
-  #checkTime({ from, timeMs }: { readonly from: string; readonly timeMs: number }): void {
+  #checkTime(from: string, timeMs: number): void {
     const { timeline } = this.#options.world
     const { replica } = this
     const beforeMs = this.#heardAheadMs

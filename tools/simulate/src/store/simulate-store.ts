@@ -100,17 +100,12 @@ class StoreLife {
     const { terms } = logJudge
     this.#check(() => logJudge.sent(message))
     if (logJudge.terms > terms) this.#elected(from)
-    const sentMs = world.timeline.nowMs
-    const noteDelay = (): void => {
-      if (message.type === 'clock') this.judge.clockWasLate(world.timeline.nowMs - sentMs)
-    }
     const isSent = world.carry(message, () => {
-      noteDelay()
       const receiver = this.#machines.get(to)
       // As the peer port answers.
       if (receiver?.known?.removed.includes(from))
         this.#machines.get(from)?.receive({ type: 'excluded', from: to, to: from, why: 'removed' })
-      else receiver?.receive(decodePeerMessage(bytes), noteDelay)
+      else receiver?.receive(decodePeerMessage(bytes))
     })
     if (this.#isDetailed) world.sayMessage(message, isSent)
   }

@@ -31,7 +31,6 @@ export class StoreJudge {
   readonly #promised = new Map<string, number>()
   /** The store's index after the latest operation that has ended: no later one may see less. */
   #endedAt = 0
-  #clockLateMs = 0
 
   readonly #nowMs: () => number
 
@@ -50,11 +49,6 @@ export class StoreJudge {
   /** A client writes a value that is to stay for so long. */
   promised(value: string, ttlMs: number): void {
     this.#promised.set(value, this.#nowMs() + ttlMs)
-  }
-
-  /** A member that starts believes the first time that it hears: what it writes then may end so much earlier. */
-  clockWasLate(lateMs: number): void {
-    this.#clockLateMs = Math.max(this.#clockLateMs, lateMs)
   }
 
   /** A client was told that this value was not written. */
@@ -93,7 +87,7 @@ export class StoreJudge {
     this.#events.set(event.index, { event, text })
     const { action, node, previous } = event
     const promisedMs = action === 'expire' ? this.#promised.get(previous?.value ?? '') : undefined
-    if (promisedMs !== undefined && this.#nowMs() < promisedMs - this.#clockLateMs) {
+    if (promisedMs !== undefined && this.#nowMs() < promisedMs) {
       broken('nothing ends before its time', `${text}, ${(promisedMs - this.#nowMs()).toFixed(0)} ms early`)
     }
     if (node?.value === undefined) return
