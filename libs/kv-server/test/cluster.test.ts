@@ -163,6 +163,32 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it('need one snapshot only, although writes go on while the member is slow to take the entries behind it', async () => {
+    const { network, pass, settle, start, until } = createCluster({ recentMax: 10 })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const away = await until(() => members.find((member) => member !== leader))
+    const { memberId } = away.status
+    const write = () => settle(Promise.all(Array.from({ length: 30 }, () => propose(leader, append('x')))))
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    await write()
+    await write()
+    const snapshots = new Set<number>()
+    let isSlow = true
+    network.passes = (message) => {
+      if (message.type === 'snapshot-part') snapshots.add(message.index)
+      return !(isSlow && snapshots.size > 0 && message.type === 'append-entries' && message.to === memberId)
+    }
+    for (let second = 0; second < 6; second += 1) {
+      await pass(1000)
+      await write()
+    }
+    isSlow = false
+    await until(() => away.appliedIndex === leader.appliedIndex)
+    expect(snapshots.size).toBe(1)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('need no second start when the news of a snapshot is lost', async () => {
     const { network, settle, start, until } = createCluster({ recentMax: 10 })
     const members = await settle(Promise.all(ids.map((id) => start(id))))

@@ -149,7 +149,9 @@ export const badDays: Readonly<Record<string, BadDay>> = {
     const { failures } = await write(leader, { connections: 256, valueBytes: 100, count: entries })
     say(`${follower.name} has missed ${entries - failures} writes`)
     follower.start()
-    say(await follower.logs(/entries behind/))
+    const goingOn = write(leader, { connections: 256, valueBytes: 100, count: Math.ceil(entries / 5) })
+    const [line] = await Promise.all([follower.logs(/entries behind/), goingOn])
+    say(line)
   },
 
   'wrong-state': async ({ cluster, say }, leader, follower) => {

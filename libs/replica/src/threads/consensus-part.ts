@@ -23,6 +23,7 @@ import { foundingConfiguration } from '../founding.ts'
 import { ticketedChangeOf } from '../member-changes.ts'
 import { Blocks } from './blocks.ts'
 import { HeartbeatFigures } from './heartbeat-figures.ts'
+import { KeptEntries } from './kept-entries.ts'
 import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
 import { OwnProposals, TakenProposals } from './own-proposals.ts'
@@ -84,10 +85,6 @@ export type ConsensusPartOptions = {
 const proposalsPerStep = 1024
 /** What may wait for the store. As long as there is more, entries of others count as lost: they come again. */
 const storeBehindBytesMax = 64 * 1024 * 1024
-/** Memory for entries that a member will need behind the snapshot that it fetches. If that takes longer, it needs another one. */
-const keptForFetchersBytesMax = 512 * 1024 * 1024
-/** Beside its data, what an entry takes. */
-const entryBytes = 200
 /** How long a leader that ends waits for another one. */
 const handOverMs = 1000
 /** Proposals that were passed to a leader are passed again if in so many ticks none was committed. */
@@ -150,6 +147,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const own = new OwnProposals()
   const taken = new TakenProposals()
   const recent = new RecentEntries(recentMax)
+  const kept = new KeptEntries()
   const writes: Write[] = []
   /** Records for the log since the start, modulo 2^32. */
   let recordCount = 0
@@ -162,8 +160,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   /** The latest term of which an entry is committed: what was passed on in earlier ones is settled. */
   let settledTerm = 0
   let appliedIndex = 0
-  /** Memory of the entries that were applied since some were forgotten last. */
-  let keptBytes = 0
   /** Of the leader's snapshot that replaced the log last: older ones of this member count no more. */
   let installedIndex = 0
   /** The read that finds out how far the log was when this member started; then the entry up to which it was. */
@@ -406,7 +402,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       case 'snapshot-request': {
         if (!others.includes(message.from)) return
         const request = { member: message.from, number: message.number, atLeast: current.status.firstIndex - 1 }
-        fetchersUntil.set(message.from, ticks + 2 * ticksPerFetch)
+        awaitFetcher(message.from, 2 * ticksPerFetch)
         tellStore(recordKind.snapshotRequest, encodeText(request))
         return
       }
@@ -422,6 +418,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         else current.step(message)
         return
       case 'heartbeat-reply':
+        kept.noteHeard(message.from, ticks)
         if (message.term === role?.term) heartbeats.noteAnswer(message.from, message.round, monotonicMs())
         current.step(message)
         return
@@ -468,6 +465,11 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     else askForPart()
   }
 
+  const awaitFetcher = (member: MemberId, forTicks: number): void => {
+    fetchersUntil.set(member, ticks + forTicks)
+    kept.keepFor(member, ticks)
+  }
+
   /** A member that needs a snapshot and asks for none has died, or is done. */
   const giveUpSending = (current: Raft): void => {
     for (const [member, untilTick] of fetchersUntil) {
@@ -509,7 +511,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         return
       case recordKind.snapshotPart: {
         const part = decodeSnapshotPart(proposals.content())
-        if (part.isLast) fetchersUntil.set(part.member, ticks + ticksPerAnswer)
+        if (part.isLast) awaitFetcher(part.member, ticksPerAnswer)
         peers.send({ type: 'snapshot-part', from: current.id, to: part.member, ...part })
         return
       }
@@ -624,7 +626,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     }
     for (const message of ready.sendNow) {
       if (message.type === 'heartbeat') heartbeats.noteSent(message.to, message.round, monotonicMs())
-      if (message.type === 'install-snapshot') fetchersUntil.set(message.to, ticks + ticksPerAnswer)
+      if (message.type === 'install-snapshot') awaitFetcher(message.to, ticksPerAnswer)
       peers.send(message)
     }
     const countBefore = recordCount
@@ -691,7 +693,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     for (const entry of entries) {
       const { index, term, kind, data } = entry
       forgotten = recent.add(index, data.length) ?? forgotten
-      keptBytes += entryBytes + data.length
+      kept.noteApplied(data.length)
       if (term > settledTerm) {
         settledTerm = term
         own.passAgain()
@@ -716,10 +718,8 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       // After the next start, those who vote now must elect a leader, not those who voted before.
       writeHardState()
     }
-    // A member that fetches a snapshot needs the entries behind it.
-    if (forgotten === undefined || (fetchersUntil.size > 0 && keptBytes < keptForFetchersBytesMax)) return
-    keptBytes = 0
-    current.compact(current.snapshotAt(appliedIndex, nothing), forgotten)
+    if (forgotten !== undefined) forgotten = kept.release(forgotten, current.status.peers, ticks)
+    if (forgotten !== undefined) current.compact(current.snapshotAt(appliedIndex, nothing), forgotten)
   }
 
   // However many wait: the parts of a snapshot come behind them in the ring, and may be what they wait for.
