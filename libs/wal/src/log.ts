@@ -171,7 +171,7 @@ export class DurableLog implements Log {
     // While nobody has time for `tend`, the spare is filled in step with what is used up.
     const used = this.#offset / this.#info.sizeBytes
     const due = this.#older.length === 0 ? used : 2 * used - 1
-    if (this.#spare.progress < due && this.#hasRoomForSpare()) this.#fillSpare()
+    if (this.#spare.progress < due && this.#hasRoomForSpare()) this.#fillSpare(due)
   }
 
   hasRoom(): boolean {
@@ -225,7 +225,7 @@ export class DurableLog implements Log {
     // Where there is a used segment, a release will soon give it back: filling another would double the writes.
     const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
-    this.#fillSpare()
+    this.#fillSpare(0)
     return isMarkWaiting || !this.#spare.isReady
   }
 
@@ -372,13 +372,13 @@ export class DurableLog implements Log {
     if (this.#spare.isReady) return
     const freeBytes = this.#deps.disk.freeBytes(this.#folder)
     if (freeBytes < this.#spare.missingBytes) throw this.#noSpace(this.#spare.missingBytes)
-    while (!this.#spare.isReady) if (!this.#fillSpare()) throw this.#noSpace(this.#deps.segmentSizeBytes)
+    if (!this.#fillSpare(1)) throw this.#noSpace(this.#deps.segmentSizeBytes)
   }
 
-  /** Fills a slice of the spare; false when the disk had no room for it. */
-  #fillSpare(): boolean {
+  /** Fills the spare up to `progress`, by one slice at least; false when the disk had no room for it. */
+  #fillSpare(progress: number): boolean {
     try {
-      this.#spare.fillSome()
+      this.#spare.fillTo(progress)
       return true
     } catch (cause) {
       if (!isNoSpace(cause)) throw this.#fail(`preparing a segment in ${this.#folder} failed`, cause)

@@ -17,7 +17,7 @@ import type { SegmentInfo, SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogReading, readEntries, readLog, type SegmentReading } from './read-log.ts'
 import { findNewestSnapshot, type SnapshotFinding } from './read-snapshots.ts'
 import { recordType, sectorBytes } from './record.ts'
-import { fillSlice } from './spare.ts'
+import { fillZeros } from './spare.ts'
 
 export type OpenLogOptions = {
   readonly disk?: Disk | undefined
@@ -115,7 +115,7 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   const first = disk.open(join(building, name), 'create')
   const buffer = new BatchBuffer()
   try {
-    for (let filled = 0; filled < info.sizeBytes; ) filled = fillSlice(first, filled, info.sizeBytes)
+    fillZeros(first, 0, info.sizeBytes)
     writeAll(first, addSegmentStart(buffer, 1, info, state.hardState, undefined), 0)
     first.sync()
   } finally {

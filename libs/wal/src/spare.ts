@@ -16,15 +16,14 @@ type State =
   | { readonly kind: 'filling'; readonly file: DiskFile; readonly filledBytes: number }
   | { readonly kind: 'ready'; readonly isRecycled: boolean }
 
-/** Fills a new file with zeros, one slice; returns how far it is then. */
-export function fillSlice(file: DiskFile, filledBytes: number, sizeBytes: number): number {
-  const slice = zeroSlice.subarray(0, Math.min(sliceBytes, sizeBytes - filledBytes))
-  if (slice.length === 0) return filledBytes
-  const count = file.write(slice, filledBytes)
-  if (count !== slice.length) throw Object.assign(new Error(`short write: ${count} bytes`), { code: 'ENOSPC' })
-  // Each slice is flushed at once: one flush of the whole would hold the thread for a quarter of a second.
+/** Fills a part of a new file with zeros, and flushes once: on a slow disk, a flush for each slice would take seconds. */
+export function fillZeros(file: DiskFile, from: number, to: number): void {
+  for (let at = from; at < to; at += sliceBytes) {
+    const slice = zeroSlice.subarray(0, Math.min(sliceBytes, to - at))
+    const count = file.write(slice, at)
+    if (count !== slice.length) throw Object.assign(new Error(`short write: ${count} bytes`), { code: 'ENOSPC' })
+  }
   file.sync()
-  return filledBytes + count
 }
 
 export class Spare {
@@ -56,15 +55,20 @@ export class Spare {
     return Math.ceil((1 - this.progress) * this.#sizeBytes)
   }
 
-  /** Fills the next slice. Whatever fails leaves no half file in the way. */
-  fillSome(): void {
+  /**
+   * Fills it up to this `progress`, and by one slice at least. Ask for no more than is needed: one flush of the whole holds
+   * the thread for a quarter of a second. Whatever fails leaves no half file in the way.
+   */
+  fillTo(progress: number): void {
     if (this.#state.kind === 'ready') return
     try {
       if (this.#state.kind === 'none') {
         this.#state = { kind: 'filling', file: this.#disk.open(this.#fillingPath, 'create'), filledBytes: 0 }
       }
       const { file } = this.#state
-      const filledBytes = fillSlice(file, this.#state.filledBytes, this.#sizeBytes)
+      const dueBytes = Math.ceil((progress * this.#sizeBytes) / sliceBytes) * sliceBytes
+      const filledBytes = Math.min(Math.max(dueBytes, this.#state.filledBytes + sliceBytes), this.#sizeBytes)
+      fillZeros(file, this.#state.filledBytes, filledBytes)
       this.#state = { kind: 'filling', file, filledBytes }
       if (filledBytes < this.#sizeBytes) return
       file.close()

@@ -263,6 +263,25 @@ describe('a disk without room', () => {
 })
 
 describe('segments', () => {
+  it('cost a batch only a few flushes, however large it is and however much of the spare is missing', () => {
+    const disk = createMemoryDisk()
+    const { log } = openLog({ disk, directory, identity, segmentSizeBytes: 12 * 2 ** 20 })
+    const data = new Uint8Array(5 * 2 ** 20)
+    const flushesOf = (index: number): number => {
+      let flushes = 0
+      disk.onOperation = ({ kind }) => {
+        if (kind === 'sync') flushes += 1
+        return undefined
+      }
+      log.append({ entries: [{ ...entry(index, 1, ''), data }] })
+      log.sync()
+      return flushes
+    }
+    // The batch and the spare. The third one begins a segment: the rest of the spare, its start, the batch.
+    expect([1, 2, 3].map(flushesOf)).toEqual([2, 2, 3])
+    expect(segmentsOf(disk)).toHaveLength(2)
+  })
+
   it('§8.3 are prepared while idle, in slices, and taken over again when a snapshot covers them', async () => {
     const { disk, log } = logOf(0)
     expect(disk.stat('/data/log/spare')).toBeUndefined()
