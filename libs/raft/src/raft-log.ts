@@ -14,7 +14,8 @@ type PendingWrite = {
   readonly number: number
   /** The last entry of it that was not replaced since. */
   upTo: number
-  readonly tick: number
+  /** When it was handed out, or the disk was done with the one before it. */
+  tick: number
 }
 
 const nothing: readonly Entry[] = []
@@ -190,10 +191,13 @@ export class RaftLog {
   }
 
   /** All writes up to this number are durable. */
-  persisted(number: number): void {
+  persisted(number: number, tick: number): void {
     for (let write = this.#writes[0]; write !== undefined && write.number <= number; write = this.#writes[0]) {
       this.#durable = Math.max(this.#durable, write.upTo)
       this.#writes.shift()
+      // A disk that works off a long line does not hang.
+      const [next] = this.#writes
+      if (next !== undefined) next.tick = tick
     }
   }
 

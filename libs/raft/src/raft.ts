@@ -592,7 +592,7 @@ export class Raft {
    */
   persisted(number: number): void {
     assert(number <= this.#readyNumber, 'what is durable was handed out')
-    this.#log.persisted(number)
+    this.#log.persisted(number, this.#ticks)
     if (this.#installing !== undefined && this.#installing.readyNumber > 0 && number >= this.#installing.readyNumber) {
       this.#log.appliedTo(this.#installing.snapshot.index)
       this.#installing = undefined

@@ -283,3 +283,20 @@ it('§3.17 trap 6: a leader whose disk hangs for an election timeout steps down'
   }
   expect(machine.raft.status.role).toMatchObject({ kind: 'follower', leader: undefined })
 })
+
+it('§3.17 a leader whose disk works off a long line stays, until one write takes an election timeout', () => {
+  const machine = leader()
+  for (let write = 0; write < 5; write += 1) {
+    propose(machine, 1)
+    machine.work()
+  }
+  const kindAfter = (ticks: number): string => {
+    for (let tick = 0; tick < ticks; tick += 1) {
+      machine.raft.step({ type: 'heartbeat-reply', from: 'b', to: 'a', term: 2, round: 0 })
+      machine.raft.tick()
+    }
+    machine.flush(1)
+    return machine.raft.role.kind
+  }
+  expect([8, 8, 8, 11].map(kindAfter)).toEqual(['leader', 'leader', 'leader', 'follower'])
+})

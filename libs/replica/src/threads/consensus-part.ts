@@ -91,7 +91,7 @@ const handOverMs = 1000
 const ticksPerLook = 10
 /** Proposals that were passed to the leader and are not committed; the others wait. */
 const underWayBytesMax = 8 * 1024 * 1024
-/** Own proposals that a leader hands to its disk at once. A longer line would look like a disk that hangs, and cost its office. */
+/** Own proposals that a leader hands to its disk at once. Votes and the entries of others wait behind them. */
 const unflushedBytesMax = 4 * 1024 * 1024
 /** Proposals in one message to the leader. */
 const passedAtOnceMax = 256
