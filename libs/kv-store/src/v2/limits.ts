@@ -5,7 +5,8 @@ export const storeLimits = {
   bytesBehindMax: 32 * 2 ** 20,
   /** What `waitIndex` may ask for. */
   historyEventsMax: 1000,
-  historyBytesMax: 2 ** 28,
+  /** It is on the heap, which grows to several times what it holds, and in every snapshot. */
+  historyBytesMax: 64 * 2 ** 20,
   /** Nodes that a sync ends, a few milliseconds of work; the next one goes on. The same on all members. */
   expiriesPerSync: 1000,
 } as const

@@ -34,7 +34,7 @@ export type StoreOptions = {
   /** A number that clients do not know, so that they cannot choose names that collide. Seen in no answer. */
   readonly hashSeed?: number
   /**
-   * What the values in the history may take together (default 256 MiB). Beyond it the oldest go, as if the history held
+   * What the values in the history may take together (default 64 MiB). Beyond it the oldest go, as if the history held
    * fewer than 1,000 events. Must be the same on all members.
    */
   readonly historyBytesMax?: number
