@@ -20,12 +20,12 @@ export type OwnRun = {
 
 /** Beside its data, what one that waits takes at most. */
 const outgoingBytes = 200
-/** What has gone out is forgotten at the latest when it is so many. */
+/** The places of what has gone out are given up at the latest when they are so many. */
 const goneMax = 4096
 
 export class Outbox {
   readonly #sender: MessageSender
-  #waiting: Outgoing[] = []
+  #waiting: (Outgoing | undefined)[] = []
   #at = 0
   #bytes = 0
 
@@ -56,6 +56,7 @@ export class Outbox {
     while (!this.#sender.isBusy) {
       const next = this.#waiting[this.#at]
       if (next === undefined || !this.#send(next)) break
+      this.#waiting[this.#at] = undefined
       this.#at += 1
       this.#bytes -= sizeOf(next)
       sent += 1

@@ -21,7 +21,7 @@ export type PassedProposals = {
 }
 
 export class OwnProposals {
-  #waiting: Uint8Array[] = []
+  #waiting: (Uint8Array | undefined)[] = []
   /** Where in `#waiting` the oldest one is, and the first that was not passed on in this term. */
   #oldestAt = 0
   #unpassedAt = 0
@@ -86,6 +86,8 @@ export class OwnProposals {
     if (this.#oldestAt === this.#waiting.length) return false
     const oldest = this.#waiting[this.#oldestAt]
     if (oldest === undefined || (oldest !== data && !isSameProposal(oldest, data))) return false
+    // At once: in a flood the line never runs empty, and thousands of large ones are gigabytes.
+    this.#waiting[this.#oldestAt] = undefined
     this.#oldestAt += 1
     if (this.#unpassedAt < this.#oldestAt) this.#unpassedAt = this.#oldestAt
     else this.#underWayBytes -= oldest.length
