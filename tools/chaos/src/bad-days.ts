@@ -17,7 +17,7 @@ type BadScene = Scene & {
 type BadDay = (scene: BadScene, leader: Member, follower: Member, other: Member) => Promise<void>
 
 const hourMs = 3_600_000
-const floodedBytesMax = 1.5e9
+const floodedBytesMax = 1.1e9
 
 export const badDays: Readonly<Record<string, BadDay>> = {
   'empty-directory': async ({ say }, leader, follower) => {
@@ -140,7 +140,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
     for (const { name, program } of cluster.members) {
       const bytes = 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${program.pid}/status`, 'utf8'))?.[1])
       say(`${name} took ${Math.round(bytes / 1e6)} MB at most`)
-      assert(bytes < floodedBytesMax, 'a flood of 4 GB takes less than 1.5 GB of memory')
+      assert(bytes < floodedBytesMax, 'a flood of 4 GB takes less than 1.1 GB of memory')
     }
   },
 
