@@ -1,10 +1,12 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { openSocketPeers, type SocketPeers } from '@cluster/replica/parts'
+import { openSocketPeers, type PeerMessage, type SocketPeers } from '@cluster/replica/parts'
 import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
+import { createStats } from '../src/v2/stats.ts'
+import { FakeExchange } from './fake-exchange.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
 
@@ -161,6 +163,32 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it('need one snapshot only, although writes go on while the member is slow to take the entries behind it', async () => {
+    const { network, pass, settle, start, until } = createCluster({ recentMax: 10 })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const away = await until(() => members.find((member) => member !== leader))
+    const { memberId } = away.status
+    const write = () => settle(Promise.all(Array.from({ length: 30 }, () => propose(leader, append('x')))))
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    await write()
+    await write()
+    const snapshots = new Set<number>()
+    let isSlow = true
+    network.passes = (message) => {
+      if (message.type === 'snapshot-part') snapshots.add(message.index)
+      return !(isSlow && snapshots.size > 0 && message.type === 'append-entries' && message.to === memberId)
+    }
+    for (let second = 0; second < 6; second += 1) {
+      await pass(1000)
+      await write()
+    }
+    isSlow = false
+    await until(() => away.appliedIndex === leader.appliedIndex)
+    expect(snapshots.size).toBe(1)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('need no second start when the news of a snapshot is lost', async () => {
     const { network, settle, start, until } = createCluster({ recentMax: 10 })
     const members = await settle(Promise.all(ids.map((id) => start(id))))
@@ -218,6 +246,76 @@ describe('three members', () => {
     expect((await settle(propose(again, set('after', 'x')))).kind).toBe('applied')
     await until(() => witness.store.childrenOf('/1')?.length === 2)
     await settle(Promise.all([again, ...members.slice(1)].map((member) => member.close(20))))
+  })
+
+  it.each([-3_600_000, 3_600_000])(
+    'let no member serve by a time that came late, with a clock %i ms off',
+    async (offMs) => {
+      let aheadMs = 0
+      const { network, pass, settle, start, until } = createCluster({ aheadMs: () => aheadMs })
+      const members = await settle(Promise.all(ids.map((id) => start(id))))
+      const leader = await until(() => members.find(isLeader))
+      const away = await until(() => members.find((member) => member !== leader))
+      await settle(away.close(20))
+      aheadMs = offMs
+      const held: PeerMessage[] = []
+      network.passes = (message) => message.type !== 'clock' || held.push(message) === 0
+      const starting = start(away.status.memberId).then((member) => ({
+        member,
+        offMs: member.nowMs() - leader.nowMs(),
+      }))
+      const first = await until(() => held.find(({ to }) => to === away.status.memberId))
+      await pass(3000)
+      network.deliver(first)
+      await pass(100)
+      network.passes = () => true
+      const again = await settle(starting)
+      expect(Math.abs(again.offMs)).toBeLessThan(300)
+      await settle(Promise.all([again.member, ...members].map((member) => member.close(20))))
+    },
+  )
+
+  it('keep their clock when a leader that starts with a wrong one is told the time late', async () => {
+    let aheadMs = 0
+    const { network, pass, settle, start, until } = createCluster({ aheadMs: (id) => (id === 'a1' ? aheadMs : 0) })
+    const [first, witness, third] = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    await settle(first.close(20))
+    aheadMs = 3_600_000
+    network.passes = ({ type }) => type !== 'clock'
+    const starting = start('a1')
+    await pass(3000)
+    let leads = false
+    network.passes = ({ type, from, to }) => {
+      leads ||= from === 'a1' && type === 'heartbeat'
+      const isOfRival = from === 'b2' && ['request-pre-vote', 'heartbeat', 'append-entries'].includes(type)
+      return type !== 'clock' && from !== 'c3' && to !== 'c3' && !isOfRival
+    }
+    await until(() => leads)
+    await pass(2000)
+    network.passes = () => true
+    const again = await settle(starting)
+    expect(Math.abs(again.nowMs() - witness.nowMs())).toBeLessThan(300)
+    expect(again.status.isLeader).toBe(true)
+    await settle(Promise.all([again, witness, third].map((member) => member.close(20))))
+  })
+
+  it('write no wrong clock into a snapshot while they start', async () => {
+    let aheadMs = 0
+    const { network, pass, settle, start } = createCluster({ aheadMs: () => aheadMs, limits: { entryCount: 10 } })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const [away, other] = members.filter((member) => !isLeader(member))
+    if (away === undefined || other === undefined) throw new Error('no followers')
+    await settle(away.close(20))
+    for (let at = 0; at < 20; at += 1) await settle(propose(other, set(`${at}`, 'x')))
+    aheadMs = 3_600_000
+    network.passes = ({ type }) => type !== 'clock'
+    const starting = start(away.status.memberId)
+    await pass(1000)
+    network.passes = () => true
+    await settle((await settle(starting)).close(20))
+    const again = await settle(start(away.status.memberId))
+    expect(Math.abs(again.nowMs() - other.nowMs())).toBeLessThan(300)
+    await settle(Promise.all([again, ...members].map((member) => member.close(20))))
   })
 
   it('§5.6 take in a new member, give it a vote when it has everything, and let another one go', async () => {
@@ -390,6 +488,30 @@ describe('three members', () => {
       bootstrap(gone, { name: 'gone', peerUrls: [], clientUrls: [], clusterToken: '', clusterVersion: '2.3.0' }),
     )
     expect(leader.store.childrenOf('/0/members')).toEqual(leader.members)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('show at /v2/stats/leader how each follower answers', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const [near = '', cut = ''] = ids.filter((id) => id !== leader.status.memberId)
+    network.passes = ({ to }) => to !== cut
+    await pass(3000)
+    const exchange = new FakeExchange({ target: '/v2/stats/leader' })
+    createStats({ replica: leader, name: '', utcOffsetMinutes: () => 0 }).leader(exchange)
+    const { followers } = JSON.parse(exchange.answer?.body ?? '')
+    expect(Object.keys(followers)).toEqual([near, cut])
+    expect(Object.keys(followers[near].latency)).toEqual([
+      'current',
+      'average',
+      'standardDeviation',
+      'minimum',
+      'maximum',
+    ])
+    expect(followers[near].counts.fail).toBe(0)
+    expect(followers[near].counts.success).toBeGreaterThan(followers[cut].counts.success + 15)
+    expect(followers[cut].counts.fail).toBeGreaterThan(5)
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 

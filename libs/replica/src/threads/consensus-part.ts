@@ -22,11 +22,13 @@ import { nameOfKind } from '../entry.ts'
 import { foundingConfiguration } from '../founding.ts'
 import { ticketedChangeOf } from '../member-changes.ts'
 import { Blocks } from './blocks.ts'
+import { HeartbeatFigures } from './heartbeat-figures.ts'
+import { KeptEntries } from './kept-entries.ts'
 import type { Opened, Release } from './opened.ts'
 import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
 import { OwnProposals, TakenProposals } from './own-proposals.ts'
 import { Past } from './past.ts'
-import type { MemberStatus, MembersNews, PeerMessage, Peers, Report } from './peers.ts'
+import type { MemberStatus, MembersNews, PeerMessage, Peers, Report, TimeAnswer, TimeQuestion } from './peers.ts'
 import { figureWord, type PipelineMemory } from './pipeline-memory.ts'
 import { heirOf, QuickElections } from './quick-elections.ts'
 import { RecentEntries, recentEntriesMax } from './recent-entries.ts'
@@ -83,17 +85,13 @@ export type ConsensusPartOptions = {
 const proposalsPerStep = 1024
 /** What may wait for the store. As long as there is more, entries of others count as lost: they come again. */
 const storeBehindBytesMax = 64 * 1024 * 1024
-/** Memory for entries that a member will need behind the snapshot that it fetches. If that takes longer, it needs another one. */
-const keptForFetchersBytesMax = 512 * 1024 * 1024
-/** Beside its data, what an entry takes. */
-const entryBytes = 200
 /** How long a leader that ends waits for another one. */
 const handOverMs = 1000
 /** Proposals that were passed to a leader are passed again if in so many ticks none was committed. */
 const ticksPerLook = 10
 /** Proposals that were passed to the leader and are not committed; the others wait. */
 const underWayBytesMax = 8 * 1024 * 1024
-/** Own proposals that a leader hands to its disk at once. A longer line would look like a disk that hangs, and cost its office. */
+/** Own proposals that a leader hands to its disk at once. Votes and the entries of others wait behind them. */
 const unflushedBytesMax = 4 * 1024 * 1024
 /** Proposals in one message to the leader. */
 const passedAtOnceMax = 256
@@ -107,9 +105,6 @@ const ticksPerFetch = 20
 
 /** So long a member may take to begin with a snapshot, and to go on behind it. Then it is asked what it has. */
 const ticksPerAnswer = 10
-
-/** So long a leader that has just started waits for somebody who knows the time. Then its own wall clock counts. */
-const ticksForTime = 3
 
 /** Nobody needs the entries of a member that is alone, and the garbage collector copies all that are kept. */
 const recentAloneMax = 256
@@ -149,10 +144,10 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let past: Past | undefined
   let raft: Raft | undefined
   let role: Role | undefined
-  let roleSinceTick = 0
   const own = new OwnProposals()
   const taken = new TakenProposals()
   const recent = new RecentEntries(recentMax)
+  const kept = new KeptEntries()
   const writes: Write[] = []
   /** Records for the log since the start, modulo 2^32. */
   let recordCount = 0
@@ -165,8 +160,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   /** The latest term of which an entry is committed: what was passed on in earlier ones is settled. */
   let settledTerm = 0
   let appliedIndex = 0
-  /** Memory of the entries that were applied since some were forgotten last. */
-  let keptBytes = 0
   /** Of the leader's snapshot that replaced the log last: older ones of this member count no more. */
   let installedIndex = 0
   /** The read that finds out how far the log was when this member started; then the entry up to which it was. */
@@ -180,6 +173,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let nextTickMs = 0
   let ticks = 0
   const elections = new QuickElections()
+  let heartbeats = new HeartbeatFigures(electionMs)
   let ticksWithoutLeader = 0
   let nextFindingsMs = 0
   /** Of the whole member, as the store's thread has told them. */
@@ -193,8 +187,6 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let isAlone = false
   /** The entry that gives a new member its vote. */
   let promotedAt = 0
-  /** Somebody has said what time it is, or this member has begun to lead by its own clock. */
-  let hasTime = false
   let isClosing = false
   /** When the log is closed, whoever leads then. */
   let closeAtMs: number | undefined
@@ -324,6 +316,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
 
   const tellFindings = (current: Raft): void => {
     nextFindingsMs = monotonicMs() + findingsEveryMs
+    if (role?.kind === 'leader') tellStore(recordKind.followers, encodeText(heartbeats.all))
     const found = { ...peers.problems?.() }
     const { configuration, lastIndex } = current.status
     const voters = configuration.voters.length
@@ -399,16 +392,17 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       case 'excluded':
         tellStore(recordKind.excluded, encodeText(message.why))
         return
+      case 'clock-request':
+        tellStore(recordKind.clockRequest, encodeText([message.from, message]))
+        return
       case 'clock':
-        // The leader's; or, for a leader that has just started, that of anybody who was there before.
-        if (message.from !== current.role.leader && (hasTime || current.role.kind !== 'leader')) return
-        hasTime = true
-        tellStore(recordKind.clock, encodeText(message.timeMs))
+        if (timeSources(current).includes(message.from))
+          tellStore(recordKind.clock, encodeText([message.from, message]))
         return
       case 'snapshot-request': {
         if (!others.includes(message.from)) return
         const request = { member: message.from, number: message.number, atLeast: current.status.firstIndex - 1 }
-        fetchersUntil.set(message.from, ticks + 2 * ticksPerFetch)
+        awaitFetcher(message.from, 2 * ticksPerFetch)
         tellStore(recordKind.snapshotRequest, encodeText(request))
         return
       }
@@ -423,6 +417,11 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         if (message.commit > current.status.lastIndex) tellStore(recordKind.excluded, encodeText('lost-log'))
         else current.step(message)
         return
+      case 'heartbeat-reply':
+        kept.noteHeard(message.from, ticks)
+        if (message.term === role?.term) heartbeats.noteAnswer(message.from, message.round, monotonicMs())
+        current.step(message)
+        return
       default:
         current.step(message)
     }
@@ -436,6 +435,10 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       asked.kind === 'add' || (asked.kind === 'remove' && !membersOf(current.status.configuration).includes(asked.id))
     )
   }
+
+  /** The leader; or, for a leader that has just started, anybody who was there before. */
+  const timeSources = ({ role: { kind, leader } }: Raft): readonly MemberId[] =>
+    kind === 'leader' ? others : leader === undefined ? [] : [leader]
 
   const isStoreBehind = (): boolean => forStore.waitingBytes > storeBehindBytesMax
 
@@ -462,6 +465,11 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     else askForPart()
   }
 
+  const awaitFetcher = (member: MemberId, forTicks: number): void => {
+    fetchersUntil.set(member, ticks + forTicks)
+    kept.keepFor(member, ticks)
+  }
+
   /** A member that needs a snapshot and asks for none has died, or is done. */
   const giveUpSending = (current: Raft): void => {
     for (const [member, untilTick] of fetchersUntil) {
@@ -486,11 +494,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         if (isAlone) tellFindings(current)
         return
       }
+      case recordKind.clockRequest: {
+        const question = decodeText<TimeQuestion>(proposals.content())
+        for (const to of timeSources(current)) peers.send({ type: 'clock-request', from: current.id, to, ...question })
+        return
+      }
       case recordKind.clock: {
-        const timeMs = decodeText<number>(proposals.content())
-        const { kind: office, leader } = current.role
-        const receivers = office === 'leader' ? others : leader === undefined ? [] : [leader]
-        for (const to of receivers) peers.send({ type: 'clock', from: current.id, to, timeMs })
+        const [to, answer] = decodeText<[MemberId, TimeAnswer]>(proposals.content())
+        peers.send({ type: 'clock', from: current.id, to, ...answer })
         return
       }
       case recordKind.snapshotRequest:
@@ -500,7 +511,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         return
       case recordKind.snapshotPart: {
         const part = decodeSnapshotPart(proposals.content())
-        if (part.isLast) fetchersUntil.set(part.member, ticks + ticksPerAnswer)
+        if (part.isLast) awaitFetcher(part.member, ticksPerAnswer)
         peers.send({ type: 'snapshot-part', from: current.id, to: part.member, ...part })
         return
       }
@@ -610,11 +621,12 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const doReady = (current: Raft, ready: Ready): void => {
     if (ready.role !== role) {
       role = ready.role
-      roleSinceTick = ticks
+      heartbeats = new HeartbeatFigures(electionMs)
       tellStore(recordKind.role, encodeText(role))
     }
     for (const message of ready.sendNow) {
-      if (message.type === 'install-snapshot') fetchersUntil.set(message.to, ticks + ticksPerAnswer)
+      if (message.type === 'heartbeat') heartbeats.noteSent(message.to, message.round, monotonicMs())
+      if (message.type === 'install-snapshot') awaitFetcher(message.to, ticksPerAnswer)
       peers.send(message)
     }
     const countBefore = recordCount
@@ -664,15 +676,13 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     settledTerm = term
   }
 
-  /** The store serves clients when it has all that was committed when this member started. */
+  /** The store serves no client before it has all that was committed when this member started. */
   const catchUp = (current: Raft): void => {
     if (isCaughtUp) return
     if (startIndex !== undefined) {
-      const countsItself = isAlone || (role?.kind === 'leader' && ticks - roleSinceTick >= ticksForTime)
-      if (appliedIndex < startIndex || !(hasTime || countsItself)) return
+      if (appliedIndex < startIndex) return
       isCaughtUp = true
-      hasTime = true
-      tellStore(recordKind.caughtUp, nothing)
+      tellStore(recordKind.caughtUp, encodeText(electionMs))
     } else if (startRead === undefined && current.role.leader !== undefined) startRead = current.readIndex()
   }
 
@@ -683,7 +693,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     for (const entry of entries) {
       const { index, term, kind, data } = entry
       forgotten = recent.add(index, data.length) ?? forgotten
-      keptBytes += entryBytes + data.length
+      kept.noteApplied(data.length)
       if (term > settledTerm) {
         settledTerm = term
         own.passAgain()
@@ -708,10 +718,8 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       // After the next start, those who vote now must elect a leader, not those who voted before.
       writeHardState()
     }
-    // A member that fetches a snapshot needs the entries behind it.
-    if (forgotten === undefined || (fetchersUntil.size > 0 && keptBytes < keptForFetchersBytesMax)) return
-    keptBytes = 0
-    current.compact(current.snapshotAt(appliedIndex, nothing), forgotten)
+    if (forgotten !== undefined) forgotten = kept.release(forgotten, current.status.peers, ticks)
+    if (forgotten !== undefined) current.compact(current.snapshotAt(appliedIndex, nothing), forgotten)
   }
 
   // However many wait: the parts of a snapshot come behind them in the ring, and may be what they wait for.
