@@ -181,8 +181,8 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
       outgoing.destroy(new HttpError(code, `${place} ${what} within ${afterMs} ms`, { hint }))
     }
     const limit = (ms: number | undefined, isDone: () => boolean) =>
-      ms === undefined || ms === Number.POSITIVE_INFINITY ? undefined : setTimeout(() => isDone() || giveUp(ms), ms)
-    const timers = [
+      ms === undefined ? undefined : afterReading(ms, () => isDone() || giveUp(ms))
+    const cancels = [
       limit(request.timeToConnectMs, () => isConnected),
       limit(request.timeToSendMs, () => outgoing.writableFinished),
       limit(timeToHeadersMs, () => false),
@@ -192,7 +192,7 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
     }
     signal?.addEventListener('abort', onAbort, { once: true })
     const settleHead = (): void => {
-      for (const timer of timers) clearTimeout(timer)
+      for (const cancel of cancels) cancel?.()
       signal?.removeEventListener('abort', onAbort)
     }
 
@@ -229,6 +229,23 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
   })
 }
 
+/**
+ * A timer that first lets everything be read that has come: a program that stood still must not blame the server.
+ *
+ * @returns what cancels it; nothing for a time without end
+ */
+function afterReading(delayMs: number, onTime: () => void): (() => void) | undefined {
+  if (delayMs === Number.POSITIVE_INFINITY) return undefined
+  let turn: NodeJS.Immediate | undefined
+  const timer = setTimeout(() => {
+    turn = setImmediate(onTime)
+  }, delayMs)
+  return () => {
+    clearTimeout(timer)
+    clearImmediate(turn)
+  }
+}
+
 /** Node gives servers no way to say why they refuse a certificate. */
 const overTls = (error: HttpError): HttpError =>
   error.code !== 'http/connection-reset'
@@ -260,18 +277,18 @@ async function* readBody(
     const hint = 'the server stopped in the middle of its answer; check that it is not overloaded or stopped'
     incoming.destroy(new HttpError('http/timeout', `${place} sent nothing for ${idleTimeoutMs} ms`, { hint }))
   }
-  let timer = idleTimeoutMs === Number.POSITIVE_INFINITY ? undefined : setTimeout(onSilence, idleTimeoutMs)
+  let cancel = afterReading(idleTimeoutMs, onSilence)
   try {
     for await (const chunk of incoming) {
-      clearTimeout(timer)
+      cancel?.()
       if (chunk instanceof Uint8Array) yield chunk
-      timer = idleTimeoutMs === Number.POSITIVE_INFINITY ? undefined : setTimeout(onSilence, idleTimeoutMs)
+      cancel = afterReading(idleTimeoutMs, onSilence)
     }
     if (!incoming.complete) throw cutOff(place)
   } catch (error) {
     throw errnoOf(error) === 'ECONNRESET' ? cutOff(place) : toHttpError(error, place)
   } finally {
-    clearTimeout(timer)
+    cancel?.()
   }
 }
 

@@ -1,0 +1,32 @@
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { createHttpClient, readText } from './index.ts'
+
+it('a client that stood still reads what has come meanwhile, and does not blame the server', async () => {
+  const socketPath = `${tmpdir()}/${randomUUID()}.sock`
+  const server = createServer().listen(socketPath)
+  await once(server, 'listening')
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => {
+    vi.useRealTimers()
+    server.close()
+  })
+  await using client = createHttpClient()
+  const asked = client.fetch({ url: 'http://a/', socketPath })
+  const socket = await new Promise<Socket>((resolve) => server.once('connection', resolve))
+  await once(socket, 'data')
+  const sendDuringStandstill = async (text: string): Promise<void> => {
+    await nextTurn()
+    socket.write(text)
+    vi.advanceTimersByTime(60_000)
+  }
+
+  await sendDuringStandstill('HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n')
+  const text = readText((await asked).body)
+  await sendDuringStandstill('late')
+  expect(await text).toBe('late')
+})
