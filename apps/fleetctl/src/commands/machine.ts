@@ -9,8 +9,8 @@ import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files
 import { removeFromStore } from '../machines/join-cluster.ts'
 import { printFailure } from '../print/failure.ts'
 
-/** fleetd on this machine looks once a second. */
-const patienceMs = 5000
+/** fleetd on this machine looks once a second; but if the machine that leaves has led the store, an election comes first. */
+const patienceMs = 30_000
 
 export const run = async (context: Context, { args, flags }: Invocation): Promise<number> => {
   const { io, clock, signal } = context

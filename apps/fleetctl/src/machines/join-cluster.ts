@@ -8,8 +8,8 @@ import { createV2Api, type V2Api } from '@cluster/kv-client'
 import { type JoinToken, readCertificate } from '@cluster/pki'
 import { SettingsError } from '../print/failure.ts'
 
-/** A store without a majority does not answer. */
-const patienceMs = 3000
+/** A store without a majority does not answer; a busy one needs seconds for a handshake and a write to its disk. */
+const patienceMs = 15_000
 
 export type Joined = {
   readonly certificate: string
