@@ -18,7 +18,8 @@ export default defineConfig({
     env: { NODE_EXTRA_CA_CERTS: '' },
     maxWorkers: 4,
     chaiConfig: { truncateThreshold: 2000 },
-    testTimeout: 240_000,
-    hookTimeout: 60_000,
+    // Against hanging alone.
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
   },
 })

@@ -82,6 +82,11 @@ const writtenDown = (program: string): string => `#!/bin/sh
 echo "${program} $*" >> "$MACHINE/others"
 `
 
+/** By itself it waits a second for an answer. */
+const kvctl = `#!/bin/sh
+exec '${programs.kvctl}' --timeout 50s --total-timeout 50s "$@"
+`
+
 /** What the guide tells those to type whose etcd has only its v3 API. */
 const etcdctl = `#!/bin/sh
 case "$1" in
@@ -98,8 +103,7 @@ export async function openGuideMachine(lab: OverlayLab, number: HostNumber): Pro
   const bin = `${folder}/bin`
   mkdirSync(bin, { recursive: true })
   symlinkSync(programs.flanneld, `${bin}/flanneld`)
-  if (lab.store.api === 'v2') symlinkSync(programs.kvctl, `${bin}/kvctl`)
-  else writeFileSync(`${bin}/kvctl`, etcdctl, { mode: 0o755 })
+  writeFileSync(`${bin}/kvctl`, lab.store.api === 'v2' ? kvctl : etcdctl, { mode: 0o755 })
   writeFileSync(`${bin}/systemctl`, systemctl, { mode: 0o755 })
   for (const name of ['podman', 'networkctl']) writeFileSync(`${bin}/${name}`, writtenDown(name), { mode: 0o755 })
   for (const name of ['journal', 'others']) writeFileSync(`${folder}/${name}`, '')
@@ -126,7 +130,7 @@ export async function openGuideMachine(lab: OverlayLab, number: HostNumber): Pro
     const bash = ['bash', '--norc', '-euo', 'pipefail', '-c', script]
     const enter = [`--net=/proc/${network.pid}/ns/net`, `--mount=/proc/${holder.pid}/ns/mnt`, '--wd=/']
     const env = { ...environment, ...variables }
-    return runCommand('nsenter', [...enter, ...bash], { env, timeoutMs: 60_000 })
+    return runCommand('nsenter', [...enter, ...bash], { env, timeoutMs: 180_000 })
   }
   const journal = (): string => readFileSync(`${folder}/journal`, 'utf8')
   const done: GuideMachine['done'] = async (script, variables) => {

@@ -182,7 +182,7 @@ describeOverlay('the procedures of docs/overlay.md', () => {
     await Promise.all([one.bridge(), two.bridge()])
     await talk(one, two)
 
-    const packets = startPings(one.container, await two.containerAddress())
+    const packets = await startPings(one.container, await two.containerAddress())
     for (const machine of [one, two]) {
       const [before = '', after] = (await machine.done(procedure('migrate'))).split(/^SUBNET.*\n10\.5\..*\n/m)
       expect(before).toContain('10.5.0.0/16 by vxlan, ready')
@@ -237,7 +237,8 @@ describeOverlay('the procedures of docs/overlay.md', () => {
     await using story = await openJoined([1, 2])
     const [one, two] = [story.machine(1), story.machine(2)]
     const look = async (): Promise<string> => one.done(procedure('store-away'), { PEER: await two.containerAddress() })
-    expect(await look()).toContain('"reachable": true')
+    await talk(one, two)
+    await until(look, { what: 'it is there', is: (told) => told.includes('"reachable": true') })
     await story.lab.store.kill()
     await until(look, { what: 'it is noticed', is: (told) => told.includes('"reachable": false') })
     await talk(one, two)

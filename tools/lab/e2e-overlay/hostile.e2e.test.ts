@@ -39,7 +39,6 @@ describeOverlay('a store full of hostile keys', () => {
   const isReached = (from: 1 | 2 | 3, to: 1 | 2 | 3): Promise<unknown> =>
     until(() => host(from).ping(host(to).containerAddress()), {
       what: `container ${to} answers ${from}`,
-      timeoutMs: 60_000,
       is: ({ ok }) => ok,
     })
 
@@ -65,7 +64,7 @@ describeOverlay('a store full of hostile keys', () => {
     if (store.kind !== 'etcd-v2') await lab.store.put(`${subnets}/${'deep/'.repeat(1000)}key`, 'x')
     // The third machine was never there before.
     await Promise.all(numbers.map((number) => host(number).start()))
-  }, 240_000)
+  })
   afterAll(async () => lab?.[Symbol.asyncDispose]())
 
   it('machines start, each in the subnet that it had, and packets flow between all', async () => {

@@ -25,7 +25,7 @@ describeOverlay('the store of flanneld', () => {
       until(() => from.ping(to.containerAddress()), { what: 'packets pass', timeoutMs: 60_000, is: ({ ok }) => ok })
     await Promise.all([isKnown(both[0], both[1]), isKnown(both[1], both[0])])
     const [before, leases] = [await Promise.all(both.map(routesOf)), await lab.store.list(subnets)]
-    const packets = startPings(both[0].container, both[1].containerAddress())
+    const packets = await startPings(both[0].container, both[1].containerAddress())
 
     const migrate = async (...step: readonly string[]): Promise<string> => {
       const words = [process.execPath, programs.kvctl, '--timeout', '20s', 'migrate', ...step, overlayStoreUrl, url]

@@ -10,6 +10,9 @@ export const store = storeProgram(storeKind(process.env), programs)
 
 export const prefix = '/coreos.com/network'
 
+/** For a single packet that must be answered: the udp tunnel is a program, and may have to wait for a processor. */
+export const patiently = { timeoutSeconds: 60 }
+
 const obstacles = [
   ...overlayObstacles(store.kind),
   ...Object.values(programs).flatMap((program) =>

@@ -38,7 +38,10 @@ describeOverlay('flanneld as a process', () => {
       is: (is) => is,
     })
     expect(await host.stop()).toBe(0)
-    expect(readFileSync(said, 'utf8')).toContain('STOPPING=1')
+    await until(() => readFileSync(said, 'utf8'), {
+      what: 'systemd is told',
+      is: (text) => text.includes('STOPPING=1'),
+    })
   })
 
   it("says in flannel's words what scripts look for, in their order", async () => {

@@ -19,6 +19,9 @@ export type Namespace = AsyncDisposable & {
   readonly set: (setting: string, value: string) => Promise<void>
 }
 
+/** Against hanging alone. */
+const hangingMs = 180_000
+
 /** Opens an empty network namespace. Needs root. */
 export async function openNamespace(): Promise<Namespace> {
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo held; exec cat'], { stdio: ['pipe', 'pipe', 'pipe'] })
@@ -26,17 +29,17 @@ export async function openNamespace(): Promise<Namespace> {
   const { pid } = holder
   if (pid === undefined) throw new LabError('lab/command-failed', 'unshare has no process ID')
   const inside: Namespace['inside'] = (command) => ['nsenter', [`--net=/proc/${pid}/ns/net`, ...command]]
-  const run: Namespace['run'] = (command, timeoutMs = 20_000) => runCommand(...inside(command), { timeoutMs })
+  const run: Namespace['run'] = (command, timeoutMs = hangingMs) => runCommand(...inside(command), { timeoutMs })
   return {
     pid,
     inside,
     run,
     ip: async (lines) => {
-      await runOrThrow(...inside(['ip', '-batch', '-']), { input: `${lines.join('\n')}\n`, timeoutMs: 20_000 })
+      await runOrThrow(...inside(['ip', '-batch', '-']), { input: `${lines.join('\n')}\n`, timeoutMs: hangingMs })
     },
     set: async (setting, value) => {
       const file = `/proc/sys/${setting.replaceAll('.', '/')}`
-      await runOrThrow(...inside(['sh', '-c', `echo "$1" > "$2"`, 'sh', value, file]), { timeoutMs: 20_000 })
+      await runOrThrow(...inside(['sh', '-c', `echo "$1" > "$2"`, 'sh', value, file]), { timeoutMs: hangingMs })
     },
     [Symbol.asyncDispose]: () => ended(holder),
   }

@@ -4,7 +4,7 @@ import { LabError } from '../errors.ts'
 import { unixRequest } from '../unix-http.ts'
 import { until } from '../until.ts'
 import type { Namespace } from './namespace.ts'
-import { type PingAnswer, ping } from './ping.ts'
+import { type PingAnswer, type PingOptions, ping } from './ping.ts'
 import { type RunningProgram, startProgram } from './running-program.ts'
 
 export type OverlayHost = AsyncDisposable & {
@@ -41,7 +41,7 @@ export type OverlayHost = AsyncDisposable & {
   readonly subnetNumber: () => number
   /** Address of the container: `.2` of the own subnet. */
   readonly containerAddress: () => string
-  readonly ping: (to: string, ipLength?: number) => Promise<PingAnswer>
+  readonly ping: (to: string, options?: PingOptions) => Promise<PingAnswer>
   /** Runs a command of flanneld inside and gives what it printed. */
   readonly command: (
     words: readonly string[],
@@ -93,7 +93,6 @@ export function createOverlayHost(options: OverlayHostOptions): OverlayHost {
   const settle = async (): Promise<void> => {
     await until(() => isReady(socket, running), {
       what: `flanneld of host ${number} is ready`,
-      timeoutMs: 60_000,
       everyMs: 20,
       is: (is) => is,
     }).catch((cause: unknown) => {
@@ -129,7 +128,7 @@ export function createOverlayHost(options: OverlayHostOptions): OverlayHost {
     variable,
     subnetNumber,
     containerAddress,
-    ping: (to, ipLength) => ping(container, to, ipLength),
+    ping: (to, options) => ping(container, to, options),
     command: (words) => network.run([process.execPath, program, ...words, ...own]),
     look: async (command) => {
       const { code, stdout, stderr } = await network.run(command)
@@ -147,7 +146,7 @@ const isRecord = (value: unknown): value is Record<string, unknown> => typeof va
 /** Whether it is ready, or there is no more use in waiting. */
 async function isReady(socket: string, running: RunningProgram | undefined): Promise<boolean> {
   if (running?.hasEnded() === true) return true
-  const { status } = await unixRequest(socket, { path: '/readyz', timeoutMs: 1000 })
+  const { status } = await unixRequest(socket, { path: '/readyz' })
   return status === 200
 }
 

@@ -4,7 +4,7 @@ import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 
 export type RunningProgram = {
   readonly pid: number | undefined
-  /** Sends the signal and waits for the end; SIGKILL follows after ten seconds. Gives the exit code, or the signal. */
+  /** Sends the signal and waits for the end; SIGKILL follows after a minute. Gives the exit code, or the signal. */
   readonly stop: (signal?: NodeJS.Signals) => Promise<number | string>
   readonly signal: (signal: NodeJS.Signals) => void
   /** How it ended, once it has. */
@@ -41,7 +41,7 @@ export function startProgram(
     stop: async (signal = 'SIGTERM') => {
       if (!hasEnded) {
         child.kill(signal)
-        const late = setTimeout(() => child.kill('SIGKILL'), 10_000)
+        const late = setTimeout(() => child.kill('SIGKILL'), 60_000)
         await ended
         clearTimeout(late)
       }

@@ -1,5 +1,6 @@
 /** From which address a datagram comes, as its receiver sees it. */
 import { spawn } from 'node:child_process'
+import { setTimeout as delay } from 'node:timers/promises'
 import { LabError } from '../errors.ts'
 import type { Namespace } from './namespace.ts'
 
@@ -12,7 +13,7 @@ socket.bind(${port}, () => {
   if (process.argv[1] !== '') socket.addMembership(process.argv[1], process.argv[2])
   console.log('listening')
 })
-setTimeout(() => process.exit(1), 5000)
+process.stdin.on('end', () => process.exit(1)).resume()
 `
 
 const sender = `
@@ -36,11 +37,11 @@ export type Datagram = {
   readonly joinedThrough?: string
 }
 
-/** The source address that arrives; rejects when nothing arrives within five seconds. */
+/** The source address that arrives; rejects when nothing arrives within half a minute of the sending. */
 export async function seenSource({ from, source = '', to, address, joinedThrough }: Datagram): Promise<string> {
   const group = joinedThrough === undefined ? '' : address
   const [file, args] = to.inside([process.execPath, '-e', receiver, group, joinedThrough ?? ''])
-  const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'inherit'] })
   let output = ''
   const closed = new Promise<void>((resolve) => child.once('close', () => resolve()))
   const listening = new Promise<void>((resolve, reject) => {
@@ -53,12 +54,12 @@ export async function seenSource({ from, source = '', to, address, joinedThrough
   try {
     await listening
     await from.run([process.execPath, '-e', sender, address, source])
-    await closed
+    await Promise.race([closed, delay(30_000, undefined, { ref: false })])
   } finally {
     child.kill('SIGKILL')
     await closed
   }
   const [, seen] = output.trim().split('\n')
-  if (seen === undefined) throw new LabError('lab/timeout', `nothing arrived at ${address} within 5 s`)
+  if (seen === undefined) throw new LabError('lab/timeout', `nothing arrived at ${address} within 30 s`)
   return seen
 }

@@ -39,10 +39,10 @@ export async function startOverlayStore(
   let running: RunningProgram | undefined
   const start = async (): Promise<void> => {
     rmSync(socket, { force: true })
-    running = startProgram(network.inside(command), `${folder}/log`)
-    await until(() => unixRequest(socket, { path: '/health', timeoutMs: 500 }), {
+    // Linux shares the processors by session. Its clients wait a second for it: it must not queue behind all tests.
+    running = startProgram(network.inside(['setsid', ...command]), `${folder}/log`)
+    await until(() => unixRequest(socket, { path: '/health' }), {
       what: 'the store answers',
-      timeoutMs: 60_000,
       everyMs: 20,
       is: ({ text }) => text.includes('true'),
     }).catch((cause: unknown) => {

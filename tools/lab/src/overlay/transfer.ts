@@ -45,7 +45,7 @@ export async function transfer(from: Namespace, to: Namespace, address: string, 
   try {
     await listening
     const startMs = performance.now()
-    const sent = await from.run([process.execPath, '-e', sender, address, file], 120_000)
+    const sent = await from.run([process.execPath, '-e', sender, address, file])
     if (sent.code !== 0) {
       throw new LabError('lab/command-failed', `${file} could not be sent to ${address}: ${sent.stderr.trim()}`)
     }

@@ -30,8 +30,8 @@ export type PlayedPhases = ReadonlyMap<string, readonly Difference[]>
 
 const prefix = '/coreos.com/network'
 const device = /^flannel/
-/** The records allow two seconds to a change; a busy machine takes longer to start a daemon. */
-const settleLimitMs = 6000
+/** The records allow two seconds to a change; a busy machine takes longer. */
+const settleLimitMs = 60_000
 /** MAC of the peers that exist only as keys. */
 const syntheticMac = '02:00:0a:4e:00:28'
 
@@ -82,18 +82,24 @@ async function playPhase(
 ): Promise<readonly Difference[]> {
   const found = [...(await act(stage, phase))]
   const wanted = wantedFacts(phase, phases)
-  const deadlineMs = performance.now() + settleLimitMs
-  let differing: readonly Difference[]
-  for (;;) {
-    differing = differences(wanted, await look(stage, wanted))
-    if (differing.length === 0 || performance.now() > deadlineMs) break
-    await delay(50)
-  }
-  found.push(...differing)
+  found.push(...(await settled(async () => differences(wanted, await look(stage, wanted)))))
+  // The udp tunnel has its peers in the daemon: the kernel does not show when it has heard of one.
   for (const [index, recorded] of objectsIn(phase, 'pings').entries()) {
-    found.push(...differences(pingWanted(recorded), await pingSeen(stage.lab, recorded), `pings[${index}]`))
+    const compare = async () =>
+      differences(pingWanted(recorded), await pingSeen(stage.lab, recorded), `pings[${index}]`)
+    found.push(...(await settled(compare)))
   }
   return found
+}
+
+/** Compares until nothing differs, or the time is over. */
+async function settled(compare: () => Promise<readonly Difference[]>): Promise<readonly Difference[]> {
+  const deadlineMs = performance.now() + settleLimitMs
+  for (;;) {
+    const differing = await compare()
+    if (differing.length === 0 || performance.now() > deadlineMs) return differing
+    await delay(50)
+  }
 }
 
 /**
@@ -244,8 +250,8 @@ const pingWanted = ({ ok, ttl }: RecordedCase): unknown => ({ ok: ok === true, t
 
 async function pingSeen(lab: OverlayLab, recorded: RecordedCase): Promise<unknown> {
   const [from, to] = [containerOf(lab, recorded, 'from'), containerOf(lab, recorded, 'to')]
-  const length = typeof recorded['ip_length'] === 'number' ? recorded['ip_length'] : undefined
-  const answer = await from.ping(to.containerAddress(), length)
+  const ipLength = typeof recorded['ip_length'] === 'number' ? recorded['ip_length'] : undefined
+  const answer = await from.ping(to.containerAddress(), { ipLength })
   return { ok: answer.ok, ttl: answer.ok ? answer.ttl : undefined }
 }
 

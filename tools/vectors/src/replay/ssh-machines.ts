@@ -23,6 +23,7 @@ export type SshMachines = AsyncDisposable & {
 export const personEnvironment = {
   HOME: '/root',
   FLEETCTL_SSH_TIMEOUT: '50',
+  FLEETCTL_REQUEST_TIMEOUT: '50',
   LANG: 'C.UTF-8',
   SSH_AUTH_SOCK: '/run/agent.sock',
   // ssh asks the terminal, not stdin. This program shows the question, and types $ANSWER.
