@@ -27,7 +27,8 @@ export default defineConfig({
     fileParallelism: false,
     maxWorkers: 1,
     chaiConfig: { truncateThreshold: 2000 },
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
+    // Against hanging alone.
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
   },
 })

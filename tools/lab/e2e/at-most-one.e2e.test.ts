@@ -14,6 +14,7 @@ import {
   machineNames,
   service,
   theLab,
+  untilLogged,
 } from './scenario.ts'
 
 const unit = 'only.service'
@@ -140,7 +141,7 @@ it('while no machine reaches the store it is stopped and cannot be started; then
     is: ({ mainPid }) => mainPid === 0,
   })
   expect((await lab.exec(place, ['systemctl', 'start', unit])).code).not.toBe(0)
-  expect(await lab.run(place, ['journalctl', '--identifier=fleet-permit'])).toContain(`Stopping ${unit}`)
+  await untilLogged(place, `Stopping ${unit}`, '--identifier=fleet-permit')
   for (const machine of machineNames) await lab.restore(machine)
   await untilNewRun(known, machineNames)
   await expectOneAtATime()

@@ -106,7 +106,7 @@ describe('garbage under the keys of fleet', () => {
   it('in the lease of the engine holds it up no longer than its TTL', async () => {
     await theLab().keys.put(`${prefix}/lease/engine-leader`, 'junk', 3)
     await fleetctlDone('start hello.service', { files: { 'hello.service': service() } })
-    await runningPlace(theLab(), 'hello.service', { timeoutMs: 30_000 })
+    await runningPlace(theLab(), 'hello.service')
   })
 
   it('as a deleted presence key is mended by its machine, which keeps its units', async () => {
@@ -157,6 +157,9 @@ describe('a systemd that refuses', () => {
       { what: 'gone.service failed', is: (states) => states.includes('failed') },
     )
     expect(failed).not.toContain('active')
-    expect(await fleetctlDone('list-units')).toMatch(/gone\.service\s.*failed/)
+    await until(() => fleetctlDone('list-units'), {
+      what: 'the failure published',
+      is: (list) => /gone\.service\s.*failed/.test(list),
+    })
   })
 })

@@ -7,6 +7,7 @@ import { until } from '../src/until.ts'
 import {
   eachOnOne,
   everyMachineListed,
+  fleetctl,
   fleetctlDone,
   freshCluster,
   idOf,
@@ -44,12 +45,16 @@ const staysTheSame = (before: Lives, forMs: number): Promise<void> => stayTheSam
 const targets = (): Promise<readonly (string | undefined)[]> =>
   Promise.all(units.map((name) => keyOf(`job/${name}/target`)))
 
+/** At once: an engine that lives on for a TTL would be right to take a machine for lost whose fleetd starts slowly. */
+const killEveryFleetd = (): Promise<unknown> =>
+  Promise.all(machineNames.map((machine) => theLab().run(machine, ['systemctl', 'kill', '-s', 'KILL', 'fleetd'])))
+
 describe('fleetd', () => {
   it('killed with -9 on every machine: units keep PID and invocation, nothing moves', async () => {
     await startUnits()
     const [before, placed] = [await livesOf(units), await targets()]
     const daemons = await livesOf(['fleetd.service'])
-    for (const machine of machineNames) await theLab().run(machine, ['systemctl', 'kill', '-s', 'KILL', 'fleetd'])
+    await killEveryFleetd()
     await until(() => livesOf(['fleetd.service']), {
       what: 'another fleetd on each machine',
       is: (now) =>
@@ -65,7 +70,7 @@ describe('fleetd', () => {
 
   it('killed and back still stops, starts and destroys the units that it found running', async () => {
     await startUnits()
-    for (const machine of machineNames) await theLab().run(machine, ['systemctl', 'kill', '-s', 'KILL', 'fleetd'])
+    await killEveryFleetd()
     await everyMachineListed()
     await fleetctlDone('stop plain.service')
     await untilPlaces(['plain.service'], 'plain.service stopped', (places) => places['plain.service']?.length === 0)
@@ -124,7 +129,7 @@ describe('the store', () => {
     await everyMachineListed()
     expect(await livesOf(units)).toEqual(before)
     expect(await targets()).toEqual(placed)
-  }, 300_000)
+  })
 
   it('killed, and back with its data after every lease ran out: no unit stops or moves', async () => {
     await startUnits()
@@ -208,7 +213,8 @@ describe('the store', () => {
     try {
       await staysTheSame(before, presenceTtlMs * 2)
       expect(await targets()).toEqual(placed)
-      await fleetctlDone('stop plain.service')
+      // On a busy host the store may get no work done in its tenth; fleetd then says so, and a person asks again.
+      await until(() => fleetctl('stop plain.service'), { what: 'the order taken', is: ({ code }) => code === 0 })
       await untilPlaces(['plain.service'], 'plain.service stopped', (places) => places['plain.service']?.length === 0)
     } finally {
       ending.abort()

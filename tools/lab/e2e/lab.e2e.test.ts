@@ -1,6 +1,6 @@
 /** The lab itself: two side by side, and nothing left of one that is taken down, however it ended. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { groupFolders, hostCgroups, processesOf } from '../src/cgroups.ts'
 import { bringUp, type Lab, takeDown } from '../src/lab.ts'
 import { type LabNames, labNames, machineIdentities, nspawnName } from '../src/names.ts'
@@ -8,12 +8,13 @@ import { silentProgress } from '../src/progress.ts'
 import { programs } from '../src/repository.ts'
 import { ensureRoot } from '../src/root.ts'
 import { storeKind, storeProgram } from '../src/store-program.ts'
-import { scenarioNames, theLab } from './scenario.ts'
+import { freshCluster, scenarioNames, theLab } from './scenario.ts'
 
 // Beside the one that all scenarios share, whatever that is called.
 const names = labNames({ ...process.env, CLUSTER_LAB_NAME: `${scenarioNames.lab.slice(0, 5)}2x` })
 const store = storeProgram(storeKind(process.env), programs)
 
+beforeAll(freshCluster)
 afterEach(async () => {
   await takeDown(names, silentProgress)
 })

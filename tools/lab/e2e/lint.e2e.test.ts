@@ -37,7 +37,7 @@ beforeAll(async () => {
     [`bad-${id}`, lintExamples[id].bad] as const,
     [`good-${id}`, lintExamples[id].good] as const,
   ])
-  const stdout = await theLab().run('m1', ['sh'], { input: script(sets), timeoutMs: 170_000 })
+  const stdout = await theLab().run('m1', ['sh'], { input: script(sets), timeoutMs: 500_000 })
   answers = new Map(
     stdout
       .trim()

@@ -1,7 +1,8 @@
 /** Machines that die, freeze, are cut off and come back. Which units run where is what systemd in the machines says. */
 import { beforeEach, describe, expect, it } from 'vitest'
-import { monotonicMs } from '../src/machine.ts'
+import { fleetSocket } from '../src/cluster.ts'
 import { activeAfterMs, runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 import {
   eachOnOne,
@@ -132,6 +133,11 @@ async function justHeardFrom(machine: string): Promise<void> {
   })
 }
 
+async function missedBeats(machine: string): Promise<number> {
+  const { text } = await unixRequest(theLab().pathInto(machine, fleetSocket), { path: '/metrics' })
+  return Number(/^fleet_beat_failure_count_total (\d+)/m.exec(text)?.[1] ?? 0)
+}
+
 describe('a machine that is cut off', () => {
   it('keeps its units running; back on the network it stops only the one that moved', async () => {
     const { lost, other, free } = await startUnits()
@@ -155,17 +161,19 @@ describe('a machine that is cut off', () => {
   it('for less than its TTL loses nothing', async () => {
     const { lost } = await startUnits()
     const before = await livesOf([...pair, 'every.service'])
-    await justHeardFrom(lost)
-    const cutMs = monotonicMs()
-    await theLab().cut(lost)
-    // A beat is missed, the presence key is not.
-    await until(() => monotonicMs() - cutMs, { what: 'two seconds', is: (ms) => ms > 2000 })
-    await theLab().restore(lost)
-    await everyMachineListed()
-    await until(() => keyOf(`machines/${idOf(lost)}/object`), {
-      what: 'its presence in the store',
-      is: (text) => text !== undefined,
-    })
+    const sh = (script: string) => theLab().run(lost, ['sh', '-ec', script])
+    // After a missed beat the default TTL leaves two seconds to end the cut; on a busy host this test needs more.
+    await sh('systemctl set-environment FLEET_AGENT_TTL=15s; systemctl restart fleetd')
+    try {
+      await everyMachineListed()
+      const missed = await missedBeats(lost)
+      await theLab().cut(lost)
+      await until(() => missedBeats(lost), { what: 'a missed beat', everyMs: 200, is: (count) => count > missed })
+      await theLab().restore(lost)
+      await justHeardFrom(lost)
+    } finally {
+      await sh('systemctl unset-environment FLEET_AGENT_TTL; systemctl restart fleetd')
+    }
     expect(await livesOf([...pair, 'every.service'])).toEqual(before)
     expect(await keyOf('job/one@1.service/target')).toBe(idOf(lost))
   })

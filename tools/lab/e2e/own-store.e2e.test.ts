@@ -12,6 +12,7 @@ import {
   service,
   stayTheSame,
   theLab,
+  untilLogged,
   untilPlaces,
 } from './scenario.ts'
 
@@ -139,7 +140,7 @@ ProtectSystem=strict
     await run('sh', '-c', 'rm -rf /var/lib/private/kvd/data && echo mine > /var/lib/private/kvd/data')
     const { code } = await theLab().exec('m2', ['systemctl', 'start', 'kvd'])
     expect(code).not.toBe(0)
-    expect(await run('journalctl', '--unit=kvd', '--output=cat', '--lines=20')).toContain('/var/lib/kvd/data')
+    await untilLogged('m2', '/var/lib/kvd/data', '--unit=kvd', '--lines=20')
     await run('systemctl', 'stop', 'kvd')
   })
 })

@@ -31,7 +31,7 @@ export const service = (more = ''): string => `[Service]\nExecStart=/bin/sleep i
 /** Runs fleetctl on a machine, with unit files of these names and texts in its current folder. */
 export async function fleetctl(
   words: string,
-  { files = {}, on = 'm1', timeoutMs = 60_000 }: FleetctlOptions = {},
+  { files = {}, on = 'm1', timeoutMs = 180_000 }: FleetctlOptions = {},
 ): Promise<CommandResult> {
   const lab = theLab()
   const folder = '/tmp/units'
@@ -89,7 +89,6 @@ export const everyMachineListed = async (): Promise<void> => {
   const lab = theLab()
   await until(() => Promise.all(machineNames.map(async (machine) => (await listedMachines(lab, machine)).length)), {
     what: 'three machines listed by each',
-    timeoutMs: 60_000,
     everyMs: 200,
     is: (counts) => counts.every((count) => count === machineNames.length),
   })
@@ -106,6 +105,14 @@ async function filesOfUnit(name: string): Promise<readonly string[]> {
   )
   return found.flat()
 }
+
+/** Resolves when the journal of a machine has the text: journald takes lines in later than programs write them. */
+export const untilLogged = (machine: string, text: string, ...filters: readonly string[]): Promise<string> =>
+  until(() => theLab().run(machine, ['journalctl', '--output=cat', ...filters]), {
+    what: `"${text}" in the journal of ${machine}`,
+    everyMs: 200,
+    is: (lines) => lines.includes(text),
+  })
 
 /** Where the units are active, by machine, as systemd in each machine says. */
 export async function placesOf(units: readonly string[]): Promise<Readonly<Record<string, readonly string[]>>> {
@@ -128,7 +135,7 @@ export const untilPlaces = (
   units: readonly string[],
   what: string,
   is: (places: Readonly<Record<string, readonly string[]>>) => boolean,
-  timeoutMs = 30_000,
+  timeoutMs?: number,
 ): Promise<Readonly<Record<string, readonly string[]>>> =>
   until(() => placesOf(units), { what, timeoutMs, everyMs: 200, is })
 

@@ -4,6 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { storeUrl } from '../src/names.ts'
+import { unitOn } from '../src/unit-on-machine.ts'
+import { until } from '../src/until.ts'
 import { fleetctl, freshCluster, theLab as lab, machineNames, service } from './scenario.ts'
 
 const socketUnit = `[Socket]
@@ -44,16 +46,20 @@ afterAll(async () => {
   await sh('m1', `${back}; systemctl start fleetd`)
 })
 
-/** As root, as whom the keys are. */
-const asked = (words: string, options?: Parameters<typeof fleetctl>[1]) =>
-  fleetctl(`--ssh-username=root ${words}`, options)
+/** As root, as whom the keys are; and with patience for a busy host. */
+const flags = '--ssh-username=root --ssh-timeout=50 --request-timeout=50'
+const asked = (words: string, options?: Parameters<typeof fleetctl>[1]) => fleetctl(`${flags} ${words}`, options)
 const anyHost = '--strict-host-key-checking=false'
 
 it('a request to its socket starts fleetd', async () => {
   expect((await lab().exec('m1', ['systemctl', 'is-active', 'fleetd'])).stdout.trim()).toBe('inactive')
   const { code, stdout } = await asked('list-machines --no-legend')
   expect([code, stdout.split('\n').length]).toEqual([0, 4])
-  expect((await lab().exec('m1', ['systemctl', 'is-active', 'fleetd'])).stdout.trim()).toBe('active')
+  // It may answer before it has told systemd that it is ready.
+  await until(() => unitOn(lab(), 'm1', 'fleetd'), {
+    what: 'fleetd active',
+    is: ({ activeState }) => activeState === 'active',
+  })
 })
 
 describe('in a terminal', () => {
@@ -63,7 +69,7 @@ describe('in a terminal', () => {
     { after, keys }: { readonly after: string; readonly keys: string },
   ): Promise<string> => {
     const person = `timeout 50 sh -c 'until grep -qs ${after} /tmp/screen; do sleep 0.1; done'; cat`
-    const terminal = `script -qfc 'fleetctl --ssh-username=root ${words}' /tmp/screen`
+    const terminal = `script -qfc 'fleetctl ${flags} ${words}' /tmp/screen`
     return sh('m1', `rm -f /tmp/screen; { ${person}; } | ${terminal}`, keys)
   }
 

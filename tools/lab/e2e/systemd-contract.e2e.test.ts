@@ -31,7 +31,7 @@ beforeAll(async () => {
   })
   const outfile = join(folder, 'contract.cjs')
   await theLab().run('m1', ['sh', '-c', 'cat > /tmp/contract.cjs'], { input: readFileSync(outfile, 'utf8') })
-  result = await theLab().exec('m1', ['node', '/tmp/contract.cjs'], { timeoutMs: 170_000 })
+  result = await theLab().exec('m1', ['node', '/tmp/contract.cjs'], { timeoutMs: 500_000 })
 })
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 

@@ -52,11 +52,13 @@ async function ask(method: string, path: string, body?: object, on = 'm2'): Prom
   if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text}`)
 }
 const want = (unit: string, desiredState: string): Promise<void> => ask('PUT', `units/${unit}`, { desiredState })
-const untilActive = (unit: string, machine: string) =>
+const untilActive = (unit: string, machine: string, state = 'active') =>
   until(() => unitOn(theLab(), machine, unit), {
     what: `${unit} up on ${machine}`,
-    is: ({ activeState }) => activeState === 'active' || activeState === 'activating',
+    is: ({ activeState }) => activeState === state,
   })
+const untilOtherLife = (unit: string, before: string): Promise<string> =>
+  until(() => lives(unit), { what: `another life of ${unit}`, is: (now) => now !== '' && now !== before })
 
 beforeAll(async () => {
   const lab = theLab()
@@ -80,7 +82,7 @@ afterAll(async () => {
 it('R1, R8: a restart of fleetd leaves alone what a timer has started; a stop ends it', async () => {
   await want('bak.service', 'loaded')
   await want('bak.timer', 'launched')
-  await untilActive('bak.service', 'm1')
+  await untilActive('bak.service', 'm1', 'activating')
   const before = await lives('bak.service')
   await theLab().run('m1', ['systemctl', 'restart', 'fleetd'])
   // Whatever the agent does at its start is done before it starts other units.
@@ -94,12 +96,11 @@ it('R1, R8: a restart of fleetd leaves alone what a timer has started; a stop en
 it('R5: a restart and another text restart what requires the unit', async () => {
   const first = await lives('app.service')
   await fleetctlDone('restart db.service')
-  const second = await lives('app.service')
-  expect(second).not.toBe(first)
+  const second = await untilOtherLife('app.service', first)
   const other = { 'db.service': `${service()}Nice=1\n${onFirst}` }
   await fleetctlDone('start --replace db.service', { files: other })
+  await untilOtherLife('app.service', second)
   await untilActive('app.service', 'm1')
-  expect(await lives('app.service')).not.toBe(second)
 })
 
 it('R3: timers that start together with their services wait on every machine', async () => {
@@ -110,11 +111,16 @@ it('R3: timers that start together with their services wait on every machine', a
 it('R7, R10, R11: a command knows how the job ended', async () => {
   const late = await fleetctl('start late.service')
   expect(late.code).not.toBe(0)
-  expect(late.stdout + late.stderr).toContain('no such table')
+  expect(late.stderr).toMatch(/late\.service failed.*\b9\b/s)
+  // A busy machine tells why it failed first, and its last words when it has read them.
+  await until(() => fleetctl('why late.service'), {
+    what: 'its last words',
+    is: ({ stdout }) => stdout.includes('no such table'),
+  })
   expect((await fleetctl('start cond.service')).code).toBe(0)
   await want('srv-data.mount', 'launched')
   await untilActive('srv-data.mount', 'm1')
-  await theLab().run('m1', ['sh', '-c', 'cd /srv/data && (sleep 60 >/dev/null 2>&1 & echo $! >/tmp/user)'])
+  await theLab().run('m1', ['sh', '-c', 'cd /srv/data && (sleep 600 >/dev/null 2>&1 & echo $! >/tmp/user)'])
   const busy = await fleetctl('stop srv-data.mount')
   expect(busy.code).not.toBe(0)
   expect(busy.stderr).toContain('/srv/data is in use')
@@ -138,10 +144,18 @@ it('R6, R3, F13: a drain starts units after they have ended, sockets first, and 
   await untilPlaces(moving, 'units on the other machine', (places) =>
     moving.every((unit) => places[unit]?.join() === to),
   )
-  const [ended, started] = [await lab.run(from, ['cat', '/tmp/ended']), await lab.run(to, ['cat', '/tmp/started'])]
+  // A service is active before its program has done anything.
+  const started = await until(() => lab.run(to, ['cat', '/tmp/started']), {
+    what: 'its note',
+    is: (text) => text !== '',
+  })
+  const ended = await lab.run(from, ['cat', '/tmp/ended'])
   expect(Number(started)).toBeGreaterThanOrEqual(Number(ended))
-  const finished = await unitOn(lab, to, 'once.service')
-  expect([finished.loadState, finished.invocationId]).toEqual(['loaded', ''])
+  const finished = await until(() => unitOn(lab, to, 'once.service'), {
+    what: 'once.service loaded',
+    is: ({ loadState }) => loadState === 'loaded',
+  })
+  expect(finished.invocationId).toBe('')
   await ask('DELETE', `cordons/${idOf(from)}`)
 })
 

@@ -53,7 +53,7 @@ it('after a power cut they work on another machine, and a finished oneshot stays
   await until(() => keyOf('job/job.service/ended'), { what: 'the end of the job', is: (text) => text !== undefined })
 
   await lab.kill(first)
-  const second = await runningPlace(lab, mount, { not: first, timeoutMs: 60_000 })
+  const second = await runningPlace(lab, mount, { not: first })
   await until(() => unitOn(lab, second, 'job.service'), {
     what: 'the job is loaded',
     is: ({ loadState }) => loadState === 'loaded',

@@ -137,13 +137,19 @@ function killPid(pid: number): void {
 }
 
 function foldersDeepestFirst(folder: string): readonly string[] {
-  if (!existsSync(folder)) return []
-  return [
-    ...readdirSync(folder, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .flatMap((entry) => foldersDeepestFirst(`${folder}/${entry.name}`)),
-    folder,
-  ]
+  return existsSync(folder) ? [...foldersIn(folder).flatMap(foldersDeepestFirst), folder] : []
+}
+
+/** None where the folder is gone: a machine's systemd, or another lab, may remove it at any moment. */
+export function foldersIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() ? [`${folder}/${entry.name}`] : [],
+    )
+  } catch (error) {
+    if (existsSync(folder)) throw error
+    return []
+  }
 }
 
 function readIfThere(file: string): string {

@@ -108,7 +108,7 @@ export async function bringUpLocal(
   const configure = (): void => {
     for (const [index, machine] of machines.entries()) {
       const { zone, disk } = places[index] ?? {}
-      const store = storeUrl === undefined ? storeSettings(machine, machines) : [`etcd_servers = "${storeUrl}"`]
+      const store = storeUrl === undefined ? storeSettings(machine, machines) : clientSettings(storeUrl)
       const metadata = `zone=${zone},disk=${disk}`
       const port = ports[index] ?? 0
       writeFileSync(configurationOf(machine), renderConfiguration(machine, { store, metadata, port }))
@@ -282,6 +282,13 @@ const storeSettings = (machine: LocalMachine, machines: readonly LocalMachine[])
   `peers = "${machines.map(peerUrlOf).join()}"`,
   `peer_address = "${peerUrlOf(machine)}"`,
   ...(machine === machines[0] ? [`join_listen = "${joinUrlOf(machine)}"`] : []),
+]
+
+/** A store of its own waits for a disk that it shares with everything else on this computer. */
+const clientSettings = (storeUrl: string): readonly string[] => [
+  `etcd_servers = "${storeUrl}"`,
+  'etcd_request_timeout = 20',
+  'agent_ttl = "30s"',
 ]
 
 /** What is typed on real machines, too, so that each has its certificates. */

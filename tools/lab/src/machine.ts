@@ -3,19 +3,10 @@
  */
 
 import { spawn } from 'node:child_process'
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmdirSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, existsSync, openSync, readFileSync, readlinkSync, rmdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { makeFolder } from '@cluster/daemon/system'
-import { type CgroupHost, createGroup, groupFolders, isFrozen, processesOf, thawGroup } from './cgroups.ts'
+import { type CgroupHost, createGroup, foldersIn, groupFolders, isFrozen, processesOf, thawGroup } from './cgroups.ts'
 import { type CommandOptions, type CommandResult, runCommand } from './command.ts'
 import { containerArguments, containerEnvironment } from './containers/engine.ts'
 import { LabError } from './errors.ts'
@@ -171,7 +162,7 @@ export function execInMachine(
   { environment = {}, ...options }: ExecOptions = {},
 ): Promise<CommandResult> {
   const pid = leaderOrThrow(host, names, machine)
-  return runCommand('nsenter', [...enterArguments(pid, environment), ...command], { timeoutMs: 60_000, ...options })
+  return runCommand('nsenter', [...enterArguments(pid, environment), ...command], { timeoutMs: 180_000, ...options })
 }
 
 /** Runs a command inside on this terminal, as a person does, and gives its exit code. */
@@ -212,9 +203,10 @@ export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6
 /** Removes what nspawn may leave of a machine outside its cgroup. */
 export function removeNspawnTraces(nspawnMachine: string): void {
   const base = '/run/systemd/nspawn'
-  if (!existsSync(base)) return
-  for (const kind of readdirSync(base)) removeEmpty(`${base}/${kind}/${nspawnMachine}`)
-  for (const kind of readdirSync(base)) removeEmpty(`${base}/${kind}`)
+  for (const folder of foldersIn(base)) {
+    removeEmpty(`${folder}/${nspawnMachine}`)
+    removeEmpty(folder)
+  }
   removeEmpty(base)
 }
 

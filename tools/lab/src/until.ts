@@ -4,7 +4,7 @@ import { LabError } from './errors.ts'
 export type UntilOptions<T> = {
   /** What is waited for, as it reads in "… within 30 s". */
   readonly what: string
-  /** Against hanging alone: a busy host may take its time. Default: a minute and a half. */
+  /** Against hanging alone: a busy host may take its time. Default: three minutes. */
   readonly timeoutMs?: number | undefined
   readonly everyMs?: number | undefined
   /** Whether the value is the one waited for. What it throws ends the waiting. */
@@ -19,7 +19,7 @@ export type UntilOptions<T> = {
  * @throws LabError `lab/timeout` that shows the last thing seen
  */
 export async function until<T>(look: () => Promise<T> | T, options: UntilOptions<T>): Promise<T> {
-  const { what, timeoutMs = 90_000, everyMs = 50, is, signal } = options
+  const { what, timeoutMs = 180_000, everyMs = 50, is, signal } = options
   const startMs = performance.now()
   let last: Seen<T>
   for (;;) {

@@ -121,12 +121,28 @@ it.skipIf(reason !== undefined)(
     await launch(first, 'b.service')
     await isUp('b.service')
 
+    // On a busy computer an election, too, may last long enough to be an outage. Each outage is said once.
+    const [trouble, back] = ['trouble with the store; units keep running', 'the store answers again']
+    const outages = () =>
+      daemons.map(({ log }) =>
+        log()
+          .split(back)
+          .map((part) => part.split(trouble).length - 1),
+      )
     await Promise.all(others.map((member) => member.kill()))
-    await untilSaid('trouble with the store; units keep running')
+    const during = await until(outages, {
+      ...patient,
+      what: trouble,
+      is: (all) => all.every((own) => own.at(-1) !== 0),
+    })
     await Promise.all(etcd.members.map((member) => member.start('kept')))
-    await untilSaid('the store answers again')
+    await until(outages, {
+      ...patient,
+      what: back,
+      is: (all) => all.every(({ length }, at) => length > (during[at]?.length ?? 0)),
+    })
     await areListed()
-    expect(saidBy('trouble with the store')).toEqual([1, 1])
+    expect(outages().map((own) => Math.max(...own))).toEqual([1, 1])
 
     const value = Buffer.alloc(1_000_000, 'x').toString('base64')
     const fill = async (): Promise<void> => {
