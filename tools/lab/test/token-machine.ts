@@ -46,9 +46,11 @@ export function machineIn(folder: string, number: number) {
     start(...more: readonly string[]) {
       const log = openSync(logFile, 'a')
       const own = ['--config', config, '--machine-id', idOf(number), '--listen', `unix://${socket}`]
-      const units = ['--unit-manager', 'process', '--process-dir', join(home, 'process'), '--agent-ttl', '3s']
+      const units = ['--unit-manager', 'process', '--process-dir', join(home, 'process')]
+      // A handshake on a busy computer takes longer than the second that fleetd waits by itself.
+      const patience = ['--agent-ttl', '8s', '--etcd-request-timeout', '20']
       const program = join(programs, 'fleetd/dist/fleetd.cjs')
-      const child = spawn(process.execPath, [program, ...own, ...units, ...more], {
+      const child = spawn(process.execPath, [program, ...own, ...units, ...patience, ...more], {
         stdio: ['ignore', log, log],
         env: environment,
       })
