@@ -97,6 +97,18 @@ describe('R3: timers, sockets and paths', () => {
     expect(startsOf(machine, 'web.service')).toBe(2)
   })
 
+  it('a socket that the machine still has as its own, as while it is adopted, does not end its service', async () => {
+    const cluster = await start({ size: 1 })
+    const { systemd } = cluster.machine(0)
+    systemd.addMachineUnit('web.socket', '/etc/systemd/system/web.socket')
+    await cluster.put('web.service', service())
+    await cluster.clock.advance(10)
+    await cluster.put('web.socket', socket)
+    await cluster.clock.advance(3000)
+    expect(systemd.calls()).not.toContain('stop web.service')
+    expect(await why(cluster, 'web.socket')).toContain('/etc/systemd/system/web.socket')
+  })
+
   it('on a move they start ahead of their services', async () => {
     const cluster = await start({ size: 2 })
     await cluster.put('web.socket', socket)

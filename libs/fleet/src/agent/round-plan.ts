@@ -70,6 +70,11 @@ export function planRound(input: RoundInput): RoundPlan {
     const service = unit.endsWith('.socket') ? triggeredBy(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
     if (service === undefined || runtime === undefined || hasEnded(runtime.activeState)) continue
+    // It may never load, or be up already: the machine's own socket, which is being adopted.
+    if (runtimes.get(unit)?.loadState !== 'loaded') {
+      steps = steps.filter((step) => !(isStart(step) && step.unit === unit))
+      continue
+    }
     held.set(unit, {
       kind: 'service-runs',
       text: `${service} runs without it, and has to end before ${unit} can start`,
