@@ -1,5 +1,6 @@
 /** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time; and `rotate-ca`. Ours. */
 
+import { existsSync } from 'node:fs'
 import { exitCodes, type Invocation } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
 import { createClusterAuthority, joinPem, openClusterAuthority, readJoinToken } from '@cluster/pki'
@@ -10,6 +11,7 @@ import {
   type ClusterFolders,
   foldersOf,
   forRoot,
+  isOfAnotherCluster,
   machineIdOf,
   requestFor,
   writeCertificates,
@@ -46,6 +48,21 @@ function urlsAt(address: string, firstPort: number) {
 const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
   conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
+const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
+
+/** "systemctl enable --now" does not restart it: the machine would look as if it had joined, and stay alone. */
+async function refuseRunningFleetd({ runProgram, signal }: Context, flags: Invocation['flags']): Promise<void> {
+  if (flags.text('config') !== '/etc/fleet/fleet.conf') return
+  if ((await runProgram(['systemctl', '--quiet', 'is-active', 'fleetd.service'], signal)) !== 0) return
+  throw new SettingsError(
+    'fleetctl/invalid-settings',
+    'fleetd runs already, and would go on with the store that it has',
+    {
+      hint: 'nothing was changed; try again after "systemctl disable --now fleetd.socket fleetd kvd". The units that it has now will end',
+    },
+  )
+}
+
 async function init(context: Context, { flags }: Invocation, given?: string): Promise<number> {
   const [folders, machine, conf] = [
     foldersOf(flags),
@@ -54,9 +71,10 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
   ]
   if (conf.get('trust_dir') !== undefined)
     throw new SettingsError('fleetctl/invalid-settings', 'this machine is in a cluster already', {
-      hint: `see trust_dir in ${flags.text('config')}`,
+      hint: `nothing was changed; see trust_dir in ${flags.text('config')}. ${toBeginAnew}`,
     })
   conf.refuse(writtenKeys)
+  await refuseRunningFleetd(context, flags)
   const address = await ownAddress(given ?? conf.get('public_ip'))
   const { client, peer, joins } = urlsAt(address, flags.number('port'))
   const { request } = await requestFor(machine, folders)
@@ -99,12 +117,24 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
   ]
   const [hasJoined, keptStore] = [conf.get('trust_dir') !== undefined, conf.get('store_dir') !== undefined]
   const keepsStore = keptStore || flags.boolean('store')
-  if (!hasJoined) conf.refuse(writtenKeys)
+  if (!hasJoined) {
+    conf.refuse(writtenKeys)
+    await refuseRunningFleetd(context, flags)
+  }
   // Not in argv, where every user of the machine could read it.
   const token = readJoinToken(await context.ask('Paste the token:\n'))
   if (keepsStore && token.role !== 'member')
     throw new SettingsError('fleetctl/invalid-settings', 'this token is not for machines that keep the store', {
       hint: 'nothing was changed; make one with "fleetctl token create --store"',
+    })
+  if (hasJoined && (await isOfAnotherCluster(folders, token, context.clock.nowMs())))
+    throw new SettingsError('fleetctl/invalid-settings', `this machine is in another cluster than ${token.url}`, {
+      hint: `nothing was changed. Only one machine runs "cluster init". ${toBeginAnew}`,
+    })
+  // Its new certificate would lack the name that "init" was given.
+  if (hasJoined && existsSync(folders.authority))
+    throw new SettingsError('fleetctl/invalid-settings', 'this machine has the authority of the cluster', {
+      hint: 'nothing was changed; paste the line on the machine that is to join',
     })
   const { keyText, request } = await requestFor(machine, folders)
   const joined = await askToJoin(token, { machine, request }, address)

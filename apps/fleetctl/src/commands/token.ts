@@ -11,6 +11,10 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
     io.stderr.write('Say create\nExample: fleetctl token create\n')
     return exitCodes.usage
   }
+  if (flags.number('minutes') < 1) {
+    io.stderr.write('--minutes must be 1 or more: every token ends\n')
+    return exitCodes.usage
+  }
   try {
     const authority = await openAuthorityHere(foldersOf(flags))
     const url = (await openFleetConf(flags.text('config'))).get('join_listen')

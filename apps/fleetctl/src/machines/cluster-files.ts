@@ -8,9 +8,12 @@ import {
   type ClusterAuthority,
   createKey,
   createRequest,
+  type JoinToken,
   type MachineFiles,
   machineFilesIn,
   openClusterAuthority,
+  readCertificate,
+  readCertificates,
   readKey,
   renderKey,
 } from '@cluster/pki'
@@ -52,6 +55,20 @@ export async function writeCertificates(
   await replaceFile(crlFile, texts.revoked, 0o644)
   // Machines that join see the authority in it.
   await replaceFile(certFile, texts.certificate + texts.authorities, 0o644)
+}
+
+/**
+ * Whether a token is of another cluster than this machine. A cluster that replaces its authority waits for each machine with
+ * a good certificate, so only one without it can have missed the new authority.
+ */
+export async function isOfAnotherCluster(
+  { keyFile, certFile, caFile, authority }: MachineFiles,
+  { fingerprint }: JoinToken,
+  nowMs: number,
+): Promise<boolean> {
+  if (![keyFile, certFile, caFile].every(existsSync)) return false
+  if (readCertificates(await readFile(caFile)).some((one) => one.fingerprint === fingerprint)) return false
+  return existsSync(authority) || +readCertificate(await readFile(certFile)).notAfter > nowMs
 }
 
 /** @throws SettingsError when another machine has it */

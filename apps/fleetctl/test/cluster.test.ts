@@ -1,0 +1,48 @@
+/** Mistakes in `cluster join` that are found before anything is sent. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { machineFilesIn, readCertificate, readJoinToken } from '@cluster/pki'
+import { afterAll, expect, it } from 'vitest'
+import { isOfAnotherCluster } from '../src/machines/cluster-files.ts'
+import { createWorld, fleetctlIn } from './run-fleetctl.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'fleetctl-cluster-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+/** A machine on which `cluster init` was run. */
+async function firstMachine() {
+  const home = mkdtempSync(join(folder, 'machine-'))
+  const fleetctl = (words: string, stdin = '') =>
+    fleetctlIn(createWorld(), [...words.split(' '), '--dir', home, '--config', join(home, 'fleet.conf')], { stdin })
+  expect(await fleetctl('cluster init 127.0.0.1')).toMatchObject({ exit: 0 })
+  const [, token = ''] = (await fleetctl('token create --store')).stdout.split("'")
+  return { fleetctl, token, files: machineFilesIn(join(home, 'trust')) }
+}
+
+it('a machine that has made a cluster of its own does not join another one', async () => {
+  const [one, other] = [await firstMachine(), await firstMachine()]
+  const { exit, stderr } = await one.fleetctl('cluster join --store', other.token)
+  expect([exit, stderr]).toEqual([1, expect.stringContaining('this machine is in another cluster')])
+})
+
+it('the line is refused on the machine that has printed it', async () => {
+  const { fleetctl, token } = await firstMachine()
+  const { exit, stderr } = await fleetctl('cluster join --store', token)
+  expect([exit, stderr]).toEqual([1, expect.stringContaining('paste the line on the machine that is to join')])
+})
+
+it('makes no token that has ended already', async () => {
+  expect(await (await firstMachine()).fleetctl('token create --minutes 0')).toMatchObject({ exit: 2, stdout: '' })
+})
+
+it('only a machine whose certificate has ended can have missed a new authority', async () => {
+  const [{ files, token }, other] = [await firstMachine(), await firstMachine()]
+  const [own, unknown] = [readJoinToken(token), readJoinToken(other.token)]
+  const endMs = +readCertificate(readFileSync(files.certFile)).notAfter
+  expect(await isOfAnotherCluster(files, own, endMs - 1)).toBe(false)
+  expect(await isOfAnotherCluster(files, unknown, endMs + 1)).toBe(true)
+  rmSync(files.authority, { recursive: true })
+  expect(await isOfAnotherCluster(files, unknown, endMs - 1)).toBe(true)
+  expect(await isOfAnotherCluster(files, unknown, endMs + 1)).toBe(false)
+})
