@@ -8,6 +8,7 @@ const own = (name: string, more: Partial<OwnUnit> = {}): OwnUnit => ({
   activeState: 'active',
   mainPid: 42,
   invocationId: 'a1',
+  neededBy: [],
   ...more,
 })
 
@@ -87,6 +88,19 @@ describe('fleetctl adopt', () => {
       stderr: 'fleetd.service is left out: the cluster itself needs it\n',
     })
     expect([...world.cluster.units.keys()].sort()).toEqual(['db.service', 'web.service'])
+  })
+
+  it('takes a unit only together with all that need it at boot', async () => {
+    const world = worldWith(
+      own('db.service', { neededBy: ['web.service'] }),
+      own('web.service', { neededBy: ['web.socket'] }),
+      own('web.socket'),
+    )
+    const { exit, stderr } = await fleetctlIn(world, ['adopt', '--yes', 'db', 'web'])
+    expect([exit, world.cluster.units.size]).toEqual([1, 0])
+    expect(stderr).toMatch(/^db.service cannot .*: web.service needs it.*\nweb.service cannot .*: web.socket needs it/)
+    expect(await fleetctlIn(world, ['adopt', '--yes', 'web', 'web.socket'])).toMatchObject({ exit: 0 })
+    expect(await fleetctlIn(world, ['adopt', '--yes', 'db'])).toMatchObject({ exit: 0 })
   })
 
   it('needs units, or --all, and not both', async () => {

@@ -38,21 +38,20 @@ export const run: RunCommand = async (context, { args, flags }) => {
     }
     const inCluster = await findUnits(
       fleet,
-      found.map(({ name }) => name),
+      [...new Set(found.flatMap(({ name, neededBy }) => [name, ...neededBy]))],
       signal,
     )
     let exitCode: number = exitCodes.done
-    const candidates: Candidate[] = []
     for (const own of found) {
       const known = inCluster.get(own.name)
-      if (known !== undefined) {
-        const drift = driftOf(own, known.options)
-        if (drift !== undefined) exitCode = exitCodes.failed
-        if (drift !== undefined || !isAll)
-          io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
-        continue
-      }
-      const checked = candidateOf(own, here.id)
+      if (known === undefined) continue
+      const drift = driftOf(own, known.options)
+      if (drift !== undefined) exitCode = exitCodes.failed
+      if (drift !== undefined || !isAll)
+        io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
+    }
+    const candidates: Candidate[] = []
+    for (const [own, checked] of verdictsOn(found, inCluster, here.id)) {
       if (typeof checked !== 'string') candidates.push(checked)
       else if (!isAll) {
         io.stderr.write(`${own.name} cannot be taken over: ${checked}\n`)
@@ -84,6 +83,28 @@ export const run: RunCommand = async (context, { args, flags }) => {
 
 /** A service that has done its work and counts as active has no process. */
 const asProcess = ({ mainPid }: OwnUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
+
+/**
+ * For each unit that the cluster does not have, what `candidateOf` says. A unit stays if one that stays needs it: that one
+ * starts at boot, when the units of the cluster are not there yet.
+ */
+function verdictsOn(
+  found: readonly OwnUnit[],
+  inCluster: ReadonlyMap<string, unknown>,
+  machineId: string,
+): ReadonlyMap<OwnUnit, Candidate | string> {
+  const verdicts = new Map(
+    found.filter(({ name }) => !inCluster.has(name)).map((own) => [own, candidateOf(own, machineId)]),
+  )
+  for (;;) {
+    const going = [...verdicts].flatMap(([own, verdict]) => (typeof verdict === 'string' ? [] : [own]))
+    const stays = (name: string): boolean => !inCluster.has(name) && !going.some((own) => own.name === name)
+    const needed = going.find(({ neededBy }) => neededBy.some(stays))
+    if (needed === undefined) return verdicts
+    const other = needed.neededBy.find(stays)
+    verdicts.set(needed, `${other} needs it at boot, before fleetd runs; name both to take them over together`)
+  }
+}
 
 /** What the cluster is to have of the unit, or why it cannot have it. */
 function candidateOf(own: OwnUnit, machineId: string): Candidate | string {

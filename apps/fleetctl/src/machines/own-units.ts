@@ -22,6 +22,8 @@ export type OwnUnit = {
   readonly activeState: string
   readonly mainPid: number
   readonly invocationId: string
+  /** Units that start it, or do not run without it; no targets. */
+  readonly neededBy: readonly string[]
 }
 
 export class OwnUnitError extends ClusterError<'fleetctl/no-systemd' | 'fleetctl/not-taken-over'> {
@@ -32,6 +34,8 @@ export class OwnUnitError extends ClusterError<'fleetctl/no-systemd' | 'fleetctl
 const ownFolder = '/etc/systemd/system'
 /** Where files go that fleetd has taken over. */
 const keptFolder = '/var/lib/fleet/adopted'
+
+const needs = ['TriggeredBy', 'RequiredBy', 'RequisiteOf', 'BoundBy']
 
 const run = promisify(execFile)
 
@@ -48,7 +52,7 @@ async function systemctl(...words: readonly string[]): Promise<string> {
 
 /** The units of these names; without names, all services that run. @throws OwnUnitError `fleetctl/no-systemd` */
 export async function readOwnUnits(names: readonly string[]): Promise<readonly OwnUnit[]> {
-  const properties = 'Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID'
+  const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
   const said = await systemctl(
     'show',
     `--property=${properties}`,
@@ -76,6 +80,9 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
           activeState: unit.get('ActiveState') ?? '',
           mainPid: Number(unit.get('MainPID') ?? 0),
           invocationId: unit.get('InvocationID') ?? '',
+          neededBy: needs
+            .flatMap((key) => unit.get(key)?.match(/\S+/g) ?? [])
+            .filter((one) => !one.endsWith('.target')),
         }
       }),
   )
