@@ -28,6 +28,28 @@ it('status names what waits and why, cordons and the brake, each with the next c
   ])
 })
 
+it.each([
+  ['missing-trigger', ['failed']],
+  ['at-most-one', ['waiting']],
+  ['condition', []],
+])('status of a unit that its machine has not started: %s', async (kind, kinds) => {
+  const world = await runningWorld()
+  world.cluster.engine = first
+  const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+  const report = { reason: { kind, text: 'why' } }
+  world.cluster.units.get('a.service')?.running.set(first, { hash: '', launched: true, state, report })
+  const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
+  expect(troubles).toMatchObject(kinds.map((one) => ({ kind: one, about: 'a.service' })))
+})
+
+it('status counts the units of a lost machine as waiting', async () => {
+  const world = await runningWorld()
+  world.cluster.engine = first
+  world.cluster.machines.pop()
+  const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
+  expect(troubles).toMatchObject([{ kind: 'waiting', about: 'c.service' }])
+})
+
 const members = (...behind: readonly (number | undefined)[]) =>
   behind.map((count, at) => ({
     id: `a${at}`,
@@ -52,12 +74,28 @@ it('status names a store member that is away, and a certificate that was not ren
   expect(seen.stdout).toMatchSnapshot()
 })
 
+it('status names a machine that has a good certificate, and is away', async () => {
+  const world = await runningWorld()
+  world.cluster.engine = first
+  world.cluster.certificates = [{ machineId: '4d'.repeat(16), notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false }]
+  const { exit, stdout } = await fleetctlIn(world, ['status'])
+  const said = ' is away\n  -> start it; if it is gone for good: fleetctl machine revoke 4d4d4d4d\n'
+  expect([exit, stdout]).toEqual([1, expect.stringContaining(said)])
+})
+
 it('status passes on what a store member complains of', async () => {
   const world = await runningWorld()
   world.cluster.engine = first
   world.cluster.store = { mayFail: 0, members: members(0).map((one) => ({ ...one, problems: ['the disk is slow'] })) }
   const seen = await fleetctlIn(world, ['status'])
   expect([seen.exit, seen.stdout]).toEqual([1, expect.stringContaining('10.77.0.11:2380 says: the disk is slow')])
+})
+
+it('status says only once that a store member is away', async () => {
+  const world = await runningWorld()
+  const complaining = members(0, undefined, 0).map((one) => ({ ...one, problems: ['member a1 is not reached'] }))
+  world.cluster.store = { mayFail: 0, members: complaining }
+  expect((await fleetctlIn(world, ['status'])).stdout.match(/the store member at/g)).toHaveLength(1)
 })
 
 it('status of a store without a majority says who is missing', async () => {

@@ -204,7 +204,7 @@ export async function composeFleetd(
         kv,
         keyspace: createKeyspace(config.etcdKeyPrefix),
         machine: id,
-        certFile: trust.files.certFile,
+        files: trust.files,
         lifetimeMs,
         clock,
       }),

@@ -1,14 +1,14 @@
 /** `fleetctl status` without a unit: how the whole cluster is, on one screen. Ours. */
 import { counted, groupReasons, isGlobal } from '@cluster/advice'
 import { exitCodes, printJson } from '@cluster/cli'
-import type { FleetStore } from '@cluster/fleet-api'
+import type { FleetStore, FleetUnitState } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { type Machines, machineCell, machinesById, withMachineCells } from '../print/machine-cell.ts'
 import { reasonOf } from '../print/unit-reason.ts'
 
 /** In the order in which they are shown. */
-const kinds = ['store', 'certificate', 'engine', 'brake', 'machine', 'failed', 'waiting'] as const
+const kinds = ['store', 'away', 'certificate', 'engine', 'brake', 'machine', 'failed', 'waiting'] as const
 
 /** Something that a person should look at. Keys are API. */
 type Trouble = {
@@ -25,6 +25,7 @@ type Trouble = {
 /** What names all of a kind. */
 const lists = {
   store: 'store',
+  away: 'status --output json',
   certificate: 'status --output json',
   engine: 'engine',
   brake: 'brake',
@@ -37,10 +38,16 @@ const lists = {
 const shownMax = 8
 const reasonsMax = 3
 
+/** Reasons for which a machine puts off the start of a unit. */
+const holds = ['still-elsewhere', 'at-most-one', 'comes-along', 'service-runs']
+
 /** Exits with 1 if somebody should look at something. */
-export async function printClusterStatus({ io, fleet, signal }: FleetContext, form: 'json' | 'text'): Promise<number> {
+export async function printClusterStatus(
+  { io, fleet, clock, signal }: FleetContext,
+  form: 'json' | 'text',
+): Promise<number> {
   const store = await storeOf({ fleet, signal })
-  const troubles = [...troublesOf(store)]
+  const troubles = [...troublesOf(store?.members ?? [])]
   // Without a majority, nothing else can be read.
   if (store !== undefined && store.mayFail < 0) {
     if (form === 'json') printJson(io, { store, troubles })
@@ -57,18 +64,31 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
   ])
   const machines = machinesById(listed)
   const wanted = units.filter(({ targetState }) => targetState === 'launched' || targetState === 'loaded')
-  const waiting = wanted.filter(({ name, options, machineId }) => machineId === undefined && !isGlobal(name, options))
-  const isWanted = new Set(wanted.map(({ name }) => name))
-  // A unit that systemd starts again and again has failed, too.
-  const failed = states.filter(
-    ({ name, activeState, report }) =>
-      isWanted.has(name) &&
-      (activeState === 'failed' || (activeState === 'activating' && report?.reason !== undefined)),
+  // A unit that fits nowhere else stays assigned to a machine that is lost.
+  const waiting = wanted.filter(
+    ({ name, options, machineId = '' }) => !machines.has(machineId) && !isGlobal(name, options),
   )
+  const isWanted = new Set(wanted.map(({ name }) => name))
+  const troubled = states.filter(
+    ({ name, activeState, report: { reason } = {} }) =>
+      isWanted.has(name) && (activeState === 'failed' || (reason !== undefined && reason.kind !== 'condition')),
+  )
+  const isHeld = (state: FleetUnitState): boolean => holds.includes(reasonOf(state).kind)
+  const held = troubled.filter(isHeld)
+  // Also one that systemd starts again and again, or refuses to start.
+  const failed = troubled.filter((state) => !isHeld(state))
+  const waitingCount = waiting.length + held.length
   const pulling = new Set(states.filter(({ subState }) => subState === 'pulling').map(({ name }) => name)).size
   const running = new Set(states.filter(({ activeState }) => activeState === 'active').map(({ name }) => name))
 
-  const certificates = known === 'unsupported' ? [] : known.filter(({ machineId }) => machines.has(machineId))
+  const reported = known === 'unsupported' ? [] : known
+  const certificates = reported.filter(({ machineId }) => machines.has(machineId))
+  // Nothing else is left of a machine that is lost.
+  for (const { machineId, notAfter } of reported) {
+    if (machines.has(machineId) || Date.parse(notAfter) < clock.nowMs()) continue
+    const next = `start it; if it is gone for good: fleetctl machine revoke ${machineId}`
+    troubles.push({ kind: 'away', about: machineId, message: `machine ${machineId} is away`, next })
+  }
   for (const { machineId, notAfter } of certificates.filter(({ isOverdue }) => isOverdue)) {
     const message = `the certificate of ${machineId} was not renewed, and ends at ${minuteOf(notAfter)}`
     const next = 'on the machine with the authority: systemctl status fleetd'
@@ -90,6 +110,11 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
     const message = `${name} failed on ${machineId}: ${reasonOf(state).text}`
     troubles.push({ kind: 'failed', about: name, message, next: `fleetctl status ${name}` })
   }
+  for (const state of held) {
+    const { name, machineId } = state
+    const message = `${name} on ${machineId}: ${reasonOf(state).text}`
+    troubles.push({ kind: 'waiting', about: name, message, next: `fleetctl status ${name}` })
+  }
   const explanations = await Promise.all(waiting.slice(0, shownMax).map(({ name }) => fleet.why(name, signal)))
   for (const [index, { name }] of waiting.entries()) {
     const said = explanations[index]
@@ -103,7 +128,7 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
 
   const exitCode = troubles.length === 0 ? exitCodes.done : exitCodes.failed
   if (form === 'json') {
-    const counts = { units: units.length, running: running.size, waiting: waiting.length, failed: failed.length }
+    const counts = { units: units.length, running: running.size, waiting: waitingCount, failed: failed.length }
     const engineId = engine === 'unsupported' ? null : (engine.machineId ?? null)
     printJson(io, {
       machines: listed.length,
@@ -125,7 +150,7 @@ export async function printClusterStatus({ io, fleet, signal }: FleetContext, fo
     ...(firstEnd === undefined
       ? []
       : [`${counted(certificates.length, 'certificate')}: good until ${minuteOf(firstEnd)} or longer`]),
-    `${counted(units.length, 'unit')}: ${running.size} running, ${pulling === 0 ? '' : `${pulling} pulling, `}${waiting.length} waiting, ${failed.length} failed`,
+    `${counted(units.length, 'unit')}: ${running.size} running, ${pulling === 0 ? '' : `${pulling} pulling, `}${waitingCount} waiting, ${failed.length} failed`,
   ]
   io.stdout.write(render(head, troubles, machines))
   return exitCode
@@ -142,15 +167,21 @@ async function storeOf({ fleet, signal }: Pick<FleetContext, 'fleet' | 'signal'>
   }
 }
 
-const troublesOf = (store: FleetStore | undefined): readonly Trouble[] =>
-  (store?.members ?? []).flatMap(({ id, peerUrls: [place = id], behind, problems = [] }) =>
-    (behind === undefined ? ['does not answer'] : problems.map((problem) => `says: ${problem}`)).map((what) => ({
-      kind: 'store',
-      about: id,
-      message: `the store member at ${place} ${what}`,
-      next: 'fleetctl store',
-    })),
+function troublesOf(members: FleetStore['members']): readonly Trouble[] {
+  // Each of the others would say it again.
+  const isNews = (problem: string): boolean =>
+    !members.some(({ id, behind }) => behind === undefined && problem.includes(id))
+  return members.flatMap(({ id, peerUrls: [place = id], behind, problems = [] }) =>
+    (behind === undefined ? ['does not answer'] : problems.filter(isNews).map((problem) => `says: ${problem}`)).map(
+      (what) => ({
+        kind: 'store',
+        about: id,
+        message: `the store member at ${place} ${what}`,
+        next: 'fleetctl store',
+      }),
+    ),
   )
+}
 
 function storeLine({ mayFail, members }: FleetStore): string {
   const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `${mayFail || 'none'} may fail`
