@@ -1,3 +1,4 @@
+import { FleetApiError } from '@cluster/fleet-api'
 import { HttpError } from '@cluster/http'
 import { expect, it } from 'vitest'
 import { checkComputer } from '../src/machines/check-computer.ts'
@@ -38,6 +39,12 @@ it.each<[string, Partial<Computer>, string, string]>([
   ['names', { addressesOf: async () => [] }, 'error', 'the name localhost does not lead to this machine'],
   ['selinux', { read: async (path) => (path.includes('selinux') ? '1' : '') }, 'warning', 'SELinux is enforcing'],
   ['disk', { freeBytes: async () => 1000 }, 'error', '/var/lib has only 0 MiB left'],
+  [
+    'disk',
+    { read: async () => 'store_dir = "/ssd"', freeBytes: async (path) => (path === '/ssd' ? 1000 : 1e10) },
+    'error',
+    '/ssd has only 0 MiB left',
+  ],
   ['store', { ask: async () => new Error('refused') }, 'error', 'http://10.0.0.1:2379 does not answer: refused'],
   [
     'store',
@@ -54,6 +61,14 @@ it.each<[string, Partial<Computer>, string, string]>([
     (part) => part.about === about && part.state !== 'good',
   )
   expect(found).toMatchObject({ state, message: expect.stringContaining(message), hint: expect.any(String) })
+})
+
+it.each<[string, Partial<Computer>]>([
+  ['fleetctl cluster init', { read: async () => '', ask: async () => new Error('refused') }],
+  ['most members of its store', { askFleetd: async () => new FleetApiError('fleet-api/timeout', 'silence') }],
+])('doctor knows a machine that waits for: %s', async (hint, change) => {
+  const errors = (await checkComputer({ ...well, ...change })).filter(({ state }) => state === 'error')
+  expect(errors).toMatchObject([{ hint: expect.stringContaining(hint) }])
 })
 
 it('doctor: a machine that has joined shows its store the certificate of its cluster', async () => {

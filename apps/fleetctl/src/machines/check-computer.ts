@@ -1,5 +1,7 @@
 /** `fleetctl doctor`: what usually keeps a machine from being a good member of a cluster, and what to do. Ours. */
 import { counted } from '@cluster/advice'
+import { isClusterError } from '@cluster/prelude'
+import { settingsIn } from '../files/fleet-conf.ts'
 import { checkNetwork } from './check-network.ts'
 import type { CheckedPart, Computer } from './computer.ts'
 
@@ -83,8 +85,11 @@ const mebibyte = 2 ** 20
 /** The store of a cluster refuses writes with less. */
 const freeMin = 256 * mebibyte
 
-async function checkDisk({ freeBytes }: Computer): Promise<readonly CheckedPart[]> {
-  const places = await Promise.all(['/var/lib', '/run'].map(async (path) => ({ path, free: await freeBytes(path) })))
+async function checkDisk({ read, freeBytes }: Computer): Promise<readonly CheckedPart[]> {
+  // A store often has a disk of its own.
+  const store = settingsIn((await read('/etc/fleet/fleet.conf')) ?? '')('store_dir') || '/var/lib/kvd'
+  const paths = ['/var/lib', store, '/run']
+  const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
   const full = places.flatMap(({ path, free }): readonly CheckedPart[] => {
     const isFull = free !== undefined && free < (path === '/run' ? 16 * mebibyte : freeMin)
     const message = `${path} has only ${Math.floor((free ?? 0) / mebibyte)} MiB left`
@@ -98,7 +103,8 @@ async function checkDisk({ freeBytes }: Computer): Promise<readonly CheckedPart[
 async function checkFleetd({ askFleetd }: Computer): Promise<CheckedPart> {
   const machines = await askFleetd()
   if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${counted(machines, 'machine')}`)
-  const hint =
-    'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
+  const hint = isClusterError(machines, 'fleet-api/timeout')
+    ? 'see journalctl -u fleetd. After a start, fleetd answers only when most members of its store run'
+    : 'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
   return { about: 'fleetd', state: 'error', message: machines.message, hint }
 }

@@ -55,7 +55,11 @@ async function checkStore(computer: Computer, setting: Setting): Promise<readonl
   if (setting('store_dir') === '') {
     const tls = await readTls(computer, setting, 'etcd')
     const urls = urlsIn(setting('etcd_servers') || 'http://127.0.0.1:2379')
-    return (await Promise.all(urls.map((url) => dial(computer, url, '/health', tls)))).flat()
+    const parts = (await Promise.all(urls.map((url) => dial(computer, url, '/health', tls)))).flat()
+    if (setting('etcd_servers') !== '') return parts
+    const hint =
+      'this machine is in no cluster: "fleetctl cluster init" or "join"; or alone: systemctl enable --now kvd'
+    return parts.map((part) => (part.state === 'error' && part.about === 'store' ? { ...part, hint } : part))
   }
   // fleet.conf has the members of the day on which this machine joined.
   const urls = (await computer.peerUrls()) ?? urlsIn(setting('peers'))
