@@ -60,7 +60,7 @@ const globalFlags: Flags = {
   'ssh-username': text('USER', 'Log in to machines as this user', 'core'),
   'strict-host-key-checking': { kind: 'boolean', default: true, summary: 'Refuse machines with unknown SSH keys' },
   'token-file': text('FILE', 'Show the token in this file, as "auth token" gives it; for https:// without --cert-file'),
-  tunnel: text('HOST[:PORT]', 'Reach the cluster through this machine, by SSH'),
+  tunnel: text('[USER@]HOST[:PORT]', 'Reach the cluster through this machine, by SSH'),
   user: text('NAME', 'Log in to fleetd with the password of this user; for https://'),
 }
 
@@ -746,6 +746,7 @@ const commands: readonly Command<Context>[] = [
       timeout: count('How many seconds "rotate-ca" waits for the machines', 120),
     },
     words: ['init', 'join', 'rotate-ca'],
+    otherNames: ['init', 'join'],
     load: async () => (await import('./commands/cluster.ts')).run,
   },
   {

@@ -102,6 +102,12 @@ it.each([
   ['[fd00::12]:2022', 'fd00::12', 2022],
 ])('--tunnel=%s is %s, port %i', (tunnel, address, port) => expect(tunnelPlace(tunnel)).toEqual({ address, port }))
 
+it('logs in to the machine of --tunnel as the user that it names', async () => {
+  const world = await runningWorld()
+  await fleetctlIn(world, ['--tunnel=ann@far:2022', 'ssh', 'm2', 'true'])
+  expect(world.programs[0]?.join(' ')).toContain('-p 2022 -l ann -- far -l core -- 10.77.0.12')
+})
+
 it('tells a person which machines and units there are', async () => {
   const world = await runningWorld()
   const told = async (name: string) => (await fleetctlIn(world, ['ssh', name, 'x'], { isTerminal: true })).stderr

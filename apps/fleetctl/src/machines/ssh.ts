@@ -6,6 +6,8 @@ import type { Context } from '../context.ts'
 
 export type SshOptions = {
   readonly port?: number
+  /** In the place of `--ssh-username`. */
+  readonly user?: string | undefined
   /** Whether the person may be asked for a password, and whether to believe an unknown machine. */
   readonly mayAsk?: boolean
   readonly forwardsAgent?: boolean
@@ -17,7 +19,13 @@ export type SshOptions = {
 export function sshCall(
   { settings, host }: Pick<Context, 'settings' | 'host'>,
   address: string,
-  { port = 22, mayAsk = false, forwardsAgent = false, isDirect = false }: SshOptions = {},
+  {
+    port = 22,
+    user = settings.text('ssh-username'),
+    mayAsk = false,
+    forwardsAgent = false,
+    isDirect = false,
+  }: SshOptions = {},
 ): readonly [string, ...string[]] {
   const tunnel = isDirect ? '' : settings.text('tunnel')
   const option = (text: string): readonly string[] => ['-o', text]
@@ -42,7 +50,7 @@ export function sshCall(
     ...(forwardsAgent ? ['-A'] : []),
     ...(port === 22 ? [] : ['-p', String(port)]),
     '-l',
-    settings.text('ssh-username'),
+    user,
     '--',
     address,
   ]
@@ -52,17 +60,22 @@ export function sshCall(
 export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'host'>): string =>
   settings.text('known-hosts-file').replace(/^~(?=\/|$)/, host.homeFolder)
 
-/** `HOST[:PORT]` of `--tunnel`, as address and port. */
-export function tunnelPlace(tunnel: string): { readonly address: string; readonly port: number } {
+/** The parts of `--tunnel`: `[USER@]HOST[:PORT]`. */
+export function tunnelPlace(text: string): {
+  readonly user: string | undefined
+  readonly address: string
+  readonly port: number
+} {
+  const [, user, tunnel = text] = /^(.+)@(.*)$/.exec(text) ?? []
   // An IPv6 address has a port only behind brackets.
   const [, address = tunnel, port = '22'] = /^\[(.*)\](?::(\d+))?$/.exec(tunnel) ?? /^([^:]*):(\d+)$/.exec(tunnel) ?? []
-  return { address, port: Number(port) }
+  return { user, address, port: Number(port) }
 }
 
 /** The same person, keys and checks on the way through the tunnel's machine. */
 function proxyCommand(context: Pick<Context, 'settings' | 'host'>, tunnel: string, mayAsk: boolean): string {
-  const { address, port } = tunnelPlace(tunnel)
-  const [program, ...words] = sshCall(context, address, { port, mayAsk, isDirect: true })
+  const { user, address, port } = tunnelPlace(tunnel)
+  const [program, ...words] = sshCall(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')
 }
 

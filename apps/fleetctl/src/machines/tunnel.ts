@@ -24,12 +24,12 @@ export async function openTunnel(
   endpoint: FleetEndpoint,
 ): Promise<Tunnel> {
   const { settings, signal } = context
-  const { address, port } = tunnelPlace(settings.text('tunnel'))
+  const { user = settings.text('ssh-username'), address, port } = tunnelPlace(settings.text('tunnel'))
   const place = placeOf(endpoint)
   await context.host.makeFolderFor(knownHostsFile(context))
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))
   const socket = join(folder, 'fleet.sock')
-  const [program, ...words] = sshCall(context, address, { port, mayAsk: true, isDirect: true })
+  const [program, ...words] = sshCall(context, address, { user, port, mayAsk: true, isDirect: true })
   const forwarding = ['-o', 'ExitOnForwardFailure=yes', '-L', `${socket}:${place}`]
   // The far side speaks when the way is open, and ends when this program does, however it ends.
   const ssh = spawn(program, [...forwarding, ...words, 'echo open; exec cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
@@ -52,8 +52,7 @@ export async function openTunnel(
       ended.catch(() => undefined)
       return { endpoint: `unix://${socket}`, [Symbol.asyncDispose]: close }
     }
-    const target = `${settings.text('ssh-username')}@${address}`
-    throw failed('ssh ended; its own words are above', `check that "ssh ${target}" works`)
+    throw failed('ssh ended; its own words are above', `check that "ssh ${user}@${address}" works`)
   } catch (error) {
     await close()
     throw error
