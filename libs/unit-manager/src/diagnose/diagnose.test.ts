@@ -323,7 +323,7 @@ const rows: readonly Row[] = [
       'missing-trigger',
       'gl.service, which it is to start, is not on this machine',
       '',
-      'load gl.service on the same machine (MachineOf= keeps units together), then start gl.timer again',
+      'fleetctl load gl.service; if gl.timer has a MachineOf= of its own, add that unit to it',
     ],
     'gl.timer',
   ],

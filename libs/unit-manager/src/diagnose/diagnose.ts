@@ -303,7 +303,7 @@ function conditionReason(lines: UnitLines, condition: string): UnitReason {
 function jobReason({ name, lines, runtime }: Subject, result: string): UnitReason {
   const problem = readProblem(runtime.problem ?? '')
   if (problem?.kind === 'trigger-not-loaded') {
-    const hint = `load ${problem.unit} on the same machine (MachineOf= keeps units together), then start ${name} again`
+    const hint = `fleetctl load ${problem.unit}; if ${name} has a MachineOf= of its own, add that unit to it`
     const line = lines.find('Unit', 'Service')
     const text = `${problem.unit}, which it is to start, is not on this machine`
     return { ...reason('missing-trigger', text, line, hint), about: problem.unit }
