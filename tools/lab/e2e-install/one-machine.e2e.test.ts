@@ -9,8 +9,12 @@ it('one machine: install, start a unit, remove, purge', async () => {
   await type('m1', 'one:install')
   expect(await type('m1', 'one:start')).toMatch(/hello\.service\s.*active\s+running/)
   expect(await lab.run('m1', ['systemctl', 'is-system-running'])).toBe('running\n')
+  expect(await lab.run('m1', ['dpkg', '--status', 'cluster'])).toContain('dbus-system-bus')
+  expect((await lab.exec('m1', ['fleetctl', 'cluster', 'init'])).stderr).toContain('fleetd runs already')
 
+  const setup = await lab.run('m1', ['cat', '/usr/lib/cluster/setup'])
   await lab.run('m1', ['apt-get', 'remove', '-y', 'cluster'])
+  expect(await lab.run('m1', ['find', '/run/systemd/system', '-name', 'hello.service'])).toBe('')
   expect(await unitOn(lab, 'm1', 'hello.service')).toMatchObject({ activeState: 'inactive' })
   expect(await lab.run('m1', ['ls', '/etc/fleet', '/var/lib/kvd'])).toBe(
     '/etc/fleet:\nfleet.conf\n\n/var/lib/kvd:\ndata\n',
@@ -19,4 +23,9 @@ it('one machine: install, start a unit, remove, purge', async () => {
   expect((await lab.exec('m1', ['ls', '-d', '/etc/fleet', '/etc/kvd', '/var/lib/kvd', '/var/lib/fleet'])).stdout).toBe(
     '',
   )
+
+  // The files of adopted services were there before the package.
+  await lab.run('m1', ['mkdir', '-p', '/var/lib/fleet/adopted', '/var/lib/fleet/store'])
+  await lab.run('m1', ['sh', '-s', 'purge'], { input: setup })
+  expect(await lab.run('m1', ['ls', '/var/lib/fleet'])).toBe('adopted\n')
 })

@@ -60,6 +60,8 @@ function main(): void {
       depends: [
         ...node.depends.map((name) => (name === 'libc6' ? `libc6 (>= ${glibcOf(binaries)})` : name)),
         'systemd',
+        // systemd only recommends it, and fleetd.service does not start without.
+        'default-dbus-system-bus | dbus-system-bus | dbus',
       ],
       contents: contentsOf(repository, node, { version, day: new Date(time * 1000).toISOString().slice(0, 10) }),
       setup: readFileSync(join(repository, 'tools/package/files/setup'), 'utf8'),
