@@ -1,6 +1,7 @@
 /**
  * Each library as its user gets it: packed, installed from the tarballs alone by npm, then imported, required and
- * type-checked where it can reach nothing but what its own manifest names.
+ * type-checked where it can reach nothing but what its own manifest names. It needs `npm run build` before: nx removes
+ * each `dist` to restore it from its cache, and other tests use them meanwhile.
  */
 import {
   cpSync,
@@ -88,7 +89,6 @@ let required: Readonly<Record<string, unknown>>
 
 beforeAll(async () => {
   work = mkdtempSync(join(tmpdir(), 'cluster-pack-'))
-  await node([installed('.bin/nx'), 'run-many', '-t', 'build', '--projects=libs/*'], projectRoot)
   setApart(await installTarballs())
   for (const name of names) writeFileSync(join(folderOf(name), 'import.js'), `export * as library from '${name}'\n`)
   imported = await eachUser(
