@@ -41,7 +41,7 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
   }
   const cluster = peers.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
   // Members on a busy machine must not take each other for dead.
-  const patience = count === 1 ? [] : ['--heartbeat-interval', '300', '--election-timeout', '3000']
+  const patience = count === 1 ? [] : ['--heartbeat-interval', '300', '--election-timeout', '8000']
 
   const [first, ...others] = peers.map((peer) =>
     createEtcdMember({

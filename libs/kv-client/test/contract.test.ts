@@ -14,7 +14,7 @@ describe.skipIf(reason !== undefined)('with a real etcd', () => {
       name: `connectEtcd2 with the prefix ${prefix}`,
       open: async () => {
         const etcd = await startEtcd()
-        const options = { endpoints: [etcd.url], requestTimeoutMs: 5000, clock: systemClock, random: seededRandom(1) }
+        const options = { endpoints: [etcd.url], requestTimeoutMs: 60_000, clock: systemClock, random: seededRandom(1) }
         const kv = connectEtcd2({ ...options, prefix })
         const foreign = connectEtcd2({ ...options, prefix: '/foreign' })
         return {

@@ -15,6 +15,7 @@ import {
 import { type KvEvent, toRevision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { freePort } from '../../../test-support/free-port.ts'
 import { connectEtcd2, type EtcdConnectOptions } from '../src/index.ts'
 
 /** No answer takes that long, however busy the computer is. Who gives none lets the time pass: see `fallSilent`. */
@@ -55,11 +56,7 @@ async function listenRaw(onSocket: (socket: Socket) => void): Promise<string> {
   return `http://127.0.0.1:${address !== null && typeof address === 'object' ? address.port : 0}`
 }
 
-async function nobody(): Promise<string> {
-  const listener = await serve(() => emptyResponse(204), { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
-  await listener.close(0)
-  return listener.url
-}
+const nobody = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`
 
 function connect(endpoints: readonly string[], options: Partial<EtcdConnectOptions> = {}) {
   // The first number decides which endpoint is asked first: here always the first.

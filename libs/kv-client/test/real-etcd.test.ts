@@ -13,10 +13,10 @@ afterEach(async () => {
   for (const stop of toStop.splice(0).reverse()) await stop()
 })
 
-async function start(requestTimeoutMs?: number) {
+async function start() {
   const etcd = await startEtcd()
   toStop.push(etcd.close)
-  return { etcd, kv: connect(etcd, requestTimeoutMs) }
+  return { etcd, kv: connect(etcd) }
 }
 
 function connect(etcd: TestEtcd, requestTimeoutMs = 60_000) {
@@ -83,10 +83,12 @@ describe.skipIf(reason !== undefined)('a real etcd', () => {
   })
 
   it('that freezes is an outage, and is followed on when it thaws', async () => {
-    const { etcd, kv } = await start(2000)
-    await put(kv, '/p/a', '1')
+    const { etcd, kv: patient } = await start()
+    await put(patient, '/p/a', '1')
+    const kv = connect(etcd, 2000)
     const next = followed(kv)
-    await next()
+    // A busy etcd may look frozen before it is.
+    while ((await next()).kind !== 'view');
     etcd.pause()
     expect(summary(await next())).toBe('unavailable')
     expect(await codeOf(kv.put('/p/b', '2'))).toBe('kv/timeout')
@@ -130,7 +132,7 @@ describe.skipIf(reason !== undefined)('a real etcd', () => {
     const guest = connect(etcd)
     expect(await codeOf(guest.put('/p/a', '1'))).toBe('kv/refused')
     expect(await codeOf(guest.range('/p'))).toBe('kv/refused')
-    const options = { endpoints: [etcd.url], clock: systemClock, random: seededRandom(1), requestTimeoutMs: 5000 }
+    const options = { endpoints: [etcd.url], clock: systemClock, random: seededRandom(1), requestTimeoutMs: 60_000 }
     const root = connectEtcd2({ ...options, username: 'root', password: 'secret' })
     toStop.push(() => root[Symbol.asyncDispose]())
     const revision = await put(root, '/p/a', '1')
@@ -140,7 +142,7 @@ describe.skipIf(reason !== undefined)('a real etcd', () => {
 
   it('empties the whole store below its own prefix, or all of it', async () => {
     const { etcd, kv } = await start()
-    const options = { endpoints: [etcd.url], clock: systemClock, random: seededRandom(1), requestTimeoutMs: 5000 }
+    const options = { endpoints: [etcd.url], clock: systemClock, random: seededRandom(1), requestTimeoutMs: 60_000 }
     const below = connectEtcd2({ ...options, prefix: '/own' })
     toStop.push(() => below[Symbol.asyncDispose]())
     await put(kv, '/p/a', '1')

@@ -345,10 +345,10 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
 
       it('ends the entry, tells watchers, and what was put again in time stays', async () => {
         const { kv, at } = start()
-        await put(kv, `${at}/gone`, 'x', { ttlSeconds: 1 })
         await put(kv, `${at}/kept`, 'x', { ttlSeconds: 1 })
         await put(kv, `${at}/kept`, 'x', { ttlSeconds: 1000 })
-        const watched = watch(kv, at, (await kv.range(at)).revision)
+        // From the write itself: by the time of another request it may have ended.
+        const watched = watch(kv, at, await put(kv, `${at}/gone`, 'x', { ttlSeconds: 1 }))
         await store().advance?.(2000)
         const [event] = await watched.take(1)
         expect(event).toMatchObject({ type: 'delete', key: `${at}/gone`, expired: true })
