@@ -39,6 +39,8 @@ beforeAll(async () => {
         metadata: { disk: index === 2 ? 'hdd' : 'ssd' },
       },
       version: '0.1.0',
+      // A process that stands still for some seconds is no lost machine.
+      config: { agentTtlSeconds: 60 },
       clock: systemClock,
       random: seededRandom(index),
       log: silentLogger,

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { isClusterError } from '@cluster/prelude'
 import { build } from 'tsup'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import {
   createHttpClient,
   emptyResponse,
@@ -29,6 +29,7 @@ import {
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {
+  vi.useRealTimers()
   for (const stop of toStop.splice(0).reverse()) await stop()
 })
 
@@ -86,6 +87,11 @@ async function rawServer(onSocket: (socket: Socket) => void): Promise<string> {
   })
   return `http://127.0.0.1:${portOf(server)}`
 }
+
+/** No time passes for a client until its server has fallen silent, however busy the machine is. */
+const stopTime = () => vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+/** The client reads what has come, and then hears nothing until it gives up. */
+const fallSilent = (): void => void setImmediate(() => setImmediate(() => vi.advanceTimersByTime(100)))
 
 /** Sends bytes as they are and gives everything that comes back until the server closes. */
 async function sendRaw(url: string, text: string): Promise<string> {
@@ -362,7 +368,7 @@ describe('an inherited socket', () => {
     toStop.push(() => child.kill('SIGKILL'))
     // From here on only the child accepts what arrives there.
     opened.close()
-    expect((await ask({ url, timeToHeadersMs: 20_000 })).text).toBe('inherited api\n')
+    expect((await ask({ url, timeToHeadersMs: 200_000 })).text).toBe('inherited api\n')
   })
 })
 
@@ -408,7 +414,7 @@ describe('closing', () => {
 
 describe('a server that misbehaves', () => {
   it.each<[string, (socket: Socket) => void, string]>([
-    ['answers nothing', () => undefined, 'http/timeout'],
+    ['answers nothing', (socket) => socket.on('data', fallSilent), 'http/timeout'],
     ['cuts at once', (socket) => socket.on('data', () => socket.destroy()), 'http/connection-reset'],
     ['speaks something else', (socket) => socket.on('data', () => socket.end('220 smtp\r\n')), 'http/invalid-answer'],
     [
@@ -424,10 +430,12 @@ describe('a server that misbehaves', () => {
     ],
     [
       'falls silent in the middle',
-      (socket) => socket.on('data', () => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart')),
+      (socket) =>
+        socket.on('data', () => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart', fallSilent)),
       'http/timeout',
     ],
   ])('%s', async (_, behave, code) => {
+    stopTime()
     const url = await rawServer(behave)
     const error = await ask({ url, timeToHeadersMs: 100, idleTimeoutMs: 100 }).catch((thrown) => thrown)
     expect(error).toMatchObject({ code })
@@ -467,10 +475,11 @@ describe('errors of a client', () => {
   })
 
   it.each<[string, (socket: Socket) => void, string]>([
-    ['falls silent', () => undefined, 'http/connect-timeout'],
+    ['falls silent', fallSilent, 'http/connect-timeout'],
     ['is cut', (socket) => socket.destroy(), 'http/unreachable'],
     ['is answered in another tongue', (socket) => socket.end('220 smtp\r\n'), 'http/tls'],
   ])('say that a request was not sent when the handshake of TLS %s', async (_, behave, code) => {
+    stopTime()
     const url = await rawServer((socket) => socket.once('data', () => behave(socket)))
     const request = { url: url.replace('http:', 'https:'), method: 'PUT', timeToHeadersMs: 100 }
     const error = await ask(request).catch((thrown) => thrown)

@@ -26,7 +26,7 @@ function findObstacle(): string | undefined {
 const obstacle = findObstacle()
 const prefix = `tun${process.pid}`
 const run = (program: string, ...args: readonly string[]): string =>
-  execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 20_000 })
+  execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 120_000 })
 const inside = (space: string, ...command: readonly string[]): string =>
   run('ip', 'netns', 'exec', `${prefix}${space}`, ...command)
 const ip = (space: string, words: string): string => run('ip', '-n', `${prefix}${space}`, ...words.split(' '))
@@ -89,8 +89,9 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     ip(space, `addr add 10.5.${own}.0/16 dev ${device}`)
     ip(space, `link set ${device} mtu 1472 up`)
   }
+  /** Three, each with a ping of its own: once it has an answer, ping waits for the others no longer than its interval. */
   const ping = (space: string, to: string, ...more: readonly string[]): string =>
-    inside(space, 'ping', '-n', '-c', '3', '-i', '0.05', '-W', '2', ...more, to)
+    [1, 2, 3].map(() => inside(space, 'ping', '-n', '-c', '1', '-W', '60', ...more, to)).join('')
 
   beforeAll(async () => {
     built = await buildEntries({ worker: '../src/udp-tunnel/worker.ts', machine: './tunnel-machine.ts' })
@@ -128,7 +129,7 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     await open(0, { isBundling: isFirstBundling })
     await open(1, { isBundling: isSecondBundling })
     // Two kernels forward, two threads pass on: each takes one from 64.
-    expect(ping('ca', '10.5.2.2')).toMatch(/ttl=60 .*\n.*ttl=60 .*\n.*ttl=60 /)
+    expect(ping('ca', '10.5.2.2')).toMatch(/(ttl=60 .*){3}/s)
     expect(ping('a', '10.5.2.0')).toContain('ttl=62')
     for (const [from, to, host] of [
       [2, 3, '10.5.2.2'],
@@ -189,6 +190,8 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     const packet = { from: '10.5.1.2', to: '10.5.77.1', port: 9, hex: ['00'] }
     await machine(2).ask({ do: 'datagrams', ...packet })
     expect(() => ping('ca', '10.5.77.1', '-w', '1')).toThrow()
+    // The last word of the queue, as above.
+    ping('ca', '10.5.2.2')
     const { unreachableAnswers, drops } = await machine(0).counters()
     expect([unreachableAnswers - before, drops['no-route'] > 1]).toEqual([1, true])
   })

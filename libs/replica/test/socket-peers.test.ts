@@ -35,10 +35,13 @@ it('answers a leader of which this member has not heard yet', async () => {
   const [late, leader] = [await open(), await open()]
   late.know(newsOf('a1', { a1: urlOf(late) }), () => status)
   leader.know(newsOf('d4', { a1: urlOf(late), d4: urlOf(leader) }), () => status)
-  leader.send(ping('d4', 'a1'))
-  await expect.poll(() => late.take(), generous).toMatchObject({ from: 'd4' })
-  late.send(ping('a1', 'd4'))
-  await expect.poll(() => leader.take(), generous).toMatchObject({ from: 'a1' })
+  // Again and again, as Raft does: a message is lost with a stream that takes too long to open.
+  const talk = (from: SocketPeers, to: SocketPeers, message: PeerMessage) => () => {
+    from.send(message)
+    return to.take()
+  }
+  await expect.poll(talk(leader, late, ping('d4', 'a1')), generous).toMatchObject({ from: 'd4' })
+  await expect.poll(talk(late, leader, ping('a1', 'd4')), generous).toMatchObject({ from: 'a1' })
 })
 
 it('opens streams anew on which nothing comes back, as after a cut', async () => {

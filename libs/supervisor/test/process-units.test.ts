@@ -297,7 +297,7 @@ it('commands run in the order of systemd, and ExecStopPost= is told how it ended
     'a.service': `[Service]
 ExecCondition=/bin/echo condition
 ExecStartPre=/bin/echo pre
-ExecStart=/bin/sh -c 'echo start; trap "exit 3" TERM; while :; do sleep 0.05; done'
+ExecStart=/bin/sh -c 'trap "exit 3" TERM; echo start; while :; do sleep 0.05; done'
 ExecStartPost=/bin/echo post
 ExecReload=/bin/sh -c 'echo reload of $MAINPID'
 ExecStop=/bin/echo stop
