@@ -44,6 +44,15 @@ export type StartOptions = {
 export const etcdCommand: readonly string[] = ['etcd', '--enable-v2']
 export const kvdCommand = (root: string): readonly string[] => [process.execPath, join(root, 'apps/kvd/dist/kvd.cjs')]
 
+/**
+ * For a kvd that stays alone, and so elects itself at once. Its limits for a write and for `/health` (one second) grow with
+ * this one: a busy disk does not reach them.
+ */
+export const patientAlone: readonly string[] = ['--election-timeout', '50000']
+
+/** For members of a cluster, which on a busy machine must not take each other for dead. */
+export const patientTogether: readonly string[] = ['--election-timeout', '5000']
+
 /** Starts all members of a cluster, each in a folder of its own below `folder`: `n0`, `n1`, … */
 export async function startCluster(
   count: number,

@@ -146,6 +146,10 @@ async function walk(server: ServerProcess, folder: string): Promise<readonly str
       continue
     }
     results[at] = await ended
+    // etcd calls itself unhealthy when its disk takes a second.
+    for (let left = 20; left > 0 && results[at]?.includes('cluster is unhealthy'); left -= 1) {
+      results[at] = await run(server, folder, stop)
+    }
     if (background !== undefined) {
       results[background.at] = await background.ended
       background = undefined

@@ -18,7 +18,8 @@ const write = (name: string, text: string): void => writeFileSync(join(programs.
 const read = (name: string): string => readFileSync(join(programs.folder, name), 'utf8')
 const machine = (number: number): string => `--machine-id=${String(number).repeat(32)}`
 const fleetd = (name: string): string =>
-  `fleetd ${machine(1)} --verbosity=1 --unit-manager=process --process-dir=${programs.folder}/${name} --public-ip=127.0.0.1`
+  `fleetd ${machine(1)} --verbosity=1 --unit-manager=process --process-dir=${programs.folder}/${name} --public-ip=127.0.0.1
+   --etcd-request-timeout=60 --agent-ttl=120s`
 
 /** The lines with a secret: as it is, in hexadecimal, or in base64 at any offset, as in a Basic header. */
 function leaksIn(texts: readonly string[], secrets: readonly string[] = []): readonly string[] {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { freePort } from '../../../test-support/free-port.ts'
-import { kvdCommand, type ServerProcess, startCluster, startServer } from '../src/server-process.ts'
+import { kvdCommand, patientTogether, type ServerProcess, startCluster, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')
 const [program = '', script = ''] = kvdCommand(root)
@@ -18,7 +18,8 @@ let folder = ''
 let servers: readonly ServerProcess[] = []
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'cluster-members-'))
-  servers = await startCluster(3, { command: kvdCommand(root), folder, flags: ['--strict-reconfig-check'] })
+  const flags = ['--strict-reconfig-check', ...patientTogether]
+  servers = await startCluster(3, { command: kvdCommand(root), folder, flags })
 })
 afterAll(async () => {
   await Promise.all(servers.map(({ stop }) => stop()))
@@ -50,16 +51,18 @@ it('a member joins, is removed, and ends without a failure, also when it is star
   ]
   const run = (): Promise<readonly [code: number | null, log: string]> =>
     new Promise((settle) => {
-      const child = execFile(program, [script, ...flags], (_, __, log) => settle([child.exitCode, log]))
+      const child = execFile(program, [script, ...flags, ...patientTogether], (_, __, log) =>
+        settle([child.exitCode, log]),
+      )
     })
   const ended = run()
   ctl('set', '/before', '1')
   await expect
-    .poll(() => ctl('member', 'list'), { timeout: 60_000 })
+    .poll(() => ctl('member', 'list'))
     .toMatch(new RegExp(`^${id}: name=late .* clientURLs=${clientUrl} `, 'm'))
   // It is listed a moment before it listens.
   const read = (): Promise<string> => fetch(`${clientUrl}/v2/keys/before?quorum=true`).then((answer) => answer.text())
-  await expect.poll(() => read().catch(String), { timeout: 60_000 }).toContain('"value":"1"')
+  await expect.poll(() => read().catch(String)).toContain('"value":"1"')
   ctl('member', 'remove', id)
   const gone = [0, expect.stringContaining('the member has been permanently removed from the cluster')]
   expect(await ended).toEqual(gone)

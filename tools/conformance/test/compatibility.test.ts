@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../../test-support/free-port.ts'
-import { kvdCommand, type ServerProcess, startServer } from '../src/server-process.ts'
+import { kvdCommand, patientAlone, type ServerProcess, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')
 const documentPath = join(root, 'docs/compatibility/etcd-v2.md')
@@ -16,7 +16,7 @@ let folder = ''
 let kvd: ServerProcess
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'cluster-compatibility-'))
-  kvd = await startServer({ command: kvdCommand(root), folder })
+  kvd = await startServer({ command: kvdCommand(root), folder, flags: patientAlone })
 })
 afterAll(async () => {
   await kvd.stop()
@@ -127,8 +127,8 @@ describe('kvd', () => {
 
   it('equals 2.3.8 where 3.4 is another: noValueOnSuccess, the node of an expired directory', async () => {
     expect(JSON.parse((await put('/shown?noValueOnSuccess=true', 'value=1')).text)).toHaveProperty('node')
-    await put('/short', 'dir=true&ttl=1')
-    const { action, node, prevNode } = JSON.parse((await ask('GET', '/v2/keys/short?wait=true')).text)
+    const next = Number((await put('/short', 'dir=true&ttl=1')).headers.get('x-etcd-index')) + 1
+    const { action, node, prevNode } = JSON.parse((await ask('GET', `/v2/keys/short?wait=true&waitIndex=${next}`)).text)
     expect([action, 'dir' in node, prevNode.dir]).toEqual(['expire', false, true])
   })
 
@@ -218,7 +218,8 @@ describe('kvctl', () => {
     const etcdctlFile = join(folder, 'etcdctl')
     symlinkSync(kvctlFile, etcdctlFile)
     const endpoint = `127.0.0.1:${kvd.port}`
-    expect(kvctl(kvctlFile, '--endpoints', endpoint, 'set', '/by', 'kvctl')).toMatchObject({
+    const patient = ['--timeout', '60s', '--total-timeout', '120s']
+    expect(kvctl(kvctlFile, ...patient, '--endpoints', endpoint, 'set', '/by', 'kvctl')).toMatchObject({
       status: 0,
       stdout: 'kvctl\n',
     })

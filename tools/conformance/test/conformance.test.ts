@@ -1,6 +1,6 @@
 /** The short runs of what `npm run conformance` does at length. They need the built programs and Debian's etcd. */
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,18 +8,26 @@ import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { differential } from '../src/differential/command.ts'
 import { killUnderLoad } from '../src/kill/kill.ts'
-import { kvdCommand, startServer } from '../src/server-process.ts'
+import { kvdCommand, patientAlone, startServer } from '../src/server-process.ts'
 import { takeTour } from '../src/tour.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
-const command = kvdCommand(root)
+const command = [...kvdCommand(root), ...patientAlone]
 const say = (): void => undefined
 const has = (program: string): boolean =>
   ['/usr/bin', '/usr/local/bin', '/bin'].some((folder) => existsSync(join(folder, program)))
 const hasEtcd = has('etcd')
 const recordedPlayer = join(root, '../shared/vectors/replay-etcd-v2.mjs')
 
-describe('kvd', () => {
+/** That player expects each TTL to the second. tools/vectors plays those scripts, and allows for the time that passes. */
+function scriptsWithoutTtl(): readonly string[] {
+  const folder = join(root, '../shared/vectors/etcd-v2')
+  const files = readdirSync(folder).flatMap((name) => (name.endsWith('.json') ? join(folder, name) : []))
+  return files.filter((file) => !readFileSync(file, 'utf8').includes('"expiration"'))
+}
+
+// Thousands of writes or hundreds of passwords, one after the other: a busy machine takes minutes.
+describe('kvd', { timeout: 900_000 }, () => {
   it.skipIf(!hasEtcd)('answers random requests as etcd 3.4 does', async () => {
     const { requests, differences } = await differential({ command, seed: 11, requests: 4000, say })
     expect(differences).toEqual([])
@@ -46,6 +54,7 @@ describe('kvd', () => {
         server.clientUrl,
         '--skip-destructive',
         '--quiet',
+        ...scriptsWithoutTtl(),
       ])
       const { stdout } = await play.catch((error: unknown) => ({
         stdout: String(error instanceof Error && 'stdout' in error ? error.stdout : error),

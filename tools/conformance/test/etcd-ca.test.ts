@@ -129,7 +129,7 @@ it('kvd takes certificates that OpenSSL made', async () => {
   expect(await done(`${as('client')} set /a b`)).toBe('b\n')
   // A server's certificate lets nobody in as a client.
   await refused(`${as('server')} get /a`)
-  expect(host.journal()).toMatch(/certificate that is not for clients.*subject=.*CN=server/)
+  await expect.poll(host.journal).toMatch(/certificate that is not for clients.*subject=.*CN=server/)
 })
 
 it('members of kvd talk to each other over TLS, with our certificates and with their own', async () => {
@@ -158,7 +158,9 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
       ${start.join('\n')}
       ask() { kvctl ${patient} --no-sync --endpoints "$1" --ca-file "c${at}-$2-tls/client/cert.pem" "\${@:3}"; }
       until ask ${clients[0]} 0 set /over tls > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
-      ask ${clients[1]} 1 get --quorum /over
+      # The two others are a majority: this one may not listen yet.
+      until ask ${clients[1]} 1 ls --quorum > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
+      ask ${clients[1]} 1 get /over
     `)
     expect(told).toBe('tls\n')
   }

@@ -46,18 +46,20 @@ export type Host = AsyncDisposable & {
 const systemctl = `#!/usr/bin/env bash
 set -euo pipefail
 start() {
+  rm -f "$HOST/exit"
   ( set -a
     . "$HOST/environment-file"
     . "$HOST/manager-environment"
     set +a
-    "$PROGRAMS/kvd.cjs" >> "$HOST/journal" 2>&1 &
+    "$PROGRAMS/kvd.cjs" $FLAGS >> "$HOST/journal" 2>&1 &
     echo $! > "$HOST/pid"
     set +e
     wait $!
     echo $? > "$HOST/exit"
     rm "$HOST/pid"
   ) < /dev/null > /dev/null 2>&1 &
-  until [ -e "$HOST/pid" ]; do sleep 0.02; done
+  # It may have ended again before the first look.
+  until [ -e "$HOST/pid" ] || [ -e "$HOST/exit" ]; do sleep 0.02; done
   # The journal says it in the words that etcd's users wait for.
   local lines=$1
   until tail -n "+$lines" "$HOST/journal" | grep -q 'listening for client requests on'; do
@@ -79,8 +81,12 @@ case "$1" in
 esac
 `
 
-/** A host with `kvd`, `kvctl`, `cactl` and `systemctl` on its path and a data directory that does not exist yet. */
-export async function createHost(): Promise<Host> {
+/**
+ * A host with `kvd`, `kvctl`, `cactl` and `systemctl` on its path and a data directory that does not exist yet.
+ *
+ * @param flags with which `systemctl` starts kvd
+ */
+export async function createHost(flags: readonly string[] = []): Promise<Host> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-guide-'))
   // Others may look, so that scripts which run as somebody else find the programs.
   chmodSync(folder, 0o755)
@@ -108,6 +114,7 @@ export async function createHost(): Promise<Host> {
   const environment = {
     PATH: `${bin}:${process.env['PATH'] ?? ''}`,
     HOST: folder,
+    FLAGS: flags.join(' '),
     PROGRAMS: join(folder, 'programs'),
     ENVIRONMENT_FILE: join(folder, 'environment-file'),
     DATA: dataDirectory,

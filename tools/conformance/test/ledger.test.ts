@@ -54,6 +54,8 @@ describe('the comparison', () => {
     )
     expect(compareAnswers(one, other)).toEqual([])
   })
+  it('allows for the time that a slow server has taken', () =>
+    expect(compareAnswers(answer('{"ttl":5}'), answer('{"ttl":9}'), 4)).toEqual([]))
   it.each([
     [answer('{"a":1,"b":2}'), answer('{"b":2,"a":1}'), 'body'],
     [answer('{"ttl":5}'), answer('{"ttl":9}'), 'ttl'],

@@ -15,7 +15,8 @@ const present = ['x-etcd-cluster-id', 'x-raft-index', 'x-raft-term']
 
 export type AnswerDifference = { readonly at: string; readonly ours: unknown; readonly theirs: unknown }
 
-export function compareAnswers(ours: Answer, theirs: Answer): readonly AnswerDifference[] {
+/** @param slackSeconds by how much times to live may differ */
+export function compareAnswers(ours: Answer, theirs: Answer, slackSeconds = 1): readonly AnswerDifference[] {
   const found: AnswerDifference[] = []
   const note = (at: string, one: unknown, other: unknown): void => {
     if (one !== other) found.push({ at, ours: one, theirs: other })
@@ -26,7 +27,8 @@ export function compareAnswers(ours: Answer, theirs: Answer): readonly AnswerDif
   if (ours.body === theirs.body) return found
   const [one, other] = [ours.body, theirs.body].map(steady)
   if (one !== other) found.push({ at: 'body', ours: ours.body, theirs: theirs.body })
-  else if (!isTtlNear(ours.body, theirs.body)) found.push({ at: 'ttl', ours: ours.body, theirs: theirs.body })
+  else if (!isTtlNear(ours.body, theirs.body, slackSeconds))
+    found.push({ at: 'ttl', ours: ours.body, theirs: theirs.body })
   return found
 }
 
@@ -69,10 +71,9 @@ function inOrder(text: string): string {
   return text
 }
 
-/** Requests reach the servers one after the other: a second may lie between them. */
-function isTtlNear(ours: string, theirs: string): boolean {
+function isTtlNear(ours: string, theirs: string, slackSeconds: number): boolean {
   const ttls = (body: string): readonly number[] =>
     [...body.matchAll(/"ttl":(-?\d+)/g)].map(([, ttl]) => Number(ttl)).sort((one, other) => one - other)
   const [one, other] = [ttls(ours), ttls(theirs)]
-  return one.length === other.length && one.every((ttl, index) => Math.abs(ttl - (other[index] ?? 0)) <= 1)
+  return one.length === other.length && one.every((ttl, index) => Math.abs(ttl - (other[index] ?? 0)) <= slackSeconds)
 }

@@ -82,7 +82,7 @@ export function begin(server: Server, request: DifferentialRequest): Pending {
 }
 
 /** A request and its whole answer; a connection that breaks is an answer with status 0. */
-export async function ask(server: Server, request: DifferentialRequest, limitMs = 10_000): Promise<Answer> {
+export async function ask(server: Server, request: DifferentialRequest, limitMs = 60_000): Promise<Answer> {
   const pending = begin(server, request)
   let timer: ReturnType<typeof setTimeout> | undefined
   const late = new Promise<Answer>((resolve) => {

@@ -37,6 +37,11 @@ export type RunResult = {
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
+/** Waits for something that a server does by itself. If it does not come, the comparison after this says so. */
+async function giveTime(isDone: () => boolean | Promise<boolean>): Promise<void> {
+  for (let looks = 0; looks < 1500 && !(await isDone()); looks += 1) await pause(20)
+}
+
 const differencesMax = 20
 const episodeRequests = 60
 
@@ -71,6 +76,7 @@ class Stage {
   readonly #story: string[] = []
   readonly #watches: { readonly request: DifferentialRequest; readonly pair: readonly [Pending, Pending] }[] = []
   #withCredentials = false
+  #slowestMs = 0
 
   constructor(
     ours: Server,
@@ -148,7 +154,8 @@ class Stage {
     await this.#both({ method: 'DELETE', path: `/v2/keys${this.#generator.base}?recursive=true`, headers })
   }
 
-  async #compare(request: DifferentialRequest): Promise<void> {
+  /** @returns the answer of etcd */
+  async #compare(request: DifferentialRequest): Promise<Answer> {
     const asked =
       this.#withCredentials && !('Authorization' in request.headers)
         ? { ...request, headers: { ...request.headers, ...credentials(this.#generator) } }
@@ -157,18 +164,26 @@ class Stage {
     const [ours, theirs] = await this.#both(asked)
     this.#learn(theirs)
     this.#judge(asked, ours, theirs)
+    return theirs
   }
 
-  /** Both servers sweep at least once a second; then what has ended is gone from both. */
+  /** Both servers sweep at least once a second, unless they are held up; then what has ended is gone from both. */
   async #compareShortLived(): Promise<void> {
-    await this.#compare(shortLivedRequest(this.#generator))
+    const request = shortLivedRequest(this.#generator)
+    const [, expiration = ''] = /"expiration":"([^"]*)"/.exec((await this.#compare(request)).body) ?? []
     await pause(2200)
+    const read = { method: 'GET', path: request.path.replace(/\?.*/s, ''), headers: {} }
+    for (const server of Date.parse(expiration) < Date.now() ? [this.#ours, this.#theirs] : []) {
+      await giveTime(async () => (await ask(server, read)).status === 404)
+    }
     await this.#compare({ method: 'GET', path: `/v2/keys${this.#generator.base}?recursive=true`, headers: {} })
   }
 
   async #both(request: DifferentialRequest): Promise<readonly [Answer, Answer]> {
     this.sent += 1
+    const sentMs = performance.now()
     const [theirs, ours] = await Promise.all([ask(this.#theirs, request), ask(this.#ours, request)])
+    this.#slowestMs = Math.max(this.#slowestMs, performance.now() - sentMs)
     return [ours, theirs]
   }
 
@@ -178,8 +193,13 @@ class Stage {
     if (headers['x-etcd-index'] !== undefined) this.#generator.indexes.push(Number(headers['x-etcd-index']))
   }
 
+  /** One server may have been behind the other twice: when a time to live began, and when it was shown. */
+  #differences(ours: Answer, theirs: Answer): readonly AnswerDifference[] {
+    return compareAnswers(ours, theirs, 1 + Math.floor((2 * this.#slowestMs) / 1000))
+  }
+
   #judge(request: DifferentialRequest, ours: Answer, theirs: Answer): void {
-    const differences = compareAnswers(ours, theirs)
+    const differences = this.#differences(ours, theirs)
     if (differences.length === 0) return
     const entry = this.#allowed.find(({ applies }) => applies({ request, ours, theirs, differences }))
     if (entry === undefined) this.found.push(this.#tell(request, differences))
@@ -225,15 +245,10 @@ class Stage {
       body: 'value=1',
     })
     await Promise.race([Promise.all(watching.map(({ ended }) => ended)), pause(10_000)])
-    for (let wait = 0; wait < 20 && this.#watches.some(({ pair }) => !isSettled(pair)); wait += 1) {
-      await pause(10)
-    }
     for (const { request, pair } of this.#watches) {
-      const [ours, theirs] = pair.map((one) => ({
-        ...one.soFar(),
-        headers: { ...one.soFar().headers, 'x-run': one.isEnded() ? 'ended' : 'open' },
-      }))
-      if (ours !== undefined && theirs !== undefined) this.#judge(request, ours, theirs)
+      const [ours, theirs] = pair
+      await giveTime(() => this.#differences(seenOf(ours), seenOf(theirs)).length === 0)
+      this.#judge(request, seenOf(ours), seenOf(theirs))
     }
   }
 
@@ -242,8 +257,10 @@ class Stage {
   }
 }
 
-const isSettled = ([ours, theirs]: readonly [Pending, Pending]): boolean =>
-  ours.isEnded() === theirs.isEnded() && ours.soFar().body.length === theirs.soFar().body.length
+const seenOf = (watch: Pending): Answer => ({
+  ...watch.soFar(),
+  headers: { ...watch.soFar().headers, 'x-run': watch.isEnded() ? 'ended' : 'open' },
+})
 
 /** Writes to the server that is behind until both stand at the same index. */
 async function levelIndexes(...servers: readonly Server[]): Promise<void> {
