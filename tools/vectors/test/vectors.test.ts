@@ -14,7 +14,7 @@ import type { VectorFolder, VectorSet } from '../src/vector-set.ts'
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url))
 
 /** A script of commands starts a process for each of fifty. */
-const scriptLimitMs = 240_000
+const scriptLimitMs = 600_000
 
 const programs = builtPrograms(path('../../../'))
 

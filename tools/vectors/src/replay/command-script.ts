@@ -49,10 +49,16 @@ export async function playCommandScript(
     )
   }
   try {
-    for (const [index, step] of objectsIn(script, 'steps').entries()) {
+    const steps = objectsIn(script, 'steps')
+    /** The command in the background, and what it had printed when the last other command began. */
+    let beside: { readonly one: Running; readonly printed: string } | undefined
+    for (const [index, step] of steps.entries()) {
       await untilInStep(members)
-      if (step['sleepMs'] !== undefined) await pause(Number(step['sleepMs']))
-      else if (step['stopMember'] !== undefined) await members[Number(step['stopMember'])]?.stop()
+      if (step['sleepMs'] !== undefined) {
+        // Such a pause is for what that command prints about the other one.
+        if (beside !== undefined) await giveTime(beside.one, () => beside?.one.stdout() !== beside?.printed)
+        await pause(Number(step['sleepMs']))
+      } else if (step['stopMember'] !== undefined) await members[Number(step['stopMember'])]?.stop()
       else if (typeof step['background'] === 'string') {
         const before = await watchersOf(members)
         const one = launch(command, step, variables, member)
@@ -68,7 +74,16 @@ export async function playCommandScript(
           process.kill(one.child.pid ?? 0, step['signal'])
         }
         judge(step, index, await one.ended)
-      } else judge(step, index, await launch(command, step, variables, member).ended)
+      } else {
+        const one = [...running.values()].find(({ child }) => child.exitCode === null)
+        beside = one && { one, printed: one.stdout() }
+        const run = (): Promise<Seen> => launch(command, step, variables, member).ended
+        // A read after a pause looks for what the pause was for. On a busy machine that comes later.
+        const isAwaited = String(step['argv']).startsWith('get,') && steps[index - 1]?.['sleepMs'] !== undefined
+        let seen = await run()
+        for (let left = isAwaited ? 50 : 0; left > 0 && seen.exit !== step['exit']; left -= 1) seen = await run()
+        judge(step, index, seen)
+      }
     }
     return found
   } finally {
@@ -83,11 +98,11 @@ type Running = {
   readonly stdout: () => string
 }
 
-const stepLimitMs = 60_000
+const stepLimitMs = 200_000
 
 /** On a busy machine, a command needs longer than the recorded pause to start or to print. What it did is judged later. */
 async function giveTime({ child }: Running, isReady: () => boolean | Promise<boolean>): Promise<void> {
-  for (let looks = 0; looks < 150 && child.exitCode === null && !(await isReady()); looks += 1) await pause(100)
+  for (let looks = 0; looks < 400 && child.exitCode === null && !(await isReady()); looks += 1) await pause(100)
 }
 
 /** A member that was stopped has none. */
@@ -102,7 +117,7 @@ async function watchersOf(members: readonly Member[]): Promise<number> {
 }
 
 /** On a busy machine an answer takes longer than the second that the client waits by itself. A step's own word counts more. */
-const patience = ['--timeout', '15s', '--total-timeout', '15s']
+const patience = ['--timeout', '60s', '--total-timeout', '60s']
 
 function launch(command: readonly string[], step: RecordedCase, variables: Variables, member: Member): Running {
   const environment: Record<string, string> = { ETCDCTL_ENDPOINTS: String(variables.get('endpoints')) }

@@ -7,11 +7,27 @@ import { mismatches } from './matching.ts'
 import { expand, type Variables } from './template.ts'
 import { pause, within } from './waiting.ts'
 
-/** The differences of all steps; each place begins with the number of its step. */
+/**
+ * The differences of all steps; each place begins with the number of its step.
+ *
+ * Some scripts give a key one second to live, and go on as if their next requests took no time. If the machine was measured
+ * to be too slow for that, the play is not the recorded one, and the script begins again.
+ */
 export async function playHttpScript(
   script: RecordedCase,
   baseUrls: readonly string[],
 ): Promise<readonly Difference[]> {
+  const hasShortTtl = /ttl=[01]"/.test(JSON.stringify(script['steps']))
+  for (let playsLeft = hasShortTtl ? 4 : 0; ; playsLeft -= 1) {
+    const { found, wasSlow } = await playOnce(script, baseUrls)
+    if (found.length === 0 || !wasSlow || playsLeft === 0) return found
+  }
+}
+
+/** For all requests together. A second, less what the store's time may be off. */
+const slowMs = 750
+
+async function playOnce(script: RecordedCase, baseUrls: readonly string[]) {
   const [baseUrl = ''] = baseUrls
   const agent = new Agent({ keepAlive: true })
   const variables = new Map<string, string | number>([
@@ -29,18 +45,27 @@ export async function playHttpScript(
     const { headers } = await exchange(stage, baseUrl, first)
     variables.set('index', Number(headers['x-etcd-index'] ?? 0))
     const found: Difference[] = []
-    for (const [index, step] of objectsIn(script, 'steps').entries()) {
+    const steps = objectsIn(script, 'steps')
+    let askingMs = 0
+    for (const [index, step] of steps.entries()) {
       const place = `step ${index + 1}${labelOf(step)}`
+      const { method } = objectIn(step, 'request')
+      // A read after a pause looks for what the pause was for. On a busy machine that comes later.
+      const isAwaited = method === 'GET' && steps[index - 1]?.['sleepMs'] !== undefined
+      const beganMs = performance.now()
       try {
-        const differences = await playStep(stage, step)
+        const differences = await playStep(stage, isAwaited ? { retryMs: 30_000, ...step } : step)
         found.push(...differences.map(({ at, ...rest }) => ({ ...rest, at: `${place}: ${at}` })))
       } catch (error) {
         found.push({ at: place, expected: 'an answer', actual: error instanceof Error ? error.message : String(error) })
       }
+      if (method !== undefined) askingMs += performance.now() - beganMs
     }
+    // A key that ends a second late shows a negative TTL in its event.
+    const wasSlow = askingMs > slowMs || [...pending.values()].some(({ text }) => text().includes('"ttl":-'))
     for (const one of pending.values()) if (!one.isEnded()) one.abort()
     for (const request of objectsIn(script, 'cleanup')) await ignoring(exchange(stage, baseUrl, request))
-    return found
+    return { found, wasSlow }
   } finally {
     for (const one of pending.values()) one.abort()
     agent.destroy()

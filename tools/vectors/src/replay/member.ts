@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { startCluster, startServer } from '@cluster/conformance/server-process'
+import { patientAlone, patientTogether, startCluster, startServer } from '@cluster/conformance/server-process'
 import { requireBuilt } from '../programs.ts'
-import { isRecorded, objectsIn } from '../recorded-cases.ts'
+import { isRecorded, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import { send } from './exchange.ts'
 import { pause, within } from './waiting.ts'
 
@@ -25,21 +25,21 @@ export type Member = AsyncDisposable & {
 /** Against hanging alone: on a busy machine a program takes long to start. */
 const startLimitMs = 120_000
 
-/** Scripts were recorded with one leader from start to end. On a busy machine a process may rest for a second. */
-const patient = ['--election-timeout', '5000']
-
 /**
- * Starts so many members with etcd's flags, and waits until they have published themselves and answer for auth.
+ * Starts the members that a script wants, with etcd's flags, and waits until they have published themselves and answer for auth.
  * Disposing of the first one removes the folder that they share.
  */
-export async function startMembers(command: readonly string[], count: number): Promise<readonly Member[]> {
+export async function startMembers(command: readonly string[], script: RecordedCase): Promise<readonly Member[]> {
   requireBuilt(command)
   const folder = mkdtempSync(join(tmpdir(), 'cluster-vectors-'))
   const remove = (): void => rmSync(folder, { recursive: true, force: true })
   try {
     const options = { command, folder, startLimitMs, until: 'published' } as const
+    const count = Number(script['cluster'] ?? script['members'] ?? 1)
+    // A script that takes the majority away waits until its writes time out.
+    const flags = script['destructive'] === true ? [] : count === 1 ? patientAlone : patientTogether
     const servers =
-      count === 1 ? [await startServer(options)] : await startCluster(count, { ...options, flags: patient })
+      count === 1 ? [await startServer({ ...options, flags })] : await startCluster(count, { ...options, flags })
     const ids = await memberIds(servers[0]?.clientUrl ?? '')
     return servers.map(({ clientUrl, peerUrl, dataDirectory, stop, hasEnded }, at) => ({
       clientUrl,

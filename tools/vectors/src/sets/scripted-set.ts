@@ -16,7 +16,7 @@ export const scriptedSet = (
     scriptsIn(folder).map(({ file, script }) => ({
       name: `${file}: ${textIn(script, 'name')}`,
       run: async () => {
-        const members = await startMembers(programs.kvd, Number(script['cluster'] ?? script['members'] ?? 1))
+        const members = await startMembers(programs.kvd, script)
         try {
           return await play(script, programs, members)
         } finally {
