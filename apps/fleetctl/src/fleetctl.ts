@@ -752,7 +752,7 @@ const commands: readonly Command<Context>[] = [
     ...access,
     name: 'token',
     summary: 'Print a line that lets another machine join the cluster',
-    usage: 'token create [--store] [--minutes N]',
+    usage: 'token create [--store] [--minutes N] [--replace ID]',
     description:
       'Paste the line on the other machine, as root. It is good for several machines, until its time is over.\n' +
       'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
@@ -761,6 +761,7 @@ const commands: readonly Command<Context>[] = [
       ...clusterFiles,
       minutes: count('How long the token is good', 60),
       store: toggle('The other machine keeps the store, too'),
+      replace: text('ID', 'Only for one machine, which takes this ID of a revoked or expired one'),
     },
     words: ['create'],
     load: async () => (await import('./commands/token.ts')).run,

@@ -8,7 +8,7 @@
  *     issued/SERIAL.crt      certificates of machines
  *     revoked/KEY.crt        one of each key that was shut out
  */
-import { createHmac, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHash, createHmac, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { isClusterError } from '@cluster/prelude'
@@ -55,12 +55,19 @@ export type ClusterRotation = {
 export type ClusterAuthority = {
   /** Of the authority that issues certificates now. */
   readonly certificate: Certificate
-  /** One line that lets machines join at `url` for a while, by default as agents. Nothing is kept of it. */
-  readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole) => string
   /**
-   * The certificate for a machine that joins, with the role of its token. The same key may ask again.
+   * One line that lets machines join at `url` for a while, by default as agents. Nothing is kept of it.
    *
-   * @throws `pki/not-allowed`, also when another key has a valid certificate for this machine; `pki/malformed`
+   * @param place of `placeOf`: the token is for that ID only, and lets one new key have it
+   */
+  readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole, place?: string) => string
+  /** Stands for the ID of a machine and all keys that have had it. Undefined: no key has. */
+  readonly placeOf: (machine: string) => Promise<string | undefined>
+  /**
+   * The certificate for a machine that joins, with the role of its token. The same key may ask again. Units and metadata are bound
+   * to IDs, so another key gets an ID only when its machine is revoked or has expired, and only by a token for that place.
+   *
+   * @throws `pki/not-allowed`, `pki/malformed`
    */
   readonly admit: (admission: Admission) => Promise<Certificate>
   readonly machines: () => Promise<readonly MachineCertificate[]>
@@ -113,7 +120,7 @@ const roleIn = (secret: string): MachineRole => (secret.startsWith(memberMark) ?
 /** @throws `pki/malformed` */
 export function readJoinToken(text: string): JoinToken {
   const [, url, fingerprint, secret] =
-    /^(https:\/\/[^\s#]+)#([0-9a-f]{64})\.((?:store-)?\d{1,12}\.[\w-]{43})$/.exec(text.trim()) ?? []
+    /^(https:\/\/[^\s#]+)#([0-9a-f]{64})\.((?:store-)?\d{1,12}(?:-[0-9a-f]{32})?\.[\w-]{43})$/.exec(text.trim()) ?? []
   if (url === undefined || fingerprint === undefined || secret === undefined)
     throw new PkiError('pki/malformed', 'this is no token', { hint: 'copy the whole line, from https:// to its end' })
   return { url, fingerprint, secret, role: roleIn(secret) }
@@ -175,33 +182,57 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
     }
     return [...latest.values()]
   }
+  const keysOf = async (machine: string): Promise<readonly string[]> =>
+    (await readIssued()).filter((one) => machineOf(one) === machine).map((one) => keyIdOf(one.publicKey))
+
+  const admit = async ({ secret, request, machine, names, lifetimeMs, now = new Date() }: Admission) => {
+    const [terms = '', proof = ''] = secret.split('.')
+    const shown = Buffer.from(proof, 'base64url')
+    const expected = proofOf(terms)
+    if (shown.length !== expected.length || !timingSafeEqual(shown, expected))
+      throw refusal('the token is not of this cluster', 'make a new one')
+    const [end, place] = terms.replace(memberMark, '').split('-')
+    if (Number(end) * 1000 < now.getTime()) throw refusal('the token has expired', 'make a new one')
+    const asked = readRequest(request)
+    const key = keyIdOf(asked.publicKey)
+    if ((await readRevokedKeys()).has(key))
+      throw refusal(`the key of machine ${machine} was shut out`, `delete the key there, and ${replace(machine)}`)
+    const before = (await machines()).find((one) => one.machine === machine)?.certificate
+    const isHolder = before !== undefined && keyIdOf(before.publicKey) === key
+    if (before !== undefined && before.notAfter > now && !isHolder)
+      throw refusal(
+        `there is a machine ${machine} with another key`,
+        `if it was installed anew, revoke it, and ${replace(machine)}`,
+      )
+    const keys = await keysOf(machine)
+    // The holder needs no token for its place, and may show again the one by which it came.
+    const fitting = isHolder ? [keys, keys.filter((one) => one !== key), []] : [keys]
+    if (!fitting.some((some) => place === placeAfter(machine, some))) {
+      throw place === undefined
+        ? refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replace(machine))
+        : refusal('the token is for another machine, or has been used', 'make a new one')
+    }
+    return await keep(
+      signRequest(state.signer, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
+    )
+  }
+  let lastAdmission: Promise<unknown> = Promise.resolve()
 
   return {
     get certificate() {
       return state.signer.certificate
     },
-    createToken: (url, lifetimeMs, now = new Date(), role = 'agent') => {
-      const terms = `${role === 'member' ? memberMark : ''}${Math.floor((now.getTime() + lifetimeMs) / 1000)}`
+    createToken: (url, lifetimeMs, now = new Date(), role = 'agent', place = undefined) => {
+      const end = Math.floor((now.getTime() + lifetimeMs) / 1000)
+      const terms = `${role === 'member' ? memberMark : ''}${end}${place === undefined ? '' : `-${place}`}`
       return `${url}#${state.signer.certificate.fingerprint}.${terms}.${proofOf(terms).toString('base64url')}`
     },
-    async admit({ secret, request, machine, names, lifetimeMs, now = new Date() }) {
-      const [terms = '', proof = ''] = secret.split('.')
-      const shown = Buffer.from(proof, 'base64url')
-      const expected = proofOf(terms)
-      if (shown.length !== expected.length || !timingSafeEqual(shown, expected))
-        throw refusal('the token is not of this cluster', 'make a new one')
-      if (Number(terms.replace(memberMark, '')) * 1000 < now.getTime())
-        throw refusal('the token has expired', 'make a new one')
-      const asked = readRequest(request)
-      const key = keyIdOf(asked.publicKey)
-      if ((await readRevokedKeys()).has(key))
-        throw refusal(`the key of machine ${machine} was shut out`, 'delete the key there, and join again')
-      const before = (await machines()).find((one) => one.machine === machine)?.certificate
-      if (before !== undefined && before.notAfter > now && keyIdOf(before.publicKey) !== key)
-        throw refusal(`there is a machine ${machine} with another key`, 'if it was installed anew, revoke it first')
-      return await keep(
-        signRequest(state.signer, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
-      )
+    placeOf: async (machine) => placeAfter(machine, await keysOf(machine)),
+    admit(admission) {
+      // One after the other, or two keys could both find an ID free.
+      const admitted = lastAdmission.then(() => admit(admission))
+      lastAdmission = admitted.catch(() => undefined)
+      return admitted
     },
     machines,
     isDue(one, lifetimeMs, now) {
@@ -359,8 +390,15 @@ function unlessGone(error: unknown): undefined {
 }
 
 const refusal = (message: string, hint: string): PkiError => new PkiError('pki/not-allowed', message, { hint })
+const replace = (machine: string): string => `join by the line of "fleetctl token create --replace ${machine}"`
 const isCertificateFile = (name: string): boolean => /^[0-9a-f]+\.crt$/.test(name)
 const machineOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
+
+function placeAfter(machine: string, keys: readonly string[]): string | undefined {
+  if (keys.length === 0) return undefined
+  const text = [machine, ...new Set(keys.toSorted())].join()
+  return createHash('sha256').update(text).digest('hex').slice(0, 32)
+}
 
 /** Whoever has the authority's key can check a token, and nobody else can make one: the store has nothing to steal. */
 function createProof(key: KeyObject, terms: string): Buffer {

@@ -32,6 +32,8 @@ beforeAll(async () => {
 afterAll(() => rm(join(folder, '..'), { recursive: true }))
 
 const tokenAt = (date = now): string => authority.createToken(url, dayMs, date)
+const secretFor = async (machine: string, date = now): Promise<string> =>
+  readJoinToken(authority.createToken(url, dayMs, date, 'agent', await authority.placeOf(machine))).secret
 async function requestOf(machine: string) {
   const key = await createKey()
   return { machine, request: createRequest({ subject: 'whatever', key, names: ['bank.example'] }).pem }
@@ -97,9 +99,13 @@ describe('a cluster authority', () => {
     await join1(asked)
     await expect(join1(asked)).resolves.toBeDefined()
     await expect(join1(await requestOf('m4'))).rejects.toThrow('there is a machine m4 with another key')
-    await expect(
-      join1(await requestOf('m4'), readJoinToken(tokenAt(after(40))).secret, after(40)),
-    ).resolves.toBeDefined()
+    await expect(join1(await requestOf('m4'), await secretFor('m4'))).rejects.toThrow('with another key')
+  })
+
+  it('gives a free ID to one of two keys that ask at the same moment', async () => {
+    const both = [await requestOf('twin'), await requestOf('twin')]
+    const outcomes = await Promise.allSettled(both.map((asked) => join1(asked)))
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected'])
   })
 
   it('renews for the same key, and forgets what has expired since', async () => {
@@ -129,7 +135,7 @@ describe('a cluster authority', () => {
     expect(await listOf(authority, [next], after(60))).toBe(next)
     expect((await authority.machines()).some(({ machine }) => machine === 'm6')).toBe(false)
     await expect(join1(asked)).rejects.toThrow('the key of machine m6 was shut out')
-    await expect(join1(await requestOf('m6'))).resolves.toBeDefined()
+    await expect(join1(await requestOf('m6'), await secretFor('m6'))).resolves.toBeDefined()
   })
 
   it('an old copy learns what was issued since, and lets nobody in again', async () => {
@@ -152,6 +158,27 @@ describe('a cluster authority', () => {
     expect(next.number > list.number).toBe(true)
     expect([...next.revoked.keys()]).toEqual(expect.arrayContaining([lost.serial, kept.serial]))
     expect(await restored.machines()).toEqual([])
+  })
+
+  it.each([
+    ['revoked', now],
+    ['expired', after(40)],
+  ])('gives the ID of a machine that is %s only for a token that names it, and once', async (machine, date) => {
+    const neighbour = await requestOf(`beside-${machine}`)
+    for (const asked of [await requestOf(machine), neighbour]) await join1(asked)
+    if (machine === 'revoked') await authority.revoke(machine)
+    const [heir, secret] = [await requestOf(machine), await secretFor(machine, date)]
+    await expect(join1(heir, readJoinToken(tokenAt(date)).secret, date)).rejects.toMatchObject({
+      message: `the ID ${machine} belongs to a machine that was revoked or has expired`,
+      hint: expect.stringContaining(`token create --replace ${machine}`),
+    })
+    for (const other of [neighbour, await requestOf('unknown')])
+      await expect(join1(other, secret, date)).rejects.toThrow('the token is for another machine')
+    await expect(join1(heir, secret, after(50))).rejects.toThrow('the token has expired')
+    // The first answer may get lost.
+    for (const _ of [1, 2]) expect(roleOf(await join1(heir, secret, date))?.holder).toBe(machine)
+    await authority.revoke(machine)
+    await expect(join1(await requestOf(machine), secret, date)).rejects.toThrow('or has been used')
   })
 })
 

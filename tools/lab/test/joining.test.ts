@@ -96,6 +96,12 @@ it('machines join by a token, get new certificates and a new authority while the
   const { stdout: another } = await third.fleetctl(['token', 'create'])
   const again = await second.fleetctl(['cluster', 'join', ...second.machineId], another.split("'")[1])
   expect([again.exit, again.stderr]).toEqual([1, expect.stringContaining('was shut out')])
+  rmSync(join(second.home, 'trust/machine.key'))
+  const rejoin = (pasted: string) => second.fleetctl(['cluster', 'join', ...second.machineId], pasted.split("'")[1])
+  expect(await rejoin(another)).toMatchObject({ exit: 1, stderr: expect.stringContaining(`--replace ${idOf(2)}`) })
+  expect(await rejoin((await third.fleetctl(['token', 'create', '--replace', idOf(2)])).stdout)).toMatchObject({
+    exit: 0,
+  })
   const itself = await third.fleetctl(['machine', 'revoke', idOf(3)])
   expect([itself.exit, itself.stderr]).toEqual([1, expect.stringContaining('the machine with the authority')])
   expect([first, second, third].some(({ log }) => log().includes(token.slice(-43)))).toBe(false)

@@ -64,7 +64,8 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
     if (!isClusterError(error, 'pki/exists')) throw error
     return openClusterAuthority(folders.authority)
   })
-  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member'))
+  const place = await authority.placeOf(machine)
+  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member', place))
   const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: briefMs })
   const revoked = joinPem(await authority.revocationLists())
   await writeCertificates(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })

@@ -19,7 +19,13 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
         hint: 'set it to https://ADDRESS:PORT of this machine, and restart fleetd',
       })
     const role = flags.boolean('store') ? 'member' : 'agent'
-    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()), role)
+    const replaced = flags.text('replace')
+    const place = replaced === '' ? undefined : await authority.placeOf(replaced)
+    if (replaced !== '' && place === undefined)
+      throw new SettingsError('fleetctl/invalid-settings', `no machine has had the ID ${replaced}`, {
+        hint: 'give all 32 digits; a machine with a new ID needs no --replace',
+      })
+    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()), role, place)
     const store = role === 'member' ? ' --store' : ''
     io.stdout.write(`echo '${token}' | fleetctl cluster join${store} && systemctl enable --now fleetd\n`)
     return exitCodes.done
