@@ -65,6 +65,17 @@ export const serverExtensions = [
 
 /** For `algorithm`: ECDSA with a broken hash. */
 export const sha1 = [sequence(objectId('1.2.840.10045.4.1')), 'sha1'] as const
+/** With an RSA key only. */
+export const md5 = [sequence(objectId('1.2.840.113549.1.1.4'), Buffer.of(5, 0)), 'md5'] as const
+
+/** A purpose whose number has 3,000 bytes. */
+export const endlessPurpose = anyExtension('2.5.29.37', sequence(der(tags.objectId, Buffer.alloc(3000, 0x7f))))
+
+/** For `keyDer`: a DSA key that is a negative number. */
+export const negativeKey = sequence(
+  sequence(objectId('1.2.840.10040.4.1'), sequence(integer(23), integer(11), integer(4))),
+  bitString(der(tags.integer, Buffer.of(0x80))),
+)
 
 // For tests of other packages, which do not know how a certificate is written.
 export { integer as number } from '../libs/pki/src/der.ts'

@@ -4,7 +4,15 @@
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
-import { errnoOf, HttpError, openConnectionTls, type TlsOptions, toHttpError, wasNotSent } from '@cluster/http'
+import {
+  errnoOf,
+  HttpError,
+  leaveIssuersUnread,
+  openConnectionTls,
+  type TlsOptions,
+  toHttpError,
+  wasNotSent,
+} from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { GrpcError } from './errors.ts'
 
@@ -116,6 +124,7 @@ export class Connection {
         // In megabytes. Node refuses answers beyond it; what a message may have is checked elsewhere.
         maxSessionMemory: 1024,
       })
+      leaveIssuersUnread(session.socket)
       const timer = setTimeout(() => {
         const text = `${url} took more than ${connectTimeoutMs} ms to connect`
         const hint = 'check the address, firewalls, and that the machine runs'

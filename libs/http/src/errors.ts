@@ -158,6 +158,12 @@ const tlsHints: Readonly<Record<string, string>> = {
 export function toHttpError(error: unknown, place: string): HttpError {
   if (error instanceof HttpError) return error
   const errno = errnoOf(error) ?? ''
+  if (errno === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL') {
+    return new HttpError('http/invalid-answer', `${place} does not speak this version of HTTP`, {
+      hint: 'check the address: another protocol is spoken there',
+      cause: error,
+    })
+  }
   if (isTlsErrno(errno)) {
     // What we have found ourselves brings its remedy along.
     const found = error instanceof Error && 'hint' in error ? String(error.hint) : undefined

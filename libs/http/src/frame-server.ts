@@ -15,6 +15,7 @@ import { createFrameSender, FrameReader, type FrameSender } from './frame-stream
 import { boundAddress, listenOn, urlOf } from './listen-on.ts'
 import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
+import { leaveIssuersUnread } from './server-certificates.ts'
 import type { TlsOptions } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 
@@ -135,6 +136,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
     })
     const timer = setTimeout(() => request.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs)
     request.on('close', () => clearTimeout(timer))
+    request.on('socket', leaveIssuersUnread)
     request.on('error', fail)
     request.on('response', (response) => {
       response.setEncoding('utf8')
@@ -151,7 +153,9 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
       socket.on('close', onClose)
       // Nothing comes back that would carry an acknowledgement: a small frame would wait 40 ms for it.
       socket.setNoDelay()
-      if (secure !== undefined && socket instanceof TLSSocket) followCertificates(socket, options, secure, first?.cert)
+      // Who believes everybody has nothing to follow, and must not have Node describe what a stranger shows.
+      if (secure !== undefined && socket instanceof TLSSocket && socket.authorized)
+        followCertificates(socket, options, secure, first?.cert)
       // Nothing comes this way; but reading is how the end is noticed.
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
@@ -196,5 +200,6 @@ const greet = (url: string, options: ConnectionOptions, timeoutMs: number): Prom
       resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
       socket.destroy()
     })
+    request.on('socket', leaveIssuersUnread)
     request.on('error', () => resolve(undefined)).end()
   })

@@ -2,7 +2,7 @@
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { chainOf } from './server-certificates.ts'
+import { chainOf, leaveIssuersUnread } from './server-certificates.ts'
 import type { TlsOptions } from './tls.ts'
 import { connectionOptions, TlsInUse } from './tls-in-use.ts'
 
@@ -11,11 +11,19 @@ export type SecureWays = {
   readonly close: () => void
 }
 
+class CarefulAgent extends Agent {
+  override createConnection(...given: Parameters<Agent['createConnection']>): ReturnType<Agent['createConnection']> {
+    const socket = super.createConnection(...given)
+    if (socket) leaveIssuersUnread(socket)
+    return socket
+  }
+}
+
 /** @throws HttpError `http/tls-file` when something in the options cannot be used */
 export function openSecureWays(options: TlsOptions, log: Logger | undefined): SecureWays {
   const tls = new TlsInUse(options, log)
   // A session that is taken up again is not checked again.
-  const openAgent = (): Agent => new Agent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls) })
+  const openAgent = (): Agent => new CarefulAgent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls) })
   let used = tls.context()
   let agent = openAgent()
   /** What is under way there goes on to its end, unless the server is revoked. */

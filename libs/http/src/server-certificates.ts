@@ -1,7 +1,8 @@
 /** What a TLS server shows to everybody who connects, trusted or not: for tools that explain why a connection fails. */
 import { once } from 'node:events'
 import { isIP } from 'node:net'
-import { connect, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls'
+import type { Duplex } from 'node:stream'
+import { connect, type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
 import { hostOf } from './address.ts'
 import { HttpError, toHttpError } from './errors.ts'
 import type { TlsOptions } from './tls.ts'
@@ -32,7 +33,7 @@ export async function fetchServerCertificates(
     await once(socket, 'secureConnect', { signal: timeout })
     // A server that wants a client certificate says so after the handshake; by then all is known.
     socket.on('error', () => undefined)
-    return chainOf(socket.getPeerCertificate(true))
+    return chainFrom(socket)
   } catch (error) {
     if (!timeout.aborted) throw toHttpError(error, place)
     throw new HttpError('http/connect-timeout', `${place} did not finish the handshake within ${timeoutMs} ms`, {
@@ -41,6 +42,38 @@ export async function fetchServerCertificates(
   } finally {
     socket.destroy()
   }
+}
+
+/** Longer chains are refused anyway. */
+const chainLengthMax = 16
+
+/** What the other side has sent, as DER, its own certificate first. In a client, Node 20 gives it only once. */
+export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
+  const chain: Uint8Array[] = []
+  let one = socket.getPeerX509Certificate()
+  while (one !== undefined && chain.length < chainLengthMax) {
+    chain.push(one.raw)
+    one = one.issuerCertificate
+  }
+  return chain
+}
+
+/**
+ * For the socket of a client, before its handshake. When the server's certificate is good, Node describes all issuers that
+ * came with it, also those that nobody has signed, and Node 20 crashes at some: a purpose with a very long number is enough.
+ * From now on it describes only the server's own certificate, and issuers have nothing but `raw`.
+ */
+export function leaveIssuersUnread(socket: Duplex): void {
+  if (!(socket instanceof TLSSocket)) return
+  const describeOwn = socket.getPeerCertificate.bind(socket, false)
+  let shown: object | undefined
+  const read = (): object => ({
+    ...describeOwn(),
+    issuerCertificate: chainFrom(socket)
+      .slice(1)
+      .reduceRight<object | undefined>((issuerCertificate, raw) => ({ raw, issuerCertificate }), undefined),
+  })
+  Object.assign(socket, { getPeerCertificate: () => (shown ??= read()) })
 }
 
 /** DER of a certificate and of its issuers, as far as they are there. */

@@ -8,6 +8,7 @@ import { type Certificate, commonNameOf, roleOf } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { rememberPeer } from './peer.ts'
 import type { RefusalLog } from './refusal-log.ts'
+import { chainFrom } from './server-certificates.ts'
 import type { TlsOptions } from './tls.ts'
 import { clientOf } from './tls-handshakes.ts'
 import { describeCertificate, issueAgain, type PeerRefusal, type PeerVerdict, refused, TlsInUse } from './tls-in-use.ts'
@@ -25,8 +26,6 @@ const lookEveryMs = 1000
 const judgeEveryMs = 60_000
 /** A thousand machines take half a second: others have their turn in between. */
 const sliceMs = 5
-/** Longer chains are refused anyway. */
-const chainLengthMax = 16
 
 /** One key with one name: the certificates that were shown for it, by fingerprint, and the connections that were made with them. */
 type Holder = {
@@ -114,7 +113,7 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
 
   return {
     // Node would cut off whom it does not like without a word about why.
-    options: { ...used, requestCert: mustShow, rejectUnauthorized: false },
+    options: { ...used, requestCert: mustShow, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] },
     guard: (server) => {
       // First in line: a server of HTTP would begin to read.
       if (mustShow) server.prependListener('secureConnection', admit)
@@ -133,17 +132,6 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
       return server
     },
   }
-}
-
-/** What the client has sent, its own certificate first. */
-function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
-  const chain: Uint8Array[] = []
-  let one = socket.getPeerX509Certificate()
-  while (one !== undefined && chain.length < chainLengthMax) {
-    chain.push(one.raw)
-    one = one.issuerCertificate
-  }
-  return chain
 }
 
 const reasons: Readonly<Partial<Record<PeerRefusal['kind'], string>>> = {

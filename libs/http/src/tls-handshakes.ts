@@ -72,6 +72,10 @@ const reasons: Readonly<Record<string, Reason>> = {
   },
   ERR_SSL_UNSUPPORTED_PROTOCOL: { reason: 'TLS before 1.2', hint: 'update the client' },
   ERR_SSL_NO_SHARED_CIPHER: { reason: 'only ciphers that are not safe', hint: 'update the client' },
+  ERR_SSL_NO_APPLICATION_PROTOCOL: {
+    reason: 'only protocols other than HTTP/1.1',
+    hint: 'HTTP/2 and gRPC are not spoken here; etcdctl needs ETCDCTL_API=2',
+  },
   ERR_SSL_WRONG_VERSION_NUMBER: noTls,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: noTls,
   ERR_TLS_HANDSHAKE_TIMEOUT: {

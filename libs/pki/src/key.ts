@@ -1,5 +1,6 @@
 /** Private keys: made, read and written; which ones are strong enough; how they sign. All of it is done by OpenSSL in Node. */
 import {
+  type AsymmetricKeyDetails,
   createCipheriv,
   createHash,
   createPrivateKey,
@@ -109,15 +110,21 @@ export function encryptWith(
   return { scheme: sequence(objectId('1.2.840.113549.1.5.13'), sequence(derivation, encryption)), encrypted }
 }
 
+/** Only of the kinds that TLS uses: Node 20 aborts the process when asked about a DSA key that is a negative number. */
+const detailsOf = (key: KeyObject): AsymmetricKeyDetails =>
+  (['ec', 'rsa', 'rsa-pss'].includes(key.asymmetricKeyType ?? '') && key.asymmetricKeyDetails) || {}
+
 /** The kind of a key for people: `ECDSA prime256v1`, `RSA 2048`. */
-export function describeKey({ asymmetricKeyType, asymmetricKeyDetails: details }: KeyObject): string {
-  const size = details?.namedCurve ?? details?.modulusLength ?? ''
+export function describeKey(key: KeyObject): string {
+  const { asymmetricKeyType } = key
+  const { namedCurve, modulusLength } = detailsOf(key)
+  const size = namedCurve ?? modulusLength ?? ''
   return `${asymmetricKeyType === 'ec' ? 'ECDSA' : asymmetricKeyType?.toUpperCase()} ${size}`.trim()
 }
 
 /** Why a key is not to be trusted, undefined if it is. */
 export function weaknessOf(key: KeyObject): string | undefined {
-  const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = key.asymmetricKeyDetails ?? {}
+  const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = detailsOf(key)
   switch (key.asymmetricKeyType) {
     case 'ed25519':
       return undefined
@@ -179,7 +186,7 @@ type Algorithm = (typeof algorithms)[number]
 
 /** The algorithm that a key signs with; the hash is as strong as the key. */
 function algorithmFor(key: KeyObject): Algorithm {
-  const { modulusLength = 0, namedCurve = '' } = key.asymmetricKeyDetails ?? {}
+  const { modulusLength = 0, namedCurve = '' } = detailsOf(key)
   const hash =
     namedCurve === 'secp521r1' || modulusLength >= 4096
       ? 'sha512'

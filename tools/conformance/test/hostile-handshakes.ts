@@ -5,7 +5,7 @@
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, request } from 'node:https'
-import type { TlsOptions as NodeTls } from 'node:tls'
+import { connect, type TlsOptions as NodeTls } from 'node:tls'
 import {
   type Certificate,
   createAuthority,
@@ -23,13 +23,18 @@ import {
   anyDnsNames,
   anyExtension,
   anyNames,
+  endlessPurpose,
   extension,
+  md5,
+  negativeKey,
   number,
   sha1,
 } from '../../../test-support/any-certificate.ts'
 
 const now = new Date()
 const key = await createKey()
+const rsaKey = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey
+const p224Key = generateKeyPairSync('ec', { namedCurve: 'secp224r1' }).privateKey
 const root = await createAuthority({ subject: 'example root' })
 const middle = await createIntermediate(root, { subject: 'example issuing' })
 const namesake = await createAuthority({ subject: 'example root' })
@@ -52,9 +57,15 @@ const leaf = (purpose: Purpose, change: Partial<AnyCertificate> = {}): Shown => 
 const leafWith = (purpose: Purpose, index: number, ...extensions: readonly Buffer[]): Shown =>
   leaf(purpose, { extensions: rights(purpose).toSpliced(index, 1, ...extensions) })
 /** A leaf of an authority under the root that is wrong in one thing. */
-const below = (purpose: Purpose, extensions: readonly Buffer[], change: Partial<AnyCertificate> = {}): Shown => {
+const below = (
+  purpose: Purpose,
+  extensions: readonly Buffer[],
+  change: Partial<AnyCertificate> = {},
+  ofLeaf: Partial<AnyCertificate> = {},
+): Shown => {
   const certificate = anyCertificate({ subject: 'odd', key, issuer: root, extensions, now, ...change })
-  return { chain: [...leaf(purpose, { issuer: { certificate, key } }).chain.slice(0, 1), certificate] }
+  const issuer = { certificate, key: change.key ?? key }
+  return { chain: [...leaf(purpose, { issuer, ...ofLeaf }).chain.slice(0, 1), certificate] }
 }
 const authorityRights = (): readonly Buffer[] => [extension.authority({}), extension.keyUsages(['certSign'])]
 export const pair = ({ chain, key: own = key }: Shown) => ({
@@ -91,6 +102,31 @@ export function belowInfinity() {
   })
   return { ...own, cert: `${own.cert}${new X509Certificate(anyCertificateDer({ ...issuer, keyDer }))}` }
 }
+
+/** A stranger's chain that names our root. Signatures with SHA-1 are not even checked, so the negative key is looked at. */
+export const belowNegativeKey = () =>
+  pair(
+    below('client', authorityRights(), { keyDer: negativeKey, issuer: namesake, algorithm: sha1 }, { algorithm: sha1 }),
+  )
+
+const endless = (subject: string): string => {
+  const extensions = [...authorityRights(), endlessPurpose]
+  return String(new X509Certificate(anyCertificateDer({ subject, key, issuer: { key }, extensions, now })))
+}
+const ofRoot = pair({ chain: leaf('server', { issuer: root }).chain.slice(0, 1) })
+/** Node 20 crashes when it describes a certificate with a purpose of 3,000 bytes. */
+export const withEndlessPurpose = {
+  stranger: { ...ofRoot, cert: endless('stranger') },
+  /** A good certificate, followed by one that only has the name of its issuer. */
+  issuer: { ...ofRoot, cert: ofRoot.cert + endless('example root') },
+}
+
+/** TLS 1.3 has no signature for this key, so it cannot even be shown there. */
+export const withP224 = (side: Purpose): NodeTls => ({
+  ...pair(leaf(side, { key: p224Key })),
+  maxVersion: 'TLSv1.2',
+  ecdhCurve: 'P-256:P-224',
+})
 
 /** For both sides: what is shown, the reason in the log of a listener, and what a client says. */
 export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: Purpose) => Shown][] = [
@@ -180,6 +216,18 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     (side) => leaf(side, { key: generateKeyPairSync('rsa', { modulusLength: 2048, publicExponent: 3 }).privateKey }),
   ],
   ['signed with SHA-1', /weak|ca md/i, /broken|too weak/i, (side) => leaf(side, { algorithm: sha1 })],
+  [
+    'signed with MD5',
+    'client certificate with a weak signature',
+    /broken|too weak/i,
+    (side) => below(side, authorityRights(), { key: rsaKey }, { algorithm: md5 }),
+  ],
+  [
+    'of an authority with a P-224 key',
+    'client certificate with a weak key',
+    /secp224r1/,
+    (side) => below(side, authorityRights(), { key: p224Key }),
+  ],
   ['revoked', 'revoked client certificate', /was revoked/, (side) => leaf(side, { serial: number(13) })],
   [
     'of an authority without a revocation list',
@@ -215,6 +263,7 @@ export const oldProtocols: readonly [string, string, NodeTls][] = [
     'only ciphers that are not safe',
     { maxVersion: 'TLSv1.2', ciphers: 'AES128-SHA@SECLEVEL=0' },
   ],
+  ['HTTP/2 alone', 'only protocols other than HTTP/1.1', { ALPNProtocols: ['h2'] }],
 ]
 
 /** Takes keys that a decent program refuses to load. */
@@ -233,10 +282,21 @@ export async function knock(url: string, tls: NodeTls): Promise<string> {
   }
 }
 
+/** Asks a listener for a second handshake on one connection: the code of the error, or `done`. */
+export async function renegotiate(url: string): Promise<unknown> {
+  const port = Number(new URL(url).port)
+  const socket = connect({ host: '127.0.0.1', port, ...ours.peer, ca: trusted.ca, maxVersion: 'TLSv1.2' }).resume()
+  await once(socket, 'secureConnect')
+  return await new Promise((resolve) => {
+    socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code))
+    socket.renegotiate({}, (error) => resolve(error ?? 'done'))
+  }).finally(() => socket.destroy())
+}
+
 /** A server with any certificate, which counts what it is asked. It stops with the test. */
-export async function startHostile(tls: { readonly cert: string; readonly key: string }) {
+export async function startHostile(tls: NodeTls) {
   let requests = 0
-  const server = createServer({ ...careless, ...tls, ALPNProtocols: ['h2', 'http/1.1'] }, (_, answer) =>
+  const server = createServer({ ...careless, ALPNProtocols: ['h2', 'http/1.1'], ...tls }, (_, answer) =>
     answer.writeHead(503).end(),
   ).listen(0, '127.0.0.1')
   // Whatever a client has sent counts, also if it is no HTTP/1.1.
@@ -245,5 +305,5 @@ export async function startHostile(tls: { readonly cert: string; readonly key: s
   await once(server, 'listening')
   const address = server.address()
   const port = typeof address === 'object' && address !== null ? address.port : 0
-  return { url: `https://127.0.0.1:${port}`, requests: () => requests }
+  return { url: `https://127.0.0.1:${port}`, requests: () => requests, server }
 }
