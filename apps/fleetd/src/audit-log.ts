@@ -1,10 +1,26 @@
-/** Who changed what through the API, and who was refused: one JSON object a line, in a file that can be rotated at any time. */
-import { appendFileSync } from 'node:fs'
+/** Who changed what through the API, and who was refused: one JSON object a line, in files of limited size. */
+import { appendFileSync, existsSync, lstatSync, renameSync } from 'node:fs'
 import { type AuditEntry, isRefusal } from '@cluster/fleet'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
-/** Of one user, or of all strangers together. Whoever is refused could else fill the disk. */
+/** Of one user, or of all strangers together. Whoever is refused could else push all other lines out. */
 const refusalsPerMinuteMax = 60
+/** A rule may repeat the name of a unit, as it was sent. */
+const ruleLengthMax = 300
+
+/** A full file becomes `NAME.1`, that one `NAME.2`, and so on. The last one is dropped. */
+const sizeBytesMax = 10 * 2 ** 20
+const olderFilesMax = 9
+
+/** Links, pipes and devices belong to whoever has put them there. */
+function rotateIfFull(path: string, comingBytes: number): void {
+  const file = lstatSync(path, { throwIfNoEntry: false })
+  if (file?.isFile() !== true || file.size + comingBytes <= sizeBytesMax) return
+  for (let age = olderFilesMax; age > 0; age--) {
+    const younger = age === 1 ? path : `${path}.${age - 1}`
+    if (existsSync(younger)) renameSync(younger, `${path}.${age}`)
+  }
+}
 
 /** Trouble with the file is said once, until it is over. Requests are answered all the same. */
 export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: Logger): (entry: AuditEntry) => void {
@@ -16,6 +32,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
   const write = (fields: object): void => {
     const line = JSON.stringify({ time: new Date(clock.nowMs()).toISOString(), ...fields })
     try {
+      rotateIfFull(path, Buffer.byteLength(line) + 1)
       appendFileSync(path, `${line}\n`, { mode: 0o600 })
       isFailing = false
     } catch (error) {
@@ -35,7 +52,13 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
     const { user, status } = entry
     if (!isRefusal(status)) return write(entry)
     const count = countRefusal(user)
-    if (count <= refusalsPerMinuteMax) write({ ...entry, path: excerpt(entry.path) })
+    if (count <= refusalsPerMinuteMax)
+      write({
+        ...entry,
+        method: excerpt(entry.method),
+        path: excerpt(entry.path),
+        rule: entry.rule.slice(0, ruleLengthMax),
+      })
     else if (count === refusalsPerMinuteMax + 1) write({ user, status, leftOut: 'all further refusals of this minute' })
   }
 }

@@ -161,7 +161,7 @@ const options = {
     max: 3650 * 24 * 3_600_000,
   }),
   auditLog: pathOption({
-    help: 'write changes through the API, and refused requests, to this file: one JSON object a line',
+    help: 'write changes through the API, and refused requests, to this file: one JSON object a line, at most 100 MiB with its older parts',
     default: '',
   }),
   hostWhitelist: listOption({
