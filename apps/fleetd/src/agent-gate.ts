@@ -1,5 +1,6 @@
-/** Holds clients of `store_listen` that show an agent's certificate to `agentRights`, and has their refusals written down. */
-import { decideForAgent } from '@cluster/auth'
+/** Holds clients of `store_listen` that show an agent's certificate to `agentRights` and their room, and has their refusals written down. */
+import { createAgentRoom, decideForAgent } from '@cluster/auth'
+import { systemClock } from '@cluster/daemon'
 import { type AuditEntry, createKeyspace } from '@cluster/fleet'
 import type { Gate } from '@cluster/kv-server'
 import { byteStringOf, textOf } from '@cluster/prelude'
@@ -8,6 +9,7 @@ import { overlayPrefix } from './config.ts'
 
 export function createAgentGate(prefix: string, audit: ((entry: AuditEntry) => void) | undefined): Gate {
   const fleet = byteStringOf(createKeyspace(prefix).prefix)
+  const room = createAgentRoom()
   return ({ peer, method }) => {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
     const { role, addresses = [] } = peer.certificate
@@ -18,7 +20,8 @@ export function createAgentGate(prefix: string, audit: ((entry: AuditEntry) => v
     }
     return (request, valueAt) => {
       const facts = { machine: byteStringOf(role.holder), fleet, overlay: overlayPrefix, valueAt, isOwnLease }
-      const { kind, rule } = decideForAgent(request, facts)
+      const right = decideForAgent(request, facts)
+      const { kind, rule } = right.kind === 'allow' ? room(request, facts, systemClock.monotonicMs()) : right
       if (kind === 'allow') return undefined
       const path = textOf(request.kind === 'route' ? request.path : `/v2/keys${request.key}`)
       audit?.({ user: `fleetd on ${role.holder}`, address: peer.address, method, path, status: 401, rule })

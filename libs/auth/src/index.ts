@@ -4,6 +4,7 @@
  * what a machine may do in the store.
  * @packageDocumentation
  */
+export { createAgentRoom } from './agent-room.ts'
 export { type Credentials, parseAuthorization } from './credentials.ts'
 export { type Decision, decide, type Principal, type Rules } from './decide.ts'
 export { type EtcdV2Access, etcdV2Rules, principalOf } from './etcd-v2.ts'

@@ -63,6 +63,8 @@ const ttlSecondsMax = 300
 const claimSecondsMax = 3600
 /** In bytes. The longest answer with lines of a log fits. */
 const valueLengthMax = 1024 * 1024
+/** Also of reads: one with `quorum=true` goes into the log of the store. */
+const keyLengthMax = 1024
 
 const always = (): boolean => true
 const endsWithin = ({ ttlSeconds = 0 }: StorePut, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
@@ -131,6 +133,8 @@ export function decideForAgent(request: StoreRequest, facts: AgentFacts): Decisi
   if (request.kind === 'directory') return { kind: 'deny', rule: 'an agent may not change directories' }
   if (request.kind === 'put' && request.value.length > valueLengthMax)
     return { kind: 'deny', rule: `an agent may put at most ${valueLengthMax} bytes` }
+  if (request.key.length > keyLengthMax)
+    return { kind: 'deny', rule: `an agent may use keys of at most ${keyLengthMax} bytes` }
   const parts = request.key.split('/')
   for (const right of agentRights) {
     const name = right[request.kind] === undefined ? undefined : nameIn(parts, right.key, facts)

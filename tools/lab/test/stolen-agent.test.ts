@@ -170,6 +170,10 @@ it('it cannot write large values, or a field twice to have the harmless one chec
   expect(await statusOf('PUT', 'FLEET/states/x/ID?ttl=5', 'ttl=9999')).toBe(401)
 })
 
+it('it cannot use long keys', async () => {
+  expect(await statusOf('GET', `FLEET/${'x'.repeat(1024)}?quorum=true`)).toBe(401)
+})
+
 it('a watch of the registry tells nothing about the keys beside it', async () => {
   const { node } = JSON.parse((await owner('PUT', 'FLEET-passwords/x', 'value=canary')).body)
   await owner('PUT', 'FLEET/states/z/OTHER', 'ttl=1')
@@ -243,6 +247,12 @@ it('a password opens the keys of its user, and only while auth is enabled', asyn
   expect(await statusOf('PUT', '/app/a')).toBe(401)
   expect(await statusOf('PUT', 'FLEET/job/*/target', '', { auth: 'app:word' })).toBe(401)
   await owner('DELETE', '/v2/auth/enable', '', { auth: 'root:top' })
+})
+
+it('it cannot fill the log of the store, not even with writes that fail', async () => {
+  const fail = () => thief('PUT', 'FLEET/cordon/ID', `value=x&prevValue=${'x'.repeat(8 * 2 ** 20)}`)
+  for (let count = 0; count < 8; count++) expect((await fail()).status).toBe(404)
+  expect(await fail()).toEqual({ status: 401, body: expect.stringContaining('may take 64 MiB of the store') })
 })
 
 it('an agent becomes a member only by a token that was made for that', async () => {
