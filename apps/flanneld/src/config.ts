@@ -14,6 +14,7 @@ export type StoreConfig = {
     readonly keyFile: string | undefined
     readonly certFile: string | undefined
     readonly caFile: string | undefined
+    readonly crlFile: string | undefined
   }
   readonly username: string | undefined
   readonly password: Secret
@@ -205,6 +206,7 @@ export function storeConfigOf(settings: Settings): Result<StoreConfig, ConfigFau
       keyFile: unlessEmpty(values.etcdKeyfile),
       certFile: unlessEmpty(values.etcdCertfile),
       caFile: unlessEmpty(values.etcdCafile),
+      crlFile: unlessEmpty(values.etcdCrlfile),
     },
     username,
     password,

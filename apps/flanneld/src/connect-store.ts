@@ -1,7 +1,7 @@
 /** From a configuration to the store: TLS files, password, endpoints. */
 import { readFile } from 'node:fs/promises'
 import { systemClock, systemRandom } from '@cluster/daemon'
-import { followTlsFiles } from '@cluster/http'
+import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import { type ApiMemory, connectEtcd, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
 import type { StoreConfig } from './config.ts'
@@ -13,7 +13,8 @@ import { FlanneldError } from './errors.ts'
  * @throws FlanneldError `flanneld/password-file`
  */
 export async function connectStore(config: StoreConfig, log: Logger, memory?: ApiMemory): Promise<EtcdStore> {
-  const [tls, password] = await Promise.all([followTlsFiles(config.tls), passwordOf(config)])
+  const files = { ...config.tls, crlFile: config.tls.crlFile ?? machineCrlFile(config.tls.caFile) }
+  const [tls, password] = await Promise.all([followTlsFiles(files), passwordOf(config)])
   const { endpoints, username } = config
   return connectEtcd({ endpoints, memory, username, password, tls, clock: systemClock, random: systemRandom, log })
 }

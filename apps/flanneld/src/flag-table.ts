@@ -42,6 +42,7 @@ export const storeFlags = {
   etcdKeyfile: text('', 'key of the client certificate'),
   etcdCertfile: text('', 'client certificate'),
   etcdCafile: text('', 'certificate of the authority that signed the certificate of the store'),
+  etcdCrlfile: text('', 'revocation list of that authority'),
   etcdUsername: text('', 'user of the store'),
   etcdPassword: secretOption({
     help: 'password of that user. Every user of this machine can read command lines, so use FLANNELD_ETCD_PASSWORD or --etcd-password-file instead',

@@ -42,6 +42,7 @@ const accepted = (flag: Flag): Flag => ({ ...flag, hidden: true })
 const globalFlags: Flags = {
   'ca-file': text('FILE', 'Trust a server certified by this authority'),
   'cert-file': text('FILE', 'Client certificate'),
+  'crl-file': text('FILE', 'Refuse servers on this revocation list of --ca-file'),
   debug: accepted(toggle('Has no effect')),
   driver: text('API|etcd', 'Ask fleetd (API), or its store at --endpoint (etcd)', 'API'),
   endpoint: text('URL', 'Address of fleetd; or set FLEETCTL_ENDPOINT', 'unix:///var/run/fleet.sock'),
@@ -760,8 +761,8 @@ const commands: readonly Command<Context>[] = [
     flags: {
       ...clusterFiles,
       minutes: count('How long the token is good', 60),
-      store: toggle('The other machine keeps the store, too'),
       replace: text('ID', 'Only for one machine, which takes this ID of a revoked or expired one'),
+      store: toggle('The other machine keeps the store, too'),
     },
     words: ['create'],
     load: async () => (await import('./commands/token.ts')).run,

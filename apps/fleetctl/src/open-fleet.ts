@@ -1,6 +1,7 @@
 /** From global flags to a client of the daemon. Source: docs/rules/fleet.md §10.1. */
 import type { FlagValues } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
+import type { TlsOptions } from '@cluster/http'
 import type { Context } from './context.ts'
 import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'
@@ -84,11 +85,14 @@ function checkSettings(settings: FlagValues): void {
     throw new SettingsError('fleetctl/invalid-settings', `unrecognized driver "${driver}"`)
 }
 
-type Tls = { readonly ca?: string; readonly cert?: string; readonly key?: string }
+const pathIn = (settings: FlagValues, ...flags: readonly string[]): string | undefined =>
+  flags.map((flag) => settings.text(flag)).find((value) => value !== '')
 
 /** The text of the file that one of these flags names. */
-async function readSetting(settings: FlagValues, ...flags: readonly string[]): Promise<string | undefined> {
-  const path = flags.map((flag) => settings.text(flag)).find((value) => value !== '')
+const readSetting = (settings: FlagValues, ...flags: readonly string[]): Promise<string | undefined> =>
+  readPath(pathIn(settings, ...flags))
+
+async function readPath(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined
   const { readFile } = await import('node:fs/promises')
   try {
@@ -101,15 +105,20 @@ async function readSetting(settings: FlagValues, ...flags: readonly string[]): P
 }
 
 /** What the flags name, as texts. @throws SettingsError for files that cannot be read */
-export async function readTls(settings: FlagValues): Promise<Tls | undefined> {
-  const [ca, cert, key] = [
-    await readSetting(settings, 'ca-file', 'etcd-cafile'),
+export async function readTls(settings: FlagValues): Promise<TlsOptions | undefined> {
+  const [caFile, crlFile] = [pathIn(settings, 'ca-file', 'etcd-cafile'), pathIn(settings, 'crl-file')]
+  if (caFile === undefined && crlFile !== undefined)
+    throw new SettingsError('fleetctl/invalid-settings', '--crl-file needs --ca-file')
+  const [ca, crl, cert, key] = [
+    await readPath(caFile),
+    await readPath(crlFile ?? (caFile && (await import('@cluster/http')).machineCrlFile(caFile))),
     await readSetting(settings, 'cert-file', 'etcd-certfile'),
     await readSetting(settings, 'key-file', 'etcd-keyfile'),
   ]
   if (ca === undefined && cert === undefined && key === undefined) return undefined
   return {
     ...(ca === undefined ? {} : { ca }),
+    ...(crl === undefined ? {} : { crl }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
   }

@@ -26,6 +26,7 @@ import {
   HttpError,
   inheritedSockets,
   type ListenAddress,
+  machineCrlFile,
   parseListenAddress,
   renderListenAddress,
   serve,
@@ -374,7 +375,9 @@ async function openKv(
     caFile: unlessEmpty(config.etcdCafile),
     // A member of the store that was shut out must not go on to tell this machine what to run.
     crlFile:
-      config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined,
+      unlessEmpty(config.etcdCrlfile) ??
+      machineCrlFile(config.etcdCafile) ??
+      (config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined),
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` has the members of the minute in which this machine joined. All of them may be replaced.

@@ -41,6 +41,7 @@ const options = {
     help: 'certificate of the authority that signed the certificate of the store',
     default: '',
   }),
+  etcdCrlfile: pathOption({ help: 'revocation list of that authority', default: '' }),
   storeDir: pathOption({
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
     default: '',

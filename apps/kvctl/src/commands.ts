@@ -24,6 +24,7 @@ export const globalFlags: readonly Flag[] = [
   text(['cert-file'], 'FILE', 'Client certificate'),
   text(['key-file'], 'FILE', 'Private key for --cert-file'),
   text(['ca-file'], 'FILE', 'Trust servers certified by this authority'),
+  text(['crl-file'], 'FILE', 'Refuse servers on this revocation list'),
   text(['username', 'u'], 'NAME[:PASSWORD]', 'Log in; asks for the password if it is missing'),
   {
     kind: 'duration',
@@ -346,6 +347,7 @@ export const commands: readonly Command[] = [
       toggle(['without-missing'], 'With --finish: machines that are missing are lost, and their units move'),
       text(['to-username'], 'NAME[:PASSWORD]', 'User of the new store, if it is another one'),
       text(['to-ca-file'], 'FILE', 'Trust the new store if this authority certified it'),
+      text(['to-crl-file'], 'FILE', 'Revocation list of that authority'),
       text(['to-cert-file'], 'FILE', 'Client certificate for the new store'),
       text(['to-key-file'], 'FILE', 'Private key for --to-cert-file'),
       { ...text(['fleet-prefix'], 'KEY', 'Where fleet keeps its keys'), default: '/_coreos.com/fleet' },

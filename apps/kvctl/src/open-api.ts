@@ -1,7 +1,7 @@
 /** From the global flags to a client: endpoints, TLS, credentials, who the members are. */
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
-import { readTlsFiles, type TlsOptions } from '@cluster/http'
+import { machineCrlFile, readTlsFiles, type TlsOptions } from '@cluster/http'
 import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
@@ -83,8 +83,10 @@ async function discover({ resolveService }: Context, domain: string): Promise<re
 export async function tlsOf({ globals, io }: Context): Promise<TlsOptions> {
   const setting = (flag: string, variable: string): string | undefined =>
     settingOf(globals, io.env, flag, variable) || undefined
+  const caFile = setting('ca-file', 'ETCDCTL_CA_FILE')
   const files = {
-    caFile: setting('ca-file', 'ETCDCTL_CA_FILE'),
+    caFile,
+    crlFile: setting('crl-file', 'ETCDCTL_CRL_FILE') ?? machineCrlFile(caFile),
     certFile: setting('cert-file', 'ETCDCTL_CERT_FILE'),
     keyFile: setting('key-file', 'ETCDCTL_KEY_FILE'),
   }

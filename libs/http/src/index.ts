@@ -49,7 +49,7 @@ export {
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'
-export { followTlsFiles, readTlsFiles, type TlsFiles, type TlsOptions, tlsWarnings } from './tls.ts'
+export { followTlsFiles, machineCrlFile, readTlsFiles, type TlsFiles, type TlsOptions, tlsWarnings } from './tls.ts'
 export { throughWebProxy } from './web-proxy.ts'
 
 // For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.

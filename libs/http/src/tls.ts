@@ -1,8 +1,9 @@
 /** Keys and certificates from files, checked before they are used: what is wrong is said with the file's name. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
+import { basename, dirname, join } from 'node:path'
 import { HttpError } from './errors.ts'
 
 /** PEM texts. `key` and `cert` belong together; `ca` replaces the system's authorities. Plain data: threads can share it. */
@@ -43,12 +44,27 @@ export const readTlsFiles = async (files: TlsFiles): Promise<TlsOptions> => load
 /** The same for daemons: listeners and clients with these options use what the files hold later. Errors as `readTlsFiles`. */
 export const followTlsFiles = async (files: TlsFiles): Promise<TlsOptions> => ({ ...loadTlsFiles(files), files })
 
+/**
+ * For clients that were given no revocation list: the one beside `ca.crt` in the folder of a cluster's machine, which fleetd
+ * keeps current. Not one that lies beside other authorities: that may be left over, and has expired after a week.
+ */
+export function machineCrlFile(caFile: string | undefined): string | undefined {
+  if (caFile === undefined || basename(caFile) !== 'ca.crt') return undefined
+  const beside = (name: string): string => join(dirname(caFile), name)
+  return existsSync(beside('machine.crt')) && existsSync(beside('ca.crl')) ? beside('ca.crl') : undefined
+}
+
 /** All files at one moment, so that they belong together. Errors as `readTlsFiles`. */
 export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): TlsOptions {
   if ((keyFile === undefined) !== (certFile === undefined)) {
     const given = keyFile ?? certFile
     throw new HttpError('http/tls-file', `${given} is not enough: TLS needs both a key and a certificate`, {
       hint: keyFile === undefined ? 'also set the key file' : 'also set the certificate file',
+    })
+  }
+  if (crlFile !== undefined && caFile === undefined) {
+    throw new HttpError('http/tls-file', `the revocation list ${crlFile} cannot be checked without its authority`, {
+      hint: 'also set the file with the certificate of the authority',
     })
   }
   const ca = caFile === undefined ? undefined : readPem(caFile)

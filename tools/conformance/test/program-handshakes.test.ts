@@ -1,5 +1,5 @@
 /** The table of handshakes.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
@@ -11,8 +11,11 @@ import {
   pair,
   refusedByAll,
   refusedByClients,
+  renegotiate,
   startHostile,
   trusted,
+  withEndlessPurpose,
+  withP224,
 } from './hostile-handshakes.ts'
 import { openPrograms, type Program } from './programs.ts'
 
@@ -72,6 +75,7 @@ describe('listeners', () => {
     const { port, program } = doors.get(name) ?? expect.unreachable()
     const certificates = [
       ['none', 'no client certificate', {}] as const,
+      ['P-224', 'WRONG_CURVE', withP224('client')] as const,
       ...refusedByAll.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
     ]
     const protocols = oldProtocols.map(([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const)
@@ -83,13 +87,14 @@ describe('listeners', () => {
     }
     await expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow()
     await expect.poll(log).toContain('plain HTTP where https is spoken')
+    expect(await renegotiate(urlOf(port))).toBe('ERR_SSL_NO_RENEGOTIATION')
     expect(await knock(urlOf(port), ours.peer)).not.toBe('refused')
   })
 })
 
 describe('clients', () => {
-  const withoutLists = refusedByClients.filter(([what]) => !/revo[kc]/.test(what))
-  const storeFiles = '--etcd-cafile=ca.crt --etcd-certfile=own.crt --etcd-keyfile=own.key'
+  const storeFiles = '--etcd-cafile=ca.crt --etcd-crlfile=ca.crl --etcd-certfile=own.crt --etcd-keyfile=own.key'
+  const files = '--ca-file=ca.crt --crl-file=ca.crl'
   const member = async (urls: readonly string[]): Promise<string> => {
     const [client, peer] = [urlOf(await freePort()), urlOf(await freePort())]
     return `${kvd(`n${urls.length}`, client, peer)} --initial-cluster=${[...urls, peer].map((url, at) => `n${at}=${url}`)}`
@@ -97,21 +102,17 @@ describe('clients', () => {
   const agent = `${fleetd('agent')} --listen=unix://${programs.folder}/agent.sock ${storeFiles}`
 
   // Each gets all servers at once, and one with a good certificate that is too busy: so it tries them all.
-  it.each<[string, typeof refusedByClients, (urls: readonly string[]) => string | Promise<string>]>([
-    ['fleetd', withoutLists, (urls) => `${agent} --etcd-request-timeout=30 --etcd-servers=${urls}`],
-    ['flanneld', withoutLists, (urls) => `flanneld status --iface=lo ${storeFiles} --etcd-endpoints=${urls}`],
-    [
-      'kvctl',
-      withoutLists,
-      (urls) => `kvctl --total-timeout=200s --timeout=60s --ca-file=ca.crt --endpoints=${urls} ls`,
-    ],
+  it.each<[string, (urls: readonly string[]) => string | Promise<string>]>([
+    ['fleetd', (urls) => `${agent} --etcd-request-timeout=30 --etcd-servers=${urls}`],
+    ['flanneld', (urls) => `flanneld status --iface=lo ${storeFiles} --etcd-endpoints=${urls}`],
+    ['kvctl', (urls) => `kvctl --total-timeout=200s --timeout=60s ${files} --endpoints=${urls} ls`],
     [
       'fleetctl at the store',
-      withoutLists,
-      (urls) => `fleetctl --driver=etcd --request-timeout=200 --ca-file=ca.crt --endpoint=${urls} list-units`,
+      (urls) => `fleetctl --driver=etcd --request-timeout=200 ${files} --endpoint=${urls} list-units`,
     ],
-    ['kvd as a member', refusedByClients, member],
-  ])('%s sends nothing to a server with a bad certificate, and says why', async (_, table, lineFor) => {
+    ['kvd as a member', member],
+  ])('%s sends nothing to a server with a bad certificate, and says why', async (_, lineFor) => {
+    const table = refusedByClients
     const shown = [...table.map(([, , make]) => pair(make())), ours.server]
     const servers = await Promise.all(shown.map(startHostile))
     const line = await lineFor(servers.map(({ url }) => url))
@@ -130,14 +131,36 @@ describe('clients', () => {
     expect(servers.slice(0, -1).map(({ requests }) => requests())).toEqual(table.map(() => 0))
   })
 
-  it.each(withoutLists)('fleetctl refuses an API with a certificate %s', async (_, reason, make) => {
+  it.each(refusedByClients)('fleetctl refuses an API with a certificate %s', async (_, reason, make) => {
     const { url, requests } = await startHostile(pair(make()))
-    const { ended, said } = programs.start(`fleetctl --ca-file=ca.crt --endpoint=${url} list-units`)
+    const { ended, said } = programs.start(`fleetctl ${files} --endpoint=${url} list-units`)
     expect([await ended, said(), requests()]).toEqual([1, expect.stringMatching(reason), 0])
   })
 
+  it.each([
+    (url: string) => `fleetctl --ca-file=machine/ca.crt --endpoint=${url} list-units`,
+    (url: string) => `fleetctl --ca-file=machine/ca.crt doctor tls ${url}`,
+    (url: string) => `kvctl --total-timeout=200s --timeout=60s --ca-file=machine/ca.crt --endpoints=${url} ls`,
+  ])('the list in the folder of a machine is used without a word (%#)', async (lineFor) => {
+    const folder = join(programs.folder, 'machine')
+    mkdirSync(folder, { recursive: true })
+    const texts = { 'ca.crt': trusted.ca, 'ca.crl': trusted.crl, 'machine.crt': ours.peer.cert }
+    for (const [name, text] of Object.entries(texts)) writeFileSync(join(folder, name), text)
+    const [, reason, make] = refusedByClients.find(([what]) => what === 'revoked') ?? expect.unreachable()
+    const { url, requests } = await startHostile(pair(make()))
+    const { ended, said } = programs.start(lineFor(url))
+    expect([(await ended) === 0, said(), requests()]).toEqual([false, expect.stringMatching(reason), 0])
+  })
+
+  it('a machine that joins survives a certificate at which Node would crash', async () => {
+    const { url } = await startHostile(withEndlessPurpose.stranger)
+    const input = `${url}#${'0'.repeat(64)}.1.${'A'.repeat(43)}`
+    const { ended } = programs.start(`fleetctl cluster join --config=new.conf --dir=new ${machine}`, { input })
+    expect(await ended).toBe(1)
+  })
+
   it('a machine that joins keeps its token from whoever only shows the right authority', async () => {
-    const [, reason, make] = withoutLists.find(([what]) => what === 'for another address') ?? expect.unreachable()
+    const [, reason, make] = refusedByClients.find(([what]) => what === 'for another address') ?? expect.unreachable()
     const { cert, key } = pair(make())
     const { url, requests } = await startHostile({ cert: cert + trusted.ca, key })
     const token = `${url}#${readCertificate(trusted.ca).fingerprint}.1.${'A'.repeat(43)}`

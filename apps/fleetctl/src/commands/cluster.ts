@@ -114,7 +114,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     context.io.stdout.write('This machine has a new certificate. Its configuration stays as it is.\n')
     return exitCodes.done
   }
-  const tls = { ca: joined.authorities, cert: joined.certificate, key: keyText }
+  const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.number('port'))
   const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
   await conf.set({

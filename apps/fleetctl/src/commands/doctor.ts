@@ -1,7 +1,15 @@
 /** `fleetctl doctor`: what is wrong with this machine; `doctor tls HOST`: with a connection, from both sides. Ours. */
 import { exitCodes, type Invocation, outputForm, printJson } from '@cluster/cli'
 import { createHttpClient, fetchServerCertificates, HttpError, hostOf, type TlsOptions } from '@cluster/http'
-import { type Certificate, check, type Purpose, readCertificate, readCertificates, renderName } from '@cluster/pki'
+import {
+  type Certificate,
+  check,
+  type Purpose,
+  readCertificate,
+  readCertificates,
+  readRevocationLists,
+  renderName,
+} from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { checkComputer } from '../machines/check-computer.ts'
@@ -91,12 +99,13 @@ function judge(
   about: Purpose,
   certificate: Certificate,
   intermediates: readonly Certificate[],
-  { ca }: TlsOptions,
+  { ca, crl }: TlsOptions,
   name?: string,
 ): readonly Finding[] {
   const authorities = ca === undefined ? [] : readCertificates(ca)
+  const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
   return (
-    check(certificate, { authorities, intermediates, purpose: about, name })
+    check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
       // Without an authority of its own, fleetctl believes those of Node: the connection shows it.
       .filter(({ kind }) => ca !== undefined || kind !== 'unknown-authority')
       .map(({ severity, message, hint }) => ({

@@ -10,7 +10,7 @@ import {
   type FleetClient,
   type FleetTransport,
 } from '@cluster/fleet-api'
-import { type Handler, type HttpBody, readText } from '@cluster/http'
+import { type Handler, type HttpBody, readText, type TlsOptions } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { type Clock, isClusterError } from '@cluster/prelude'
@@ -21,7 +21,7 @@ export type StorePlace = {
   readonly endpoints: readonly string[]
   /** Of a tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
-  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined
+  readonly tls?: TlsOptions | undefined
 }
 
 /** Nothing is sent yet. @throws KvClientError `kv-client/invalid-endpoint` */
