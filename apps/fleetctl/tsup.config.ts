@@ -7,6 +7,7 @@ const rarelyNeeded = [
   'connect',
   'files/glob-files',
   'files/lint-files',
+  'files/machine-crl',
   'files/quadlet-files',
   'machines/forward',
   'machines/own-units',

@@ -111,7 +111,7 @@ export async function readTls(settings: FlagValues): Promise<TlsOptions | undefi
     throw new SettingsError('fleetctl/invalid-settings', '--crl-file needs --ca-file')
   const [ca, crl, cert, key] = [
     await readPath(caFile),
-    await readPath(crlFile ?? (caFile && (await import('@cluster/http')).machineCrlFile(caFile))),
+    await readPath(crlFile ?? (caFile && (await import('./files/machine-crl.ts')).machineCrlFile(caFile))),
     await readSetting(settings, 'cert-file', 'etcd-certfile'),
     await readSetting(settings, 'key-file', 'etcd-keyfile'),
   ]
