@@ -42,6 +42,7 @@ const accepted = (flag: Flag): Flag => ({ ...flag, hidden: true })
 const globalFlags: Flags = {
   'ca-file': text('FILE', 'Trust a server certified by this authority'),
   'cert-file': text('FILE', 'Client certificate'),
+  'crl-file': text('FILE', 'Refuse servers on this revocation list of --ca-file'),
   debug: accepted(toggle('Has no effect')),
   driver: text('API|etcd', 'Ask fleetd (API), or its store at --endpoint (etcd)', 'API'),
   endpoint: text('URL', 'Address of fleetd; or set FLEETCTL_ENDPOINT', 'unix:///var/run/fleet.sock'),
@@ -753,7 +754,7 @@ const commands: readonly Command<Context>[] = [
     ...access,
     name: 'token',
     summary: 'Print a line that lets another machine join the cluster',
-    usage: 'token create [--store] [--minutes N]',
+    usage: 'token create [--store] [--minutes N] [--replace ID]',
     description:
       'Paste the line on the other machine, as root. It is good for several machines, until its time is over.\n' +
       'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
@@ -761,6 +762,7 @@ const commands: readonly Command<Context>[] = [
     flags: {
       ...clusterFiles,
       minutes: count('How long the token is good', 60),
+      replace: text('ID', 'Only for one machine, which takes this ID of a revoked or expired one'),
       store: toggle('The other machine keeps the store, too'),
     },
     words: ['create'],

@@ -41,6 +41,7 @@ const options = {
     help: 'certificate of the authority that signed the certificate of the store',
     default: '',
   }),
+  etcdCrlfile: pathOption({ help: 'revocation list of that authority', default: '' }),
   storeDir: pathOption({
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
     default: '',
@@ -161,7 +162,7 @@ const options = {
     max: 3650 * 24 * 3_600_000,
   }),
   auditLog: pathOption({
-    help: 'write changes through the API, and refused requests, to this file: one JSON object a line',
+    help: 'write changes through the API, and refused requests, to this file: one JSON object a line, at most 100 MiB with its older parts',
     default: '',
   }),
   hostWhitelist: listOption({

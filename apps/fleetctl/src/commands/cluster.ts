@@ -82,7 +82,8 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
     if (!isClusterError(error, 'pki/exists')) throw error
     return openClusterAuthority(folders.authority)
   })
-  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member'))
+  const place = await authority.placeOf(machine)
+  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member', place))
   const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: briefMs })
   const revoked = joinPem(await authority.revocationLists())
   await writeCertificates(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })
@@ -143,7 +144,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     context.io.stdout.write('This machine has a new certificate. Its configuration stays as it is.\n')
     return exitCodes.done
   }
-  const tls = { ca: joined.authorities, cert: joined.certificate, key: keyText }
+  const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.number('port'))
   const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
   await conf.set({
