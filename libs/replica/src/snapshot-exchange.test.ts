@@ -1,5 +1,7 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
+import { encodeSnapshotHead } from './entry.ts'
+import { alone } from './founding.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import type { SnapshotFiles } from './snapshotter.ts'
 import type { SnapshotPart } from './threads/snapshot-records.ts'
@@ -54,3 +56,44 @@ it('sends no half snapshot as a whole one when a newer one cannot be made', asyn
   await exchange.close()
   expect(sent()).toEqual([[0, false]])
 })
+
+it.each(['write', 'commit'])(
+  'begins again when the disk has refused a %s, once that part comes again',
+  async (refused) => {
+    const at = { index: 5, term: 1 }
+    const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: 0, configuration: alone('a1') })
+    const done: (number | string)[] = []
+    let files = 0
+    const use = async (what: string): Promise<void> => {
+      if (what === refused && files === 1) throw new Error('no space')
+    }
+    const exchange = new SnapshotExchange({
+      snapshots: {
+        create: async () => {
+          files += 1
+          return {
+            write: (part) => use(part.length === 1 ? 'write' : 'head'),
+            commit: () => use('commit'),
+            abort: () => use('abort'),
+          }
+        },
+        read: async function* () {},
+      },
+      snapshotWith: async () => at,
+      log: silentLogger,
+      sendPart: () => undefined,
+      askFor: ({ number }) => void done.push(number),
+      stored: () => void done.push('stored'),
+    })
+    for (const number of [0, 1, 1, 0, 1])
+      exchange.receive({
+        member: 'a1',
+        number,
+        ...at,
+        isLast: number === 1,
+        data: number === 0 ? head : Uint8Array.of(1),
+      })
+    await exchange.close()
+    expect(done).toEqual([1, 0, 1, 'stored'])
+  },
+)

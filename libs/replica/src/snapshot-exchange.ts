@@ -42,6 +42,8 @@ export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
   readonly #outgoing = new Map<MemberId, Outgoing>()
   #incoming: Incoming | undefined
+  /** The disk has refused what came in, and what it had of it is gone. */
+  #mustBeginAgain = false
   /** Requests and parts are worked off one after the other. */
   #working: Promise<void> = Promise.resolve()
   #isClosed = false
@@ -57,7 +59,14 @@ export class SnapshotExchange {
 
   /** A part has come. */
   receive(part: SnapshotPart): void {
-    this.#queue('the snapshot of the leader cannot be stored', () => this.#store(part))
+    this.#queue('the snapshot of the leader cannot be stored', async () => {
+      // Only when the refused part comes again, seconds later: a full disk must not be tried without a pause.
+      if (this.#mustBeginAgain && part.number > 0)
+        return this.#options.askFor({ member: part.member, number: 0, atLeast: 0 })
+      this.#mustBeginAgain = true
+      await this.#store(part)
+      this.#mustBeginAgain = false
+    })
   }
 
   async close(): Promise<void> {
