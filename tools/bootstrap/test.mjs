@@ -106,6 +106,7 @@ async function testChanged(commit = git('merge-base', 'HEAD', '@{upstream}') || 
   await ensurePackages()
   await Promise.all([checkStyle(files), checkLayers(), checkTypes()])
   const projects = packages.filter((folder) => !folder.startsWith('tools/') || files.some((f) => f.startsWith(folder)))
+  if (projects.some((folder) => folder.startsWith('tools/'))) await build()
   const more = [`--changed=${commit}`, '--passWithNoTests', ...projects.map((folder) => `--project=${folder}`)]
   await runVitest('tests that reach a changed file', allTests, { more })
   if (files.some((file) => file.endsWith('.md')))
