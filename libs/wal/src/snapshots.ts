@@ -32,7 +32,8 @@ export type OpenSnapshotsOptions = {
 const flushEveryBytes = 8 * 1024 * 1024
 
 /**
- * The snapshots of a data directory. Creates nothing until the first is written. One writer at a time for each index.
+ * The snapshots of a data directory. Creates nothing until the first is written.
+ * Each writer has a file of its own: a member may write the same snapshot that it is being sent.
  *
  * Errors of its calls: `wal/no-space`, `wal/snapshot-failed` (no such snapshot, the disk failed, or it is damaged),
  * `wal/newer-version`. None of them harms the log.
@@ -40,8 +41,10 @@ const flushEveryBytes = 8 * 1024 * 1024
 export function openSnapshots({ disk = createNodeAsyncDisk(), directory, keep = 5 }: OpenSnapshotsOptions): Snapshots {
   assert(Number.isInteger(keep) && keep >= 1, 'at least one snapshot is kept')
   const folder = snapshotDirectory(directory)
+  let writers = 0
   return {
-    create: (at) => guard(`cannot begin a snapshot in ${folder}`, () => createWriter(disk, directory, keep, at)),
+    create: (at) =>
+      guard(`cannot begin a snapshot in ${folder}`, () => createWriter(disk, directory, keep, at, ++writers)),
     read: (at, { verify = 'first' } = {}) => readParts(disk, join(folder, snapshotName(at)), verify),
     list: () => guard(`cannot list the snapshots in ${folder}`, () => listSnapshots(disk, folder)),
   }
@@ -52,6 +55,7 @@ async function createWriter(
   directory: string,
   keep: number,
   at: SnapshotPosition,
+  number: number,
 ): Promise<SnapshotWriter> {
   const folder = snapshotDirectory(directory)
   if ((await disk.stat(folder)) === undefined) {
@@ -59,7 +63,7 @@ async function createWriter(
     await disk.syncDirectory(directory)
   }
   const path = join(folder, snapshotName(at))
-  const aside = `${path}.tmp`
+  const aside = `${path}.${number}.tmp`
   if ((await disk.stat(aside)) !== undefined) await disk.unlink(aside)
   const file = await disk.open(aside, 'create')
   const header = encodeSnapshotHeader(at)

@@ -29,6 +29,16 @@ it('gives back any parts as they were written', async () => {
     { numRuns: 30 },
   )
 })
+it('two writers of the same snapshot leave each other alone', async () => {
+  const disk = createMemoryDisk(['/data'])
+  const snapshots = snapshotsOf(disk)
+  const [first, second] = [await snapshots.create(at), await snapshots.create(at)]
+  await first.write(Buffer.from('whole'))
+  await second.write(Buffer.from('half'))
+  await first.commit()
+  await second.abort()
+  expect([await read(disk), disk.list('/data/snapshots').length]).toEqual([['whole'], 1])
+})
 it('splits a part beyond 16 MiB', async () => {
   const disk = createMemoryDisk(['/data'])
   const writer = await snapshotsOf(disk).create(at)
