@@ -46,6 +46,7 @@ export async function demonstrateLocally(options: LocalDemoOptions): Promise<Loc
 function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: AbortSignal): DemoStage<LocalMachine> {
   const { machines } = cluster
   const gone = new Set<LocalMachine>()
+  let returned: LocalMachine | undefined
   const isUp = (machine: LocalMachine): boolean => !gone.has(machine)
   return {
     machines,
@@ -60,8 +61,9 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
       const asked = machines.find(isUp)
       const ids = asked === undefined ? [] : await activeOn(asked, unit)
       // For a moment after a machine has returned, the store still has what it said before its loss.
-      const hasStarted = (machine: LocalMachine): boolean => startedAtMs(machine, unit) !== undefined
-      return machines.filter((machine) => isUp(machine) && ids.includes(machineIdOf(machine)) && hasStarted(machine))
+      const isCurrent = (machine: LocalMachine): boolean =>
+        machine !== returned || startedAtMs(machine, unit) !== undefined
+      return machines.filter((machine) => isUp(machine) && ids.includes(machineIdOf(machine)) && isCurrent(machine))
     },
     nowMs: Date.now,
     becameActiveMs: async (unit, on) => startedAtMs(on, unit) ?? Date.now(),
@@ -77,6 +79,7 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
       return lostMs
     },
     bringBack: async (machine) => {
+      returned = machine
       returnMachine(cluster, machine, programs)
       const witness = machines.find(isUp) ?? machine
       await until(() => listedMachines(witness), {
