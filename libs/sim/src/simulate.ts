@@ -190,7 +190,7 @@ class Life {
     for (const server of this.#servers.values()) this.#start(server)
     let hasWritten = false
     let hasRead = false
-    let terms = 0
+    let terms: number | undefined
     for (let left = recoveryMs; left > 0; left -= 500) {
       const leader = this.#leader
       const [voter] = this.#votersOf(leader)
@@ -200,7 +200,7 @@ class Life {
       }
       this.#startMembers()
       this.#stopRemoved(leader)
-      if (left === recoveryMs / 2) terms = this.judge.terms
+      if (left <= recoveryMs / 2 && leader !== undefined) terms ??= this.judge.terms
       if (left > 1_000) {
         leader?.write(this.#nextValue++, () => {
           hasWritten = true
@@ -214,7 +214,7 @@ class Life {
     if (!hasWritten || !hasRead) {
       broken('a cluster that is whole works', `no ${hasWritten ? 'read' : 'command'} was answered in ten seconds`)
     }
-    if (this.judge.terms > terms) broken('nobody disturbs a leader that works', 'another one was elected')
+    if (this.judge.terms > (terms ?? 0)) broken('nobody disturbs a leader that works', 'another one was elected')
     const states = this.#votersOf(this.#leader).map((id) => this.#servers.get(id)?.commands.join() ?? '')
     if (new Set(states).size !== 1) broken('all voters come to the same state', `there are ${new Set(states).size}`)
   }
