@@ -16,7 +16,7 @@ import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogReading, readEntries, readLog, type SegmentReading } from './read-log.ts'
 import { findNewestSnapshot, type SnapshotFinding } from './read-snapshots.ts'
-import { recordType, sectorBytes } from './record.ts'
+import { headerBytes, recordType, sectorAfter, sectorBytes } from './record.ts'
 import { fillZeros } from './spare.ts'
 
 export type OpenLogOptions = {
@@ -315,7 +315,9 @@ function freeName(disk: Disk, path: string): string {
  * leaves bytes that can be read and are not on the disk; the kernel may think that they are.
  */
 function flushAgain(file: DiskFile, { walk }: SegmentReading): void {
-  const bytes = new Uint8Array(walk.endOffset - walk.flushOffset)
+  // With the zeros that end a write in a used file: without them, what stood there before looks like damage.
+  const endOffset = Math.min(sectorAfter(walk.endOffset) + headerBytes, walk.info?.sizeBytes ?? walk.endOffset)
+  const bytes = new Uint8Array(endOffset - walk.flushOffset)
   const count = file.read(bytes, walk.flushOffset)
   if (count !== bytes.length) throw new Error(`short read: ${count} of ${bytes.length} bytes from ${file.path}`)
   writeAll(file, bytes, walk.flushOffset)

@@ -319,6 +319,24 @@ describe('segments', () => {
     expect(found.snapshotIndex).toBe(at.index)
     expect(found.entries).toEqual(entries(at.index + 1, log.lastIndex, 1).map(textOf))
   })
+  it('that were used before end cleanly on the disk once they are opened after a flush that failed', async () => {
+    const { disk, log } = logOf(0)
+    const append = (count: number): void => {
+      log.append({ entries: entries(log.lastIndex + 1, log.lastIndex + count, 1) })
+      log.sync()
+    }
+    while (inspectLog(disk, directory).segments.at(-1)?.isRecycled !== true) {
+      append(3)
+      await putSnapshot(disk, log.lastIndex, 1)
+      log.release({ index: log.lastIndex, term: 1 }, log.lastIndex)
+    }
+    disk.onOperation = ({ kind }) => (kind === 'sync' ? { kind: 'error', code: 'EIO' } : undefined)
+    expect(() => append(3)).toThrow(code('wal/broken'))
+    disk.onOperation = () => undefined
+    log.close()
+    open(disk)
+    expect(reopen(disk.crash(nothingSurvives)).warnings).toEqual([])
+  })
   it('§6.11 keep what is asked to be kept', async () => {
     const { disk, log } = logOf(60)
     await putSnapshot(disk, 50, 1)

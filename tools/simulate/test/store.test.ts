@@ -12,6 +12,7 @@ it.each([
   [9124, 'the same, and the key is written again in the storm'],
   [8044, 'a disk refuses a part of the snapshot that its member needs'],
   [8092, 'a member writes the same snapshot that it is being sent'],
+  [13976, 'a flush fails at the end of a used segment, and the member starts again'],
   [7672, 'a leader is told to stop while it sends a snapshot'],
   [9984, 'a member stands still while it starts, and reads its first time late'],
 ])('seed %i keeps every promise: %s', { timeout: 300_000 }, async (seed) => {
