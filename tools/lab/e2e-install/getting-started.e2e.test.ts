@@ -86,7 +86,8 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
     '-ec',
     'dpkg-deb --fsys-tarfile /root/download/cluster_0.2.0_*.deb | tar -C / --no-overwrite-dir -x\n/usr/lib/cluster/setup configure',
   ])
-  const again = await lab.run('m1', ['fleetctl', 'token', 'create', '--store'])
+  const id = (await lab.run('m3', ['cat', '/etc/machine-id'])).trim()
+  const again = await lab.run('m1', ['fleetctl', 'token', 'create', '--store', '--replace', id])
   await lab.run('m3', ['bash', '-c', lineOf(again)], { timeoutMs: 120_000 })
   await lab.run('m3', ['/usr/lib/cluster/setup', 'purge'])
   expect((await lab.exec('m3', ['systemctl', 'is-active', 'fleetd', 'fleetd.socket'])).stdout).toBe(

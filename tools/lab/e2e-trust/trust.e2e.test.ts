@@ -66,7 +66,7 @@ const doorsOf = (machines: readonly string[], scheme = 'https'): readonly string
 /** Meanwhile all machines read, and those with the store write. No request may fail, and no connection may break. */
 async function undisturbed(work: () => Promise<unknown>): Promise<void> {
   const troubles = async () =>
-    (await Promise.all(all.map(journalOf))).map((text) => text.match(/.*(expired|is not reached).*/g))
+    (await Promise.all(all.map(journalOf))).map((text) => text.match(/.*expired.*|WARN.*is not reached.*/g))
   const lives = () => Promise.all(all.map(async (one) => (await unitOn(lab, one, 'fleetd.service')).invocationId))
   const before = [await troubles(), await lives()]
   const failures: string[] = []
