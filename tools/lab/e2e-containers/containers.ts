@@ -1,5 +1,6 @@
 /** What scenarios ask of containers: the engines themselves, on all machines. */
 import { readdirSync, readFileSync } from 'node:fs'
+import { isClusterError } from '@cluster/prelude'
 import { machineNames, theLab } from '../e2e/scenario.ts'
 import { until } from '../src/until.ts'
 
@@ -13,15 +14,16 @@ export const filesIn = (folder: string): Readonly<Record<string, string>> =>
 
 /** The machines on which a container of this name runs, as the engine of each says. A machine that is down has none. */
 export async function whereRuns(container: string): Promise<readonly string[]> {
-  const lab = theLab()
-  const { machines } = await lab.status()
   const found = await Promise.all(
-    machineNames
-      .filter((name) => machines.find((machine) => machine.name === name)?.condition !== 'down')
-      .map(async (name) => {
-        const { stdout } = await lab.exec(name, ['docker', 'ps', '--format', '{{.Names}}'])
+    machineNames.map(async (name) => {
+      try {
+        const { stdout } = await theLab().exec(name, ['docker', 'ps', '--format', '{{.Names}}'])
         return stdout.split('\n').includes(container) ? [name] : []
-      }),
+      } catch (error) {
+        if (isClusterError(error, 'lab/machine-down')) return []
+        throw error
+      }
+    }),
   )
   return found.flat()
 }
