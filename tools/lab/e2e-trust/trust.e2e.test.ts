@@ -121,7 +121,7 @@ it('gets a new authority, and no request fails', async () => {
     const certificate = fileOf('m4', 'machine.crt')
     await expect.poll(() => fileOf('m4', 'machine.crt')).not.toBe(certificate)
   })
-  await expect(type('m4', line)).rejects.toThrow('is not the cluster of this token')
+  await expect(type('m4', line)).rejects.toThrow('the token is from before "cluster rotate-ca"')
 })
 
 it('gives the certificate of an agent no way to rule the others', async () => {

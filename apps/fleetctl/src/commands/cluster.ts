@@ -129,9 +129,13 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
       hint: 'nothing was changed; make one with "fleetctl token create --store"',
     })
   if (hasJoined && (await isOfAnotherCluster(folders, token, context.clock.nowMs())))
-    throw new SettingsError('fleetctl/invalid-settings', `this machine is in another cluster than ${token.url}`, {
-      hint: `nothing was changed. Only one machine runs "cluster init". ${toBeginAnew}`,
-    })
+    throw new SettingsError(
+      'fleetctl/invalid-settings',
+      `this machine is in another cluster than ${token.url}, or the token is from before "cluster rotate-ca"`,
+      {
+        hint: `nothing was changed; try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
+      },
+    )
   // Its new certificate would lack the name that "init" was given.
   if (hasJoined && existsSync(folders.authority))
     throw new SettingsError('fleetctl/invalid-settings', 'this machine has the authority of the cluster', {
