@@ -22,7 +22,7 @@ import {
   type TrustNews,
   takeTrustNews,
 } from '@cluster/pki'
-import { type Clock, createDoorbell, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
 import { createAuthorityRound, trustKeysOf } from './authority-round.ts'
 import type { FleetdConfig } from './config.ts'
 
@@ -130,7 +130,7 @@ export async function openTrust(options: TrustOptions): Promise<Trust> {
     async run(kv, keyspace, signal) {
       const keys = trustKeysOf(keyspace)
       const serve = authority && createAuthorityRound({ authority, kv, keyspace, lifetimeMs, clock, log, signal })
-      const doorbell = createDoorbell(clock)
+      const doorbell = createTrigger(clock)
       /** Undefined: not read yet, and there may be a newer list than ours. */
       let published: ReadonlyMap<Key, KvEntry> | undefined
       let reported = ''
@@ -162,7 +162,7 @@ export async function openTrust(options: TrustOptions): Promise<Trust> {
           published = update.entries
           // The store may have been restored from a backup.
           if (update.resync) reported = ''
-          if (update.resync || ours.some((key) => update.changedKeys.has(key))) doorbell.ring()
+          if (update.resync || ours.some((key) => update.changedKeys.has(key))) doorbell.notify()
         }
       }
       await Promise.all([followNews(), keepCurrent()])

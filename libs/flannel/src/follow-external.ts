@@ -3,7 +3,7 @@
  * change.
  */
 import type { NetworkState } from '@cluster/linux-net/state'
-import { type Clock, createDoorbell } from '@cluster/prelude'
+import { type Clock, createTrigger } from '@cluster/prelude'
 import { checkExternal } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface, FindExternal } from './external.ts'
@@ -30,7 +30,7 @@ export type ExternalFollowerOptions = {
 
 export function createExternalFollower(options: ExternalFollowerOptions): ExternalFollower {
   const { first, findExternal, check, onChange, intervalMs, clock, events } = options
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   let external = first
   let isStale = false
   let isMissing = false
@@ -54,7 +54,7 @@ export function createExternalFollower(options: ExternalFollowerOptions): Extern
       )
       if (link !== undefined && link.mtu === external.mtu && hasAddress && !isMissing) return
       isStale = true
-      doorbell.ring()
+      doorbell.notify()
     },
     async run(signal) {
       while (!signal.aborted) {

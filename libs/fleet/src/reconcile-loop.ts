@@ -2,10 +2,10 @@
  * The loop of engine and agent: look, plan, act, wait for a reason to look again. An event only says that it is time to
  * look; what to do always follows from what is found. A failed round changes nothing and is tried again.
  */
-import type { Doorbell, Random } from '@cluster/prelude'
+import type { Random, Trigger } from '@cluster/prelude'
 
 export type ReconcileLoopOptions = {
-  readonly doorbell: Doorbell
+  readonly doorbell: Trigger
   /** One round. Returns after how many milliseconds to look again even if nobody rings. */
   readonly round: (signal: AbortSignal) => Promise<number>
   /** A round failed; the loop goes on. */

@@ -7,7 +7,6 @@ export { assert, InvariantError, unreachable } from './assert.ts'
 export type { Brand } from './brand.ts'
 export { type ByteString, byteStringOf, type Text, textOf, utf8SequenceLength } from './byte-string.ts'
 export { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from './cluster-error.ts'
-export { createDoorbell, type Doorbell } from './doorbell.ts'
 export { type Latin1Codec, pureLatin1 } from './latin1.ts'
 export { type EditCosts, editDistance, nearestWord, nearestWords } from './nearest-word.ts'
 export {
@@ -26,4 +25,5 @@ export {
 export { type Err, err, map, type Ok, ok, type Result } from './result.ts'
 export { seededRandom } from './seeded-random.ts'
 export { createTally, type Tally } from './tally.ts'
+export { createTrigger, type Trigger } from './trigger.ts'
 export { characterNumber, excerpt, visibleControls, visibleText } from './visible-text.ts'

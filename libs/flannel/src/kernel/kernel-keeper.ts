@@ -14,7 +14,7 @@ import {
   type Refusal,
   type Route,
 } from '@cluster/linux-net/state'
-import { type Clock, createDoorbell, isClusterError } from '@cluster/prelude'
+import { type Clock, createTrigger, isClusterError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 import { inScope, type Scope } from './scope.ts'
 
@@ -57,7 +57,7 @@ const refusalsToldMax = 10
 
 export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   const { kernel, ownership, desired, onLook, lookIntervalMs, clock, events } = options
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const waiting = new Set<() => void>()
   let isDirty = false
   let isProgrammed = false
@@ -74,7 +74,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   const lookSoon = (): void => {
     const earliestMs = lastLookMs === undefined ? 0 : lastLookMs + looksApartMs
     lookAtMs = Math.min(lookAtMs, Math.max(clock.monotonicMs() + settleMs, earliestMs))
-    doorbell.ring()
+    doorbell.notify()
   }
 
   async function look(signal: AbortSignal): Promise<NetworkState> {
@@ -158,7 +158,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   return {
     ring() {
       isDirty = true
-      doorbell.ring()
+      doorbell.notify()
     },
     async run(signal) {
       const watching = watchKernel(signal)

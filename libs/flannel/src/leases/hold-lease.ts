@@ -4,7 +4,7 @@
  * current value is read.
  */
 import { isKvError, type Kv, type KvEntry, type Precondition } from '@cluster/kv'
-import { type Clock, createDoorbell, excerpt, isClusterError, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, excerpt, isClusterError, type Random } from '@cluster/prelude'
 import {
   describeSubnet,
   encodeAttributes,
@@ -69,7 +69,7 @@ type Next =
 
 export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   const { kv, keyspace, view, config, marginSeconds, clock, random, events } = options
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   let { lease } = options
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
@@ -99,7 +99,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     else return
     // After an outage there is no reason to wait any longer.
     if (resync) mayActAtMs = Number.NEGATIVE_INFINITY
-    doorbell.ring()
+    doorbell.notify()
   }
 
   function decide(): Next {
@@ -193,7 +193,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     update(attributes) {
       if (encodeAttributes(attributes) === encodeAttributes(wanted)) return
       wanted = attributes
-      doorbell.ring()
+      doorbell.notify()
     },
     async run(signal) {
       const forget = view.onChange(({ resync }) => look(resync))

@@ -6,7 +6,7 @@
  * One round: read the registry and systemd (`take-stock`), plan (`target`, `round-plan`), do the steps (`execute`), and
  * write the results into the record of each unit (`note-step`).
  */
-import { type Clock, createDoorbell, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, type Random } from '@cluster/prelude'
 import { type MachineTarget, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
@@ -61,7 +61,7 @@ export type AgentOptions = {
 export function createAgent(options: AgentOptions): Agent {
   const { machine, standing, observed, units, seen, memory, policy, intervalMs, events, onActed } = options
   const { claims, clock, random } = options
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const ownId = machine().id
   const here = { machine: ownId, bootId: memory.record().bootId }
   const records = createUnitRecords(memory.record().orders)
@@ -77,7 +77,7 @@ export function createAgent(options: AgentOptions): Agent {
     lostData.saw(view, change.resync)
     const isWaiting = records.all().some(({ heldBy }) => heldBy !== undefined)
     const isKnown = (unit: string): boolean => isKnownHere(records.find(unit))
-    if (concernsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) doorbell.ring()
+    if (concernsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) doorbell.notify()
   })
 
   /** @param ahead what is about to be done */
@@ -219,7 +219,7 @@ export function createAgent(options: AgentOptions): Agent {
         void ended.then(() => {
           records.of(unit).isStopping = false
           remember()
-          doorbell.ring()
+          doorbell.notify()
         })
       },
       isReloadPending,
@@ -249,7 +249,7 @@ export function createAgent(options: AgentOptions): Agent {
   }
 
   return {
-    ring: doorbell.ring,
+    ring: doorbell.notify,
     known() {
       const wanted = observed.view()?.units
       return new Map(

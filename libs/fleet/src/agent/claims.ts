@@ -5,7 +5,7 @@
  * @see docs/decisions/020-at-most-one.md
  */
 import { setMaxListeners } from 'node:events'
-import { type Clock, createDoorbell, type Doorbell, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, type Random, type Trigger } from '@cluster/prelude'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -40,7 +40,7 @@ const marginMs = 2000
 const retryMs = 500
 
 type Kept = {
-  readonly doorbell: Doorbell
+  readonly doorbell: Trigger
   graceMs: number
   isLoaded: boolean
   claim?: Claim | undefined
@@ -60,7 +60,7 @@ export function createClaims(options: ClaimsOptions): Claims {
     for (const meaning of meanings) {
       if (meaning.kind !== 'claim') continue
       const kept = all.get(meaning.unit)
-      if (kept?.rival === meaning.machine) kept.doorbell.ring()
+      if (kept?.rival === meaning.machine) kept.doorbell.notify()
     }
   })
 
@@ -121,12 +121,12 @@ export function createClaims(options: ClaimsOptions): Claims {
         if (rules !== undefined) kept.graceMs = Math.max(kept.graceMs, rules.graceMs)
         else {
           kept.isLoaded = false
-          kept.doorbell.ring()
+          kept.doorbell.notify()
         }
       }
       for (const [unit, { atMostOne }] of runtimes) {
         if (atMostOne === undefined || all.has(unit)) continue
-        const kept = { doorbell: createDoorbell(clock), graceMs: atMostOne.graceMs, isLoaded: true }
+        const kept = { doorbell: createTrigger(clock), graceMs: atMostOne.graceMs, isLoaded: true }
         all.set(unit, kept)
         const loop = hold(unit, kept).finally(() => loops.delete(loop))
         loops.add(loop)

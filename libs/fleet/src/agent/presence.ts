@@ -3,7 +3,7 @@
  * starts before the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 import type { KvEntry, Revision } from '@cluster/kv'
-import { type Clock, createDoorbell, isClusterError, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, isClusterError, type Random } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -56,7 +56,7 @@ export function createPresence(options: PresenceOptions): Presence {
   const { registry, machine, ttlSeconds, memory, observed, health, events, clock, random } = options
   const { agent } = registry
   const ttlMs = ttlSeconds * 1000
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const ownId = machine().id
   let isRegistered = false
   let currentUntilMs = Number.NEGATIVE_INFINITY
@@ -71,7 +71,7 @@ export function createPresence(options: PresenceOptions): Presence {
 
   observed.onChange(({ meanings }) => {
     const isOwn = meanings.some((meaning) => meaning.kind === 'machine' && meaning.machine === ownId)
-    if (isOwn && observed.view()?.machines.has(ownId) !== true) doorbell.ring()
+    if (isOwn && observed.view()?.machines.has(ownId) !== true) doorbell.notify()
   })
 
   const hold = (revision: Revision, askedMs: number, how: 'new' | 'resumed' | 'again' | 'beat' | 'refresh'): void => {
@@ -195,7 +195,7 @@ export function createPresence(options: PresenceOptions): Presence {
     standing: () => (isDisplaced ? 'displaced' : isRegistered ? 'registered' : 'joining'),
     isCurrent,
     trouble: () => trouble,
-    refresh: doorbell.ring,
+    refresh: doorbell.notify,
     async linger(seconds, signal) {
       if (!isCurrent()) return
       const written = await agent.writeMachine(machine(), Math.max(seconds, ttlSeconds), { kind: 'present' }, signal)

@@ -3,7 +3,7 @@
  * and writes the difference.
  */
 import type { UnitReason } from '@cluster/fleet-api'
-import { type Clock, createDoorbell, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, type Random } from '@cluster/prelude'
 import { diagnose, type UnitManager, type UnitRuntime, withEngineWords } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -64,9 +64,9 @@ const stateTtlSeconds = 120
 export function createPublisher(options: PublisherOptions): Publisher {
   const { here, standing, registry, observed, units, seen, known, events, clock, random } = options
   const { machine } = here
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
-  const lastWords = createLastWords(units, clock, doorbell.ring)
+  const lastWords = createLastWords(units, clock, doorbell.notify)
   let failed: ReadonlyMap<string, UnitRuntime> = new Map()
   const published = new Map<string, Published>()
   /** Ends as they were last written here, until the registry shows them. */
@@ -83,7 +83,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
         const value = states.get(machine)
         if (value !== undefined) published.set(unit, { state: { value, atMs: Number.NEGATIVE_INFINITY } })
       }
-      doorbell.ring()
+      doorbell.notify()
     }
     for (const meaning of meanings) {
       if (meaning.kind === 'ended') writtenEnds.delete(meaning.unit)
@@ -93,7 +93,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
       if (said === undefined) continue
       const { state: _gone, ...rest } = said
       published.set(meaning.unit, rest)
-      doorbell.ring()
+      doorbell.notify()
     }
   })
 
@@ -134,7 +134,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
         const refreshed = await registry.refreshHeartbeat(unit, machine, stateTtlSeconds, signal)
         const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = said
         published.set(unit, refreshed.ok ? { ...rest, heartbeatAtMs: nowMs } : rest)
-        if (!refreshed.ok) doorbell.ring()
+        if (!refreshed.ok) doorbell.notify()
         return
       }
       case 'note-stop':
@@ -267,7 +267,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
   }
 
   return {
-    ring: doorbell.ring,
+    ring: doorbell.notify,
     run: (signal) => runReconcileLoop({ doorbell, round, onFailure: events.agentFailed, random }, signal),
     async withdraw(signal) {
       await forEachLimited([...published], writesAtOnce, async ([unit, said]) => {

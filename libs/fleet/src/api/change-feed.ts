@@ -3,7 +3,7 @@
  * a client is told how things are now, and not each step on the way.
  */
 import type { Revision } from '@cluster/kv'
-import { type Clock, createDoorbell, type Doorbell } from '@cluster/prelude'
+import { type Clock, createTrigger, type Trigger } from '@cluster/prelude'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { KeyMeaning } from '../registry/keyspace.ts'
@@ -20,7 +20,7 @@ export type ChangeFeed = {
   /** What changed after a revision, the latest last; `undefined` when that is too long ago to be known. */
   readonly since: (revision: number) => readonly Changed[] | undefined
   /** Rings after each change, until the signal fires. */
-  readonly follow: (signal: AbortSignal) => Doorbell
+  readonly follow: (signal: AbortSignal) => Trigger
 }
 
 /** Of more things the oldest are forgotten, and a client that asks for them reads everything anew. */
@@ -29,7 +29,7 @@ const changesMax = 10_000
 export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock): ChangeFeed {
   /** In the order of their last change. */
   const changes = new Map<string, { readonly changed: Changed; readonly revision: Revision }>()
-  const doorbells = new Set<Doorbell>()
+  const doorbells = new Set<Trigger>()
   /** Of everything after it is known whether it changed. */
   let knownAfter = Number.POSITIVE_INFINITY
 
@@ -52,7 +52,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         knownAfter = at
       }
     }
-    for (const doorbell of doorbells) doorbell.ring()
+    for (const doorbell of doorbells) doorbell.notify()
   })
 
   return {
@@ -62,7 +62,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         ? undefined
         : [...changes.values()].flatMap((change) => (change.revision > revision ? [change.changed] : [])),
     follow(signal) {
-      const doorbell = createDoorbell(clock)
+      const doorbell = createTrigger(clock)
       doorbells.add(doorbell)
       signal.addEventListener('abort', () => doorbells.delete(doorbell), { once: true })
       return doorbell

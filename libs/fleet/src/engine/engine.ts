@@ -3,7 +3,7 @@
  * a compare-and-set, so an engine that has lost its lease does no harm. Source: docs/rules/fleet.md §5.1.
  */
 import type { Revision } from '@cluster/kv'
-import { type Clock, createDoorbell, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, type Random } from '@cluster/prelude'
 import { type BrakePolicy, type BrakeReason, brakeText, type Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -64,9 +64,9 @@ const catchUpMs = 1000
 
 export function createEngine(options: EngineOptions): Engine {
   const { machine, registry, observed, health, policy, intervalMs, events, clock, random } = options
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   observed.onChange(({ meanings, resync }) => {
-    if (resync || meanings.some(({ kind }) => relevant.has(kind))) doorbell.ring()
+    if (resync || meanings.some(({ kind }) => relevant.has(kind))) doorbell.notify()
   })
   const touchedSinceLook = createTouched(observed)
   const leadership = createLeadership({

@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
-import { type Clock, createDoorbell, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, type Random } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'
@@ -34,7 +34,7 @@ export function runNotices(
   { machine, registry, observed, events, clock, random }: NoticesOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
   let changes: Changes = { since: revision, units: new Map(), machines: new Map() }
   let stored: Awaited<ReturnType<EngineWrites['readNotices']>> = new Map()
@@ -50,7 +50,7 @@ export function runNotices(
     if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
     const news = change.resync ? newsOfResync(change, states, view) : change
     states = view.states
-    if (noteChanges(changes, news, view) || checkAtMs === 0) doorbell.ring()
+    if (noteChanges(changes, news, view) || checkAtMs === 0) doorbell.notify()
   })
 
   const round = async (): Promise<number> => {

@@ -1,18 +1,18 @@
 import type { Clock } from './ports.ts'
 
 /** "Look again", said any number of times, heard once. A ring while nobody waits is kept for the next to wait. */
-export type Doorbell = {
-  readonly ring: () => void
+export type Trigger = {
+  readonly notify: () => void
   /** Resolves at the next ring, after `ms`, or when the signal fires. One waiter at a time. */
   readonly wait: (ms: number, signal: AbortSignal) => Promise<void>
 }
 
 /** A doorbell on the given clock. */
-export function createDoorbell(clock: Clock): Doorbell {
+export function createTrigger(clock: Clock): Trigger {
   let isRung = false
   let wake: (() => void) | undefined
   return {
-    ring() {
+    notify() {
       isRung = true
       wake?.()
     },

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
-import { createDoorbell } from './doorbell.ts'
 import type { Clock } from './ports.ts'
+import { createTrigger } from './trigger.ts'
 
 /** Sleeps last until their signal fires, or for ever. */
 const clock: Clock = {
@@ -16,12 +16,12 @@ const clock: Clock = {
 const never = new AbortController().signal
 
 it('wakes who waits, and keeps a ring for who comes later, but only one', async () => {
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const waiting = doorbell.wait(1000, never)
-  doorbell.ring()
+  doorbell.notify()
   await waiting
-  doorbell.ring()
-  doorbell.ring()
+  doorbell.notify()
+  doorbell.notify()
   await doorbell.wait(1000, never)
   let isAwake = false
   const stop = new AbortController()
@@ -34,12 +34,12 @@ it('wakes who waits, and keeps a ring for who comes later, but only one', async 
   await next
 })
 
-it('does not wait for a time that has passed', () => createDoorbell(clock).wait(0, never))
+it('does not wait for a time that has passed', () => createTrigger(clock).wait(0, never))
 
 it('leaves nothing on a signal that outlives the wait', async () => {
-  const doorbell = createDoorbell(clock)
+  const doorbell = createTrigger(clock)
   const waiting = doorbell.wait(1000, never)
-  doorbell.ring()
+  doorbell.notify()
   await waiting
   expect(getEventListeners(never, 'abort')).toEqual([])
 })
