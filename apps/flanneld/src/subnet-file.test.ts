@@ -41,7 +41,7 @@ it('remembers beside the subnet which API the store had', async () => {
   expect(await memory?.read()).toBe('v2 http://a:2379')
 })
 
-it('hostile O10: follows no link that somebody laid in the folder, whatever the umask is', async () => {
+it('follows no link that somebody laid in the folder, whatever the umask is', async () => {
   const [subnetFile, other] = [join(folder, 'subnet.env'), join(folder, 'other')]
   writeFileSync(other, 'theirs')
   for (const name of ['.subnet.env', 'subnet.env', 'subnet.env.new']) symlinkSync(other, join(folder, name))
@@ -55,7 +55,7 @@ it('hostile O10: follows no link that somebody laid in the folder, whatever the 
   expect(lstatSync(subnetFile).mode & 0o777).toBe(0o644)
 })
 
-it('hostile O10: does not wait for a pipe in its place', async () => {
+it('does not wait for a pipe in its place', async () => {
   const subnetFile = join(folder, 'subnet.env')
   execFileSync('mkfifo', [subnetFile])
   const file = fileOf({ subnetFile })

@@ -90,7 +90,7 @@ it('finds the subnet file by the flag of the daemon, too, and prints JSON', asyn
 })
 
 it.each(['docker-opts', 'podman-opts', 'nspawn-opts'])(
-  'O2: %s refuses where flanneld has not told a subnet yet, and writes nothing',
+  '%s refuses where flanneld has not told a subnet yet, and writes nothing',
   async (command) => {
     const target = join(folder, 'target')
     const refused = async (file: string, words: string): Promise<void> => {
@@ -107,7 +107,7 @@ it.each(['docker-opts', 'podman-opts', 'nspawn-opts'])(
   },
 )
 
-it('O2: of several networks the options of none are printed by chance', async () => {
+it('of several networks the options of none are printed by chance', async () => {
   const { code, stdout, stderr } = await run('--networks', 'blue,red', '--subnet-dir', folder, 'docker-opts')
   expect([code, stdout]).toEqual([1, ''])
   expect(stderr).toContain(`-f ${join(folder, 'blue.env')}, or -f ${join(folder, 'red.env')}`)
@@ -120,7 +120,7 @@ it('prints what podman and systemd-nspawn need, and writes files below a folder'
   expect(readFileSync(join(folder, 'run/systemd/network/70-overlay0.network'), 'utf8')).toContain('10.1.74.1/24')
 })
 
-it('hostile O14: what root reads later nobody else may write, whatever the umask is', async () => {
+it('what root reads later nobody else may write, whatever the umask is', async () => {
   const target = join(folder, 'docker.env')
   const umask = process.umask(0)
   try {
@@ -218,7 +218,7 @@ describe('where no daemon runs', () => {
     expect(await runHere('check', '10.1.8.7')).toMatchObject({ code: 1, stderr: expect.stringContaining('10.1.8.7') })
   })
 
-  it('hostile O11: shows no escape sequences and no false lines of the store', async () => {
+  it('shows no escape sequences and no false lines of the store', async () => {
     const escapes = '\u001b[2J\u009b31m\nsubnet      10.1.1.0/24, ready\r'
     await kv.put(`${prefix}/subnets/10.1.74.0-24`, JSON.stringify(own), { ttlSeconds: 600 })
     await kv.put(`${prefix}/subnets/${escapes}`, 'x')

@@ -105,7 +105,7 @@ it.each([
     'a.service:1: “Description=x” stands before the first section and is ignored',
   ],
   [
-    'F26: a list where there are none',
+    'a list where there are none',
     '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=zone=a,b\n',
     'write one pair for each value that will do: zone=a zone=b',
   ],
@@ -115,7 +115,7 @@ it.each([
   expect(await fleetctlIn(world, ['submit', 'a'])).toMatchObject({ exit: 0, stderr: expect.stringContaining(words) })
 })
 
-it.each([true, false])('F15: what submit refuses is told with its line, on a terminal: %s', async (isTerminal) => {
+it.each([true, false])('what submit refuses is told with its line, on a terminal: %s', async (isTerminal) => {
   const world = createWorld()
   world.files.set('a.service', '[Unit]\nDescription=x\nRestartAlways\n')
   const { stderr } = await fleetctlIn(world, ['submit', 'a'], { isTerminal })

@@ -153,7 +153,7 @@ describe('drain', () => {
     expect(stdout).toContain('2 units moved off')
   })
 
-  it('F13: says what has ended and does not run again, and so does what-if', async () => {
+  it('says what has ended and does not run again, and so does what-if', async () => {
     const world = await runningWorld()
     world.files.set('once.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n')
     await fleetctlIn(world, ['start', 'once'])

@@ -10,7 +10,7 @@ import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
 
 type Deviation = Partial<Step> & { readonly because: string }
 
-const oneDash = 'F4: flags with one dash work, as in every fleet up to 0.11'
+const oneDash = 'flags with one dash work, as in every fleet up to 0.11'
 const noWordIsDropped = 'no word is dropped in silence: lists take them for units'
 const emptyList = 'UNIT\tMACHINE\tACTIVE\tSUB\n'
 
@@ -192,7 +192,7 @@ function wrongUsage(
   name: string,
   steps: Readonly<Record<number, readonly [string, string]>>,
 ): Readonly<Record<string, Deviation>> {
-  const because = 'F4: what was not done is no success, nothing is on stdout, and the mistake is seen at once'
+  const because = 'what was not done is no success, nothing is on stdout, and the mistake is seen at once'
   return Object.fromEntries(
     Object.entries(steps).map(([step, [what, help]]) => [
       `${name} ${step}`,
@@ -203,7 +203,7 @@ function wrongUsage(
 
 function withLine(step: string, file: string, why: string, line: string): Readonly<Record<string, Deviation>> {
   const stderr = `Error creating units: failed getting Unit(${file}) from file: ${why}\n${file}:${line}\n`
-  return { [step]: { because: 'F15: the line that is wrong is told', stderr } }
+  return { [step]: { because: 'the line that is wrong is told', stderr } }
 }
 
 function notFound(step: string, unit: string, more = ''): Readonly<Record<string, Deviation>> {

@@ -143,7 +143,7 @@ describe('lint', () => {
   })
 })
 
-describe('F15: lint and submit give one answer', () => {
+describe('lint and submit give one answer', () => {
   const texts = lintCatalogue.flatMap(({ id }) =>
     lintExamples[id].bad
       .filter(({ path }) => /^[^/]+\.(?:service|socket|timer|mount)$/.test(path))

@@ -45,7 +45,7 @@ describe('--watch', () => {
   })
 })
 
-describe('operator 9: list-units shows what is asked for', () => {
+describe('list-units shows what is asked for', () => {
   it.each([
     [['a'], ['a.service']],
     [
@@ -207,7 +207,7 @@ describe('list-machines shows what is asked for', () => {
 })
 
 it.each([first, '1a', '1a000000', '1a000000...', '1a000000.../10.77.0.11', '10.77.0.11', 'm1', 'M1.example.org'])(
-  'operator 8: a machine is known as %s, and shown in one way',
+  'a machine is known as %s, and shown in one way',
   async (name) => {
     const running = await runningWorld()
     const shown = '1a000000.../10.77.0.11'

@@ -73,7 +73,7 @@ it('lists over HTTP', async () => {
   )
 })
 
-it('operator 10: says once where a daemon was looked for that is not there, and what to do', async () => {
+it('says once where a daemon was looked for that is not there, and what to do', async () => {
   const { exit, stderr } = await run(['--endpoint', `unix://${folder}/none.sock`, 'list-units']).ended
   expect(exit).toBe(1)
   expect(stderr.split('\n')).toEqual([
@@ -99,7 +99,7 @@ it.each([
     '404 page not found\n',
     'Error retrieving list of units from repository: no fleetd gives such an answer (HTTP 404)\ncheck that http://',
   ],
-])('operator 5: a server that says %s is one clear error', async (_, status, body, words) => {
+])('a server that says %s is one clear error', async (_, status, body, words) => {
   const endpoint = await serve((_request, response) => response.writeHead(status).end(body))
   const { exit, stdout, stderr } = await run(['--endpoint', endpoint, 'list-units']).ended
   expect([exit, stdout]).toEqual([1, ''])
@@ -190,7 +190,7 @@ it('does not mind a reader that goes away', async () => {
   expect([exit, stderr, stdout]).toEqual([0, '', '00000000...\t-\t-\n'])
 })
 
-it('F6: what follows a log ends when its reader has gone, though nothing more is written', async () => {
+it('what follows a log ends when its reader has gone, though nothing more is written', async () => {
   const id = '9'.repeat(32)
   const endpoint = await serve((request, response) => {
     const { pathname } = new URL(request.url ?? '', 'http://x')
@@ -207,7 +207,7 @@ it('F6: what follows a log ends when its reader has gone, though nothing more is
   expect([exit, stdout]).toEqual([0, 'ready\n'])
 })
 
-describe('F5: --tunnel', () => {
+describe('--tunnel', () => {
   /** Forwards as ssh does, from a socket here to where the far side would connect. */
   const forwardingSsh = `#!${process.execPath}
     const { connect, createServer } = require('node:net')

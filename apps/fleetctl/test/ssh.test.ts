@@ -36,13 +36,13 @@ it.each([
     ['ls', '-l'],
   ],
   [['--unit=b'], []],
-])('F5: ssh %j runs the command on the machine, by the ssh of this computer', async (words, command) => {
+])('ssh %j runs the command on the machine, by the ssh of this computer', async (words, command) => {
   const world = await runningWorld()
   await fleetctlIn(world, ['ssh', ...words])
   expect(world.programs).toEqual([[...asks, '-l', 'core', '--', '10.77.0.12', ...command]])
 })
 
-it('F5: ssh ends as the command does, and with 255 when there is no way', async () => {
+it('ssh ends as the command does, and with 255 when there is no way', async () => {
   const world = await runningWorld()
   world.runProgram = () => 7
   expect((await fleetctlIn(world, ['ssh', 'm2', 'exit', '7'])).exit).toBe(7)

@@ -27,13 +27,13 @@ describe('start ends when the job has ended, with what systemd says', () => {
       'a.service is done: it ran on 1a000000.../10.77.0.11 and ended with success\n',
     ],
     [
-      'R11: a condition that is not met',
+      'a condition that is not met',
       `[Unit]\nConditionPathExists=/nosuch\n${service('/bin/sleep 1')}`,
       0,
       'a.service on 1a000000.../10.77.0.11: it was skipped: ConditionPathExists=/nosuch is not met\n',
     ],
     [
-      'F9, operator 2: a service that dies in its first moments fails the start, with its exit code',
+      'a service that dies in its first moments fails the start, with its exit code',
       `# comments count here\n${service('/bin/dies')}`,
       1,
       'a.service failed on 1a000000.../10.77.0.11: /bin/dies ended with exit code 7\n' +
@@ -42,13 +42,13 @@ describe('start ends when the job has ended, with what systemd says', () => {
         '    no configuration\n',
     ],
     [
-      'F2: a unit that its machine cannot load',
+      'a unit that its machine cannot load',
       '[Unit]\nDescription=x\n',
       1,
       'a.service failed on 1a000000.../10.77.0.11: the unit has no ExecStart=\n  add one\n',
     ],
     [
-      'R10: a oneshot that fails after it has begun',
+      'a oneshot that fails after it has begun',
       service('/bin/migrate', 'Type=oneshot'),
       1,
       expect.stringContaining('ended with exit code 7'),
@@ -59,7 +59,7 @@ describe('start ends when the job has ended, with what systemd says', () => {
     expect(await fleetctlIn(world, ['start', 'a'])).toMatchObject({ exit, stderr })
   })
 
-  it('R10: a unit that is still getting ready is waited for, for as long as --block-attempts says', async () => {
+  it('a unit that is still getting ready is waited for, for as long as --block-attempts says', async () => {
     const world = worldWith({ 'a.service': service('/bin/slow') })
     expect(await fleetctlIn(world, ['start', 'a'], { interruptAfterMs: seconds(60) })).toMatchObject({ exit: 130 })
     expect(await fleetctlIn(world, ['start', '--block-attempts=2', 'a'])).toMatchObject({
@@ -83,7 +83,7 @@ describe('start ends when the job has ended, with what systemd says', () => {
     expect([exit, stdout]).toEqual([1, expect.stringContaining('Unit b.service launched on')])
   })
 
-  it('operator 6: says each thing once', async () => {
+  it('says each thing once', async () => {
     const world = worldWith({ 'a.service': service('/bin/sleep 1') })
     expect(await fleetctlIn(world, ['start', '--no-block', 'a'])).toMatchObject({
       stdout: 'Unit a.service inactive\nTriggered unit a.service start\n',
@@ -102,7 +102,7 @@ describe('start ends when the job has ended, with what systemd says', () => {
   })
 })
 
-describe('operator 1: a unit that no machine can run', () => {
+describe('a unit that no machine can run', () => {
   it.each([[['start', 'gpu']], [['load', 'gpu']], [['start', '--block-attempts=99', 'gpu']]])(
     '%j tells why within a second instead of counting them, and what would help',
     async (argv) => {
@@ -135,7 +135,7 @@ describe('operator 1: a unit that no machine can run', () => {
 })
 
 describe('a unit that is wanted launched already', () => {
-  it('F10: is started again when it has failed', async () => {
+  it('is started again when it has failed', async () => {
     const world = worldWith({ 'a.service': service('/bin/dies') })
     await fleetctlIn(world, ['start', 'a'])
     world.cluster.requests.length = 0
@@ -144,7 +144,7 @@ describe('a unit that is wanted launched already', () => {
     expect([exit, stderr]).toEqual([1, expect.stringContaining('a.service failed on')])
   })
 
-  it('F2: that its machine still cannot load fails again, though it takes no order', async () => {
+  it('that its machine still cannot load fails again, though it takes no order', async () => {
     const world = worldWith({ 'a.service': '[Unit]\nDescription=x\n' })
     await fleetctlIn(world, ['start', 'a'])
     world.cluster.stuck.add('a.service')
@@ -152,7 +152,7 @@ describe('a unit that is wanted launched already', () => {
     expect([exit, stderr]).toEqual([1, expect.stringContaining('a.service failed on')])
   })
 
-  it('F2: runs as before when its machine refuses the new text: that is a failure', async () => {
+  it('runs as before when its machine refuses the new text: that is a failure', async () => {
     const world = worldWith({ 'a.service': service('/bin/v1') })
     await fleetctlIn(world, ['start', 'a'])
     world.files.set('a.service', service("/bin/sh -c 'v2"))
@@ -173,7 +173,7 @@ describe('a unit that is wanted launched already', () => {
     ])
   })
 
-  it('F10: is started again when it is done', async () => {
+  it('is started again when it is done', async () => {
     const world = worldWith({ 'a.service': service('/bin/true', 'Type=oneshot') })
     await fleetctlIn(world, ['start', 'a'])
     world.cluster.requests.length = 0
@@ -213,7 +213,7 @@ describe('a unit that is wanted launched already', () => {
     })
   })
 
-  it('operator 12: goes on running when it is loaded', async () => {
+  it('goes on running when it is loaded', async () => {
     const world = worldWith({ 'a.service': service('/bin/sleep 1') })
     await fleetctlIn(world, ['start', 'a'])
     world.cluster.requests.length = 0
@@ -233,7 +233,7 @@ describe('a unit that is wanted launched already', () => {
 })
 
 describe('files', () => {
-  it('F8: --replace of an instance takes the new text of the template', async () => {
+  it('--replace of an instance takes the new text of the template', async () => {
     const world = worldWith({ 'app@.service': service('/bin/v1') })
     await fleetctlIn(world, ['submit', 'app@.service'])
     await fleetctlIn(world, ['start', 'app@1'])
@@ -251,20 +251,20 @@ describe('files', () => {
   it.each([
     ['by argument', ['a/app.service', 'b/app.service']],
     ['by pattern', ['*/app.service']],
-  ])('F25: two different files of one name are refused, given %s', async (_, args) => {
+  ])('two different files of one name are refused, given %s', async (_, args) => {
     const world = worldWith({ 'a/app.service': service('/bin/a'), 'b/app.service': service('/bin/b') })
     const { exit, stderr } = await fleetctlIn(world, ['submit', ...args])
     expect([exit, changes(world)]).toEqual([1, []])
     expect(stderr).toContain('different content: a/app.service, b/app.service\n')
   })
 
-  it('F25: two files that say the same are one unit', async () => {
+  it('two files that say the same are one unit', async () => {
     const world = worldWith({ 'a/app.service': service('/bin/a'), 'b/app.service': `# copy\n${service('/bin/a')}` })
     expect((await fleetctlIn(world, ['submit', 'a/app.service', 'b/app.service'])).exit).toBe(0)
     expect(changes(world)).toHaveLength(1)
   })
 
-  it('F14: drop-ins beside a unit are merged before it is sent, [X-Fleet] included', async () => {
+  it('drop-ins beside a unit are merged before it is sent, [X-Fleet] included', async () => {
     const world = worldWith({
       'u/app.service': '[Unit]\nDescription=app\n[Service]\nRestart=always\n',
       'u/app.service.d/20-place.conf': '[X-Fleet]\nMachineMetadata=disk=ssd\n',
@@ -282,7 +282,7 @@ describe('files', () => {
     expect((await fleetctlIn(world, ['submit', 'u/app.service'])).stderr).toBe('')
   })
 
-  it('F14: an instance has those of its template and its own, a replacement sees that one changed', async () => {
+  it('an instance has those of its template and its own, a replacement sees that one changed', async () => {
     const world = worldWith({
       'web@.service': service('/bin/sleep 1'),
       'web@.service.d/all.conf': '[Service]\nRestart=always\n',
@@ -297,12 +297,12 @@ describe('files', () => {
     expect(await text('web@1')).toContain('Nice=9')
   })
 
-  it('F14: a drop-in that cannot be read is named', async () => {
+  it('a drop-in that cannot be read is named', async () => {
     const world = worldWith({ 'a.service': service('/bin/true'), 'a.service.d/x.conf': '[Service\n' })
     expect((await fleetctlIn(world, ['submit', 'a'])).stderr).toContain('Unit(a.service.d/x.conf) from file')
   })
 
-  it('F21, operator 7: a unit that is nowhere is named as a unit, with those that may have been meant', async () => {
+  it('a unit that is nowhere is named as a unit, with those that may have been meant', async () => {
     const world = worldWith({ 'some/plain.service': service('/bin/true') })
     expect((await fleetctlIn(world, ['submit', 'some/plane.service'])).stderr).toBe(
       'Error creating units: unable to find Unit(plane.service) in Registry or on filesystem\nDid you mean plain.service?\n',
@@ -315,7 +315,7 @@ describe('files', () => {
     expect((await fleetctlIn(world, ['start', 'my.target'])).stderr).toContain('runs no units of type target')
   })
 
-  it('F7: a pattern that means no file starts what the cluster has, templates aside', async () => {
+  it('a pattern that means no file starts what the cluster has, templates aside', async () => {
     const world = worldWith({ 'web@.service': service('/bin/sleep 1') })
     await fleetctlIn(world, ['submit', 'web@.service', 'web@1', 'web@2'])
     world.files.clear()

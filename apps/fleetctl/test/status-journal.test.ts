@@ -128,7 +128,7 @@ describe('status', () => {
     expect([exit, stderr]).toEqual([1, expect.stringContaining('is not among the machines that are up')])
   })
 
-  it('F11: tells of all units, a blank line between two, and ends with the first bad code', async () => {
+  it('tells of all units, a blank line between two, and ends with the first bad code', async () => {
     const world = await cluster()
     expect(await fleetctlIn(world, ['status', 'a', 'b'])).toMatchObject({ exit: 0, stdout: '\n' })
     world.programs.length = 0
@@ -137,7 +137,7 @@ describe('status', () => {
     expect(world.programs).toHaveLength(2)
   })
 
-  it('operator 11: asks for a global unit on every machine that has it', async () => {
+  it('asks for a global unit on every machine that has it', async () => {
     const world = await cluster()
     world.runProgram = ([program]) => (program === 'ssh' ? 0 : 3)
     const { exit, stdout } = await fleetctlIn(world, ['status', 'g'])
@@ -147,7 +147,7 @@ describe('status', () => {
     )
   })
 
-  it('F2: tells what fleetd knows when systemd has nothing to say, and of a unit without a machine why', async () => {
+  it('tells what fleetd knows when systemd has nothing to say, and of a unit without a machine why', async () => {
     const world = await cluster()
     world.files.set('bad.service', '[Unit]\nDescription=x\n')
     world.files.set('gpu.service', `${text}[X-Fleet]\nMachineMetadata=gpu=yes\n`)
@@ -182,14 +182,14 @@ describe('journal', () => {
     expect(world.programs.map((words) => words.join(' '))).toEqual([program])
   })
 
-  it('operator 11: of a global unit prints that of every machine, and says on stderr which is which', async () => {
+  it('of a global unit prints that of every machine, and says on stderr which is which', async () => {
     const world = await cluster()
     const { stdout, stderr } = await fleetctlIn(world, ['journal', 'g'])
     expect([world.programs.length, stdout]).toEqual([3, ''])
     expect(stderr).toContain('g.service on 2b000000.../10.77.0.12:\n')
   })
 
-  it('operator 11: of a unit that has moved says where older lines are, and prints them with --machine', async () => {
+  it('of a unit that has moved says where older lines are, and prints them with --machine', async () => {
     const world = await cluster()
     await fleetctlIn(world, ['drain', '--yes', first])
     world.programs.length = 0
@@ -214,7 +214,7 @@ describe('journal', () => {
     const whereTo = ({ programs }: World): readonly string[] =>
       programs.map((words) => words.find((word) => word.startsWith('10.')) ?? 'here')
 
-    it('operator 11: goes on where the unit is after its machine was lost, and says so', async () => {
+    it('goes on where the unit is after its machine was lost, and says so', async () => {
       const world = await cluster()
       world.runProgram = endless
       const { machines } = world.cluster
@@ -364,14 +364,14 @@ describe('where fleetd runs units as processes', () => {
     `)
   })
 
-  it('F20: status calls a unit what its machine calls it, with specifiers filled in', async () => {
+  it('status calls a unit what its machine calls it, with specifiers filled in', async () => {
     const world = await processes()
     world.processDescriptions.set('a.service', 'Shop 7')
     const { stdout } = await fleetctlIn(world, ['--process-dir=/tmp/m1', 'status', 'a'])
     expect(stdout).toMatch(/^● a\.service - Shop 7\n/)
   })
 
-  it('F5: ssh to a machine that is a process here says so', async () => {
+  it('ssh to a machine that is a process here says so', async () => {
     const world = await processes()
     expect(await fleetctlIn(world, ['--process-dir=/tmp/m1', 'ssh', 'm1', 'uptime'])).toMatchObject({
       exit: 1,

@@ -32,7 +32,7 @@ function loseFirst({ cluster }: World): void {
 }
 
 describe('stop', () => {
-  it('R7: is no success while the unit runs, and tells why it does', async () => {
+  it('is no success while the unit runs, and tells why it does', async () => {
     const world = await started({ 'a.service': service('RefuseManualStop=yes') })
     expect(await fleetctlIn(world, ['stop', 'a'])).toEqual({
       exit: 1,
@@ -45,7 +45,7 @@ describe('stop', () => {
     expect([exit, stderr]).toEqual([1, expect.stringContaining('a.service was not unloaded on')])
   })
 
-  it('R7: waits for a stop that takes long, with --block-attempts for so long', async () => {
+  it('waits for a stop that takes long, with --block-attempts for so long', async () => {
     const world = await started({ 'a.service': service() })
     world.cluster.stuck.add('a.service')
     expect(await fleetctlIn(world, ['stop', '--block-attempts=2', 'a'])).toMatchObject({
@@ -56,7 +56,7 @@ describe('stop', () => {
     })
   })
 
-  it('R8: of what a socket has started stops it, and says that it can be started again', async () => {
+  it('of what a socket has started stops it, and says that it can be started again', async () => {
     const world = await started({ 'echo.service': service(), 'echo.socket': '[Socket]\nListenStream=7\n' })
     await fleetctlIn(world, ['stop', 'echo'])
     activate(world, 'echo.service')
@@ -69,7 +69,7 @@ describe('stop', () => {
     expect(changes(world)).toEqual(['ORDER echo.service stop'])
   })
 
-  it('R8: is no success when a socket has started the unit again at once', async () => {
+  it('is no success when a socket has started the unit again at once', async () => {
     const world = await started({ 'echo.service': service(), 'echo.socket': '[Socket]\nListenStream=7\n' })
     const { tick } = world.cluster
     const again = (): void => {
@@ -138,13 +138,13 @@ describe('stop', () => {
     ['web', 'web@1.service'],
     ['web.sock', 'web@1.service'],
     ['web-admin.servce', 'web-admin.service'],
-  ])('operator 7: of %s means %s, not all that begins so', async (typed, meant) => {
+  ])('of %s means %s, not all that begins so', async (typed, meant) => {
     const world = await started({ 'web@1.service': service(), 'web-admin.service': service() })
     const { stderr } = await fleetctlIn(world, ['stop', typed])
     expect(stderr).toContain(`\nDid you mean ${meant}?\n`)
   })
 
-  it('operator 4: of a name that is none is an error, with the nearest name; the others are stopped', async () => {
+  it('of a name that is none is an error, with the nearest name; the others are stopped', async () => {
     const world = await started({ 'web-1.service': service(), 'web-2.service': service() })
     expect(await fleetctlIn(world, ['stop', 'web-3', 'web-1'])).toMatchObject({
       exit: 1,
@@ -165,7 +165,7 @@ describe('stop', () => {
   })
 })
 
-describe('F7: patterns mean units of the cluster, whatever lies in the current folder', () => {
+describe('patterns mean units of the cluster, whatever lies in the current folder', () => {
   const files = { 'web-1.service': service(), 'web-2.service': service(), 'db.service': service(), 'web@.service': '' }
 
   async function elsewhere(): Promise<World> {
@@ -219,7 +219,7 @@ describe('F7: patterns mean units of the cluster, whatever lies in the current f
 })
 
 describe('destroy', () => {
-  it('R7: fails when what it has destroyed still runs, with the reason', async () => {
+  it('fails when what it has destroyed still runs, with the reason', async () => {
     const world = await started({ 'a.service': service('RefuseManualStop=yes') })
     const { exit, stdout, stderr } = await fleetctlIn(world, ['destroy', 'a'])
     expect([exit, stdout]).toEqual([1, 'Destroyed a.service\n'])
@@ -238,14 +238,14 @@ describe('restart', () => {
     expect(changes(world)).toEqual(['ORDER a.service restart'])
   })
 
-  it('F12: of a global unit goes machine by machine', async () => {
+  it('of a global unit goes machine by machine', async () => {
     const world = await started({ 'g.service': service('[X-Fleet]', 'Global=true') })
     const { exit, stdout } = await fleetctlIn(world, ['restart', 'g'])
     expect([exit, stdout.split('\n')]).toEqual([0, expect.objectContaining({ length: 4 })])
     expect(changes(world)).toEqual([first, second, third].map((machine) => `ORDER g.service restart ${machine}`))
   })
 
-  it('F12: of a global unit leaves the other machines alone when it does not come back on one', async () => {
+  it('of a global unit leaves the other machines alone when it does not come back on one', async () => {
     const world = await started({ 'g.service': service('[X-Fleet]', 'Global=true') })
     const stored = world.cluster.units.get('g.service')
     world.cluster.failWith = (request) => {
@@ -259,7 +259,7 @@ describe('restart', () => {
     expect(stderr).toContain('g.service was not restarted on 2 machines.\n')
   })
 
-  it('R13: of what cannot restart is a failure; the others restart', async () => {
+  it('of what cannot restart is a failure; the others restart', async () => {
     const world = await started({ 'a.service': service() })
     world.files.set('i.service', service())
     await fleetctlIn(world, ['submit', 'i'])
@@ -269,7 +269,7 @@ describe('restart', () => {
     expect(stderr).toContain('Unable to restart unit i.service in state inactive\nSee "fleetctl start i.service".\n')
   })
 
-  it('R13: of a unit whose machine is lost is a failure, in the words of the daemon', async () => {
+  it('of a unit whose machine is lost is a failure, in the words of the daemon', async () => {
     const world = await started({ 'a.service': service() })
     world.cluster.units.get('a.service')?.running.clear()
     expect((await fleetctlIn(world, ['restart', 'a'])).exit).toBe(1)

@@ -7,7 +7,7 @@ const whatIf = async (...args: string[]) => fleetctlIn(await runningWorld(), ['w
 const json = async (...args: string[]): Promise<unknown> =>
   JSON.parse((await whatIf('--output', 'json', ...args)).stdout)
 
-it('F27: what-if and why read a unit as fleetd does', async () => {
+it('what-if and why read a unit as fleetd does', async () => {
   const world = await runningWorld()
   world.files.set('n.service', service('[X-Fleet]', 'MachineMetadata=disk=nvme zone=nowhere'))
   const added = await fleetctlIn(world, ['what-if', 'add', 'n', '--fail-on-unplaced'])
@@ -15,7 +15,7 @@ it('F27: what-if and why read a unit as fleetd does', async () => {
   expect((await fleetctlIn(world, ['why', 'n'])).stdout).toContain('it would wait: 0 of 3 machines can run it')
 })
 
-it('F26: metadata that no unit could ask for is no question', async () => {
+it('metadata that no unit could ask for is no question', async () => {
   const { exit, stderr } = await whatIf('add-machine', '--metadata', 'disk=ssd zone=a')
   expect(exit).not.toBe(0)
   expect(stderr).toContain('put a comma between pairs')

@@ -54,7 +54,7 @@ describe('the configuration', () => {
     ['role=a,role=b', 'role is given twice, and only role=b counts'],
     ['ram>=2048', '“ram>” is the key here: “=” is the only operator'],
     ['ssd=', 'ssd has no value'],
-  ])('F26: metadata %s is taken, and the log says what the syntax is', async (metadata, remark) => {
+  ])('metadata %s is taken, and the log says what the syntax is', async (metadata, remark) => {
     const argv = ['--metadata', metadata]
     const outcome = await readConfig(
       { ...declaration, defaultFile: '/nonexistent/fleet.conf' },

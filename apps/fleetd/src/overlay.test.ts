@@ -18,7 +18,7 @@ it('writes the configuration of a new network, and leaves one that is there', as
   expect(said).toEqual(['the store already has a network configuration; the options are not used'])
 })
 
-it('hostile O1: no error of the overlay ends fleetd, whatever it is', async () => {
+it('no error of the overlay ends fleetd, whatever it is', async () => {
   const stop = new AbortController()
   const put = () => Promise.reject(new RangeError('Maximum call stack size exceeded'))
   const kv = Object.assign(createModelKv({ clock: createManualClock() }), { put })

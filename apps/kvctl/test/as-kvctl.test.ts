@@ -6,7 +6,7 @@ import { run } from './run-kvctl.ts'
 const kvctl = (words: readonly string[], url?: string) =>
   run(words, { program: 'kvctl', ...(url === undefined ? {} : { url }) })
 
-describe('S5: wrong usage is no success, prints nothing on stdout, and says the nearest word', () => {
+describe('wrong usage is no success, prints nothing on stdout, and says the nearest word', () => {
   it.each([
     [['set', '--tll', '5', '/lock', 'me'], 'unknown flag: --tll\nDid you mean --ttl? See "kvctl set --help"'],
     [['put', '/a', '1'], 'unknown command "put" for "kvctl"\nDid you mean set? See "kvctl --help"'],
@@ -59,7 +59,7 @@ describe('a store that says no', () => {
   })
 })
 
-describe('S6: no word is dropped, and none is taken for another', () => {
+describe('no word is dropped, and none is taken for another', () => {
   it.each([
     [['set', '/k', '--', '-1'], '-1'],
     [['set', '--', '/k', '-1'], '-1'],

@@ -232,7 +232,7 @@ describe('passwords', () => {
       undefined,
       'bob:pw',
     ],
-  ])('hostile 19: the one to log in with %s', async (_what, flags, env, password, sent) => {
+  ])('the one to log in with %s', async (_what, flags, env, password, sent) => {
     await using store = await startFakeStore()
     const ran = await run([...flags, 'set', '/a', '1'], { url: store.url, env, ...(password && { password }) })
     expect([ran.exit, ran.stdout]).toEqual([0, `${password === undefined ? '' : 'Password: \n'}1\n`])
@@ -286,7 +286,7 @@ describe('watch', () => {
   })
 })
 
-describe('S2: what the server says of itself', () => {
+describe('what the server says of itself', () => {
   const refusal = (cause: string): string =>
     JSON.stringify({ errorCode: 300, message: 'Raft Internal Error', cause, index: 0 })
 
@@ -333,7 +333,7 @@ describe('S2: what the server says of itself', () => {
   })
 })
 
-describe('S4: a deadline', () => {
+describe('a deadline', () => {
   it.each([['set', '/a', '1'], ['get', '/a'], ['ls'], ['rm', '/a'], ['import', '--snap', 'FILE'], ['cluster-health']])(
     'of %s that is over is no interruption',
     async (...words) => {

@@ -73,7 +73,7 @@ describe('backup', () => {
     expect(readdirSync(folder)).toEqual(['a'])
   })
 
-  it('S3: refuses a place where no folder can be made, with the reason', async () => {
+  it('refuses a place where no folder can be made, with the reason', async () => {
     const from = join(folder, 'a')
     await writeFolder(from, { commands: keys(1) })
     expect(await run(['backup', '--data-dir', from, '--backup-dir', '/proc/nope/x/copy'])).toEqual({

@@ -92,7 +92,7 @@ function lastRecord(log: Buffer): number {
   return last
 }
 
-describe('S7: the data directory of a real etcd', () => {
+describe('the data directory of a real etcd', () => {
   it.each([
     ['3.4', undefined],
     ['2.3, whose records are not padded', unpadded],
@@ -156,7 +156,7 @@ describe('S7: the data directory of a real etcd', () => {
   })
 })
 
-it('S7: takes keys from an etcd that runs, those of fleet too', async () => {
+it('takes keys from an etcd that runs, those of fleet too', async () => {
   await using store = await startFakeStore()
   await using old = await startFakeStore()
   const query = 'quorum=true&recursive=true&sorted=false'

@@ -93,7 +93,7 @@ it('starts programs with the change in their environment, and ends when one cann
   })
 })
 
-it('F6: a watch ends when its reader has gone, though nothing more is written', async () => {
+it('a watch ends when its reader has gone, though nothing more is written', async () => {
   await using store = await startFakeStore()
   const script = `"$0" "$1" ${patience.join(' ')} watch --forever /a | head -1; exit "\${PIPESTATUS[0]}"`
   const env = { PATH: process.env['PATH'] ?? '', ETCDCTL_ENDPOINTS: store.url }

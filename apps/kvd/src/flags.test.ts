@@ -68,7 +68,7 @@ describe('flags', () => {
     expect(read(argv)).toMatchObject({ kind: 'usage', message, remedy: expect.stringContaining('kvd --help') }),
   )
 
-  it('S5: names the nearest flag', () =>
+  it('names the nearest flag', () =>
     expect(read(['--data-dri', '/x'])).toMatchObject({ remedy: expect.stringContaining('did you mean --data-dir?') }))
 
   it.each([[['serve']], [['--name', 'a', 'serve']], [['--', 'serve']]])('%j has a word too many', (argv) =>

@@ -23,7 +23,7 @@ const db = {
 }
 const web = { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' }
 
-describe('F7: no program goes by the words of a message', () => {
+describe('no program goes by the words of a message', () => {
   const told: ToldExplanation = {
     unit: 'db.service',
     situation: 'placed',
@@ -84,7 +84,7 @@ describe('F7: no program goes by the words of a message', () => {
   })
 })
 
-describe('F8: advice stands in a library', () => {
+describe('advice stands in a library', () => {
   it('a drain is over for what has moved, and for what fits nowhere else', () => {
     const states = [{ name: 'web.service', machineId: 'm1' }]
     const progress = (units: Parameters<typeof pictureOf>[0]) =>

@@ -53,7 +53,7 @@ describe('the rules of etcd v2', () => {
     ['a directory is not what lies below it', user('dir'), key('/dir', tree), false],
   ])('%s', (_, principal, access, allowed) => expect(allows(principal, access)).toBe(allowed))
 
-  it('hostile 9: check the recursion of guests like a plain access when they read, as for users when they write', () => {
+  it('check the recursion of guests like a plain access when they read, as for users when they write', () => {
     const rules = etcdV2Rules(() => ({ name: 'guest', permissions: { read: ['/x'], write: ['/x', '/w/*'] } }))
     expect(decide(guest, key('/x', tree), rules).kind).toBe('allow')
     expect(decide(guest, key('/x/y', tree), rules).kind).toBe('deny')

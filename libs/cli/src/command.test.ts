@@ -144,7 +144,7 @@ describe('flags', () => {
     [['log', '-n100', '-f'], { lines: 100, follow: true }],
     [['log', '-fn', '100'], { lines: 100, follow: true }],
     [['log', '-fn100'], { lines: 100, follow: true }],
-  ])('F4: with one dash, as in old scripts, and letters together: %j', (argv, values) => {
+  ])('with one dash, as in old scripts, and letters together: %j', (argv, values) => {
     const { args, flags } = run(argv)
     expect(args).toEqual([])
     for (const [name, value] of Object.entries(values)) {

@@ -33,7 +33,7 @@ describe('the streams of a process', () => {
     expect(stdout.text).toBe('one')
   })
 
-  it('hostile 12: a terminal gets our colours and nothing else that steers it, a pipe gets everything', () => {
+  it('a terminal gets our colours and nothing else that steers it, a pipe gets everything', () => {
     const [terminal, pipe] = [new Stream(), Object.assign(new Stream(), { isTTY: false })]
     const value = '\u001b[8mhidden\u001b[0m \u001b[2J\u001b]0;title\u0007\r\tend\n'
     const { stdout } = ioOf(processWith(terminal))
@@ -51,7 +51,7 @@ describe('the streams of a process', () => {
   })
 })
 
-describe('F6: what has no end of its own', () => {
+describe('what has no end of its own', () => {
   const waiting = (signal: AbortSignal): Promise<number> =>
     new Promise((_, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason))

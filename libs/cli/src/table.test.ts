@@ -42,7 +42,7 @@ describe('a table', () => {
     ).toBe('äöüäöü\tx\nabcdefg\tx\n')
   })
 
-  it('hostile 12: a cell makes neither a row nor a column, and steers no terminal', () => {
+  it('a cell makes neither a row nor a column, and steers no terminal', () => {
     const cell = '10.0.0.1\n18d5...\t\u001b[2J\u001b]0;x\u0007'
     expect(renderTable([[cell, 'x']])).toBe('10.0.0.1<U+000A>18d5... <U+001B>[2J<U+001B>]0;x<U+0007>\tx\n')
   })

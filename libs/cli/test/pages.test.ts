@@ -68,7 +68,7 @@ describe('pages', () => {
   it('of the version', async () => expect(await run('-v')).toMatchObject({ stdout: 'tool version 1.2.3\n', exit: 0 }))
 })
 
-describe('F4, operator 3: wrong usage prints nothing on stdout, ends with 2, and says in two lines what is wrong', () => {
+describe('wrong usage prints nothing on stdout, ends with 2, and says in two lines what is wrong', () => {
   it.each([
     [['strt'], 2, 'Error: unknown command "strt" for "tool"\nDid you mean start? See "tool --help"\n'],
     [['st'], 2, 'Error: unknown command "st" for "tool"\nDid you mean start or status? See "tool --help"\n'],

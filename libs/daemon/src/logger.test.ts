@@ -19,7 +19,7 @@ describe('createLogger', () => {
   it.each([
     ['text', 'outageMs=30438 seconds=0.0123 share=-1.5 units=1234567 since=1734543068000'],
     ['json', '"outageMs":30438,"seconds":0.0123,"share":-1.5,"units":1234567,"since":1734543068000'],
-  ] as const)('operator 13: writes numbers as a person says them, as %s', async (format, expected) => {
+  ] as const)('writes numbers as a person says them, as %s', async (format, expected) => {
     const { log, lines } = await logged(format)
     const measured = { outageMs: 30437.659287999995, seconds: 0.012345678 }
     log.info('measured', { ...measured, share: -1.5, units: 1_234_567, since: 1_734_543_068_000 })

@@ -26,7 +26,7 @@ describe('makeFolder', () => {
   })
 
   it.each(['/proc/none', '/proc/none/a/b', '/sys/none/a', '/dev/null/a'])(
-    'S3: refuses %s with the reason, and at once',
+    'refuses %s with the reason, and at once',
     (path) => expect(() => makeFolder(path)).toThrow(/^(ENOENT|EPERM|EACCES|EROFS|ENOTDIR): /),
   )
 

@@ -12,7 +12,7 @@ it.each<readonly [string, Start, string]>([
   ['as a service', { terminal: 0 }, 'reload'],
   ['behind nohup', { terminal: 34_816, _: '/usr/bin/nohup' }, 'nothing'],
   ['in a script behind nohup', { terminal: 34_816, signals: '0000000000001001' }, 'nothing'],
-])('S10: SIGHUP to a daemon that was started %s', (_, { terminal, signals = nobody, ...environment }, meaning) => {
+])('SIGHUP to a daemon that was started %s', (_, { terminal, signals = nobody, ...environment }, meaning) => {
   const files = new Map([
     ['self/stat', statOf(terminal)],
     ['70/status', ignoring(signals)],

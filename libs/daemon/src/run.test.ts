@@ -119,7 +119,7 @@ describe('runDaemon', () => {
     expect(ends).toEqual(['finish 0'])
   })
 
-  it('S10: cannot be reloaded when nobody says how, and ends in order when its terminal is closed, said twice', async () => {
+  it('cannot be reloaded when nobody says how, and ends in order when its terminal is closed, said twice', async () => {
     const { done, ends, signal } = processOf(untilStopped)
     expect(signal().reload()).toBe(false)
     signal().terminate('SIGHUP')

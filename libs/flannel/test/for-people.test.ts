@@ -138,7 +138,7 @@ describe('check names the first broken hop', () => {
       '3 packets were dropped because they came over another link than the way back takes',
       'set --iface to the link to the other machines, or run sysctl net.ipv4.conf.all.rp_filter=2',
     ],
-  ])('O4: packets that are lost on arrival: %j', async (drops, found, remedy) => {
+  ])('packets that are lost on arrival: %j', async (drops, found, remedy) => {
     const kernel = createModelKernel({ initial: bareMachine('10.78.0.11'), drops })
     const machine = network.start('10.78.0.11', { kernel })
     await network.clock.advance(1000)

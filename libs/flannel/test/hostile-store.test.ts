@@ -32,7 +32,7 @@ const restart = async (machine: TestMachine): Promise<TestMachine> => {
   return start({ kernel: machine.kernel, file: machine.file })
 }
 
-describe('hostile O1: a value that cannot be written again ends nobody', () => {
+describe('a value that cannot be written again ends nobody', () => {
   const deep = `${'['.repeat(20_000)}${']'.repeat(20_000)}`
   const value = `{"PublicIP":"10.78.0.40","BackendType":"vxlan","BackendData":{"x":${deep}}}`
 
@@ -59,7 +59,7 @@ describe('hostile O1: a value that cannot be written again ends nobody', () => {
   })
 })
 
-describe('hostile O2: a machine keeps its subnet over a restart, whatever key is written meanwhile', () => {
+describe('a machine keeps its subnet over a restart, whatever key is written meanwhile', () => {
   it.each([
     ['10.5.0.0-16', 'x'],
     ['10.5.0.0-16', vxlanLease('10.78.0.99', macOf(99))],
@@ -77,7 +77,7 @@ describe('hostile O2: a machine keeps its subnet over a restart, whatever key is
   })
 })
 
-describe("hostile O3: a later lease takes nobody's packets", () => {
+describe("a later lease takes nobody's packets", () => {
   const [two, three] = [macOf(12), macOf(13)]
   beforeEach(async () => {
     await put('10.5.58.0-24', vxlanLease('10.78.0.12', two))
@@ -128,7 +128,7 @@ describe("hostile O3: a later lease takes nobody's packets", () => {
   })
 })
 
-describe('hostile O4: nothing is laid over the store', () => {
+describe('nothing is laid over the store', () => {
   it('by a lease, also when its name leads to another address by then, and it heals', async () => {
     const storeAddresses: string[] = ['10.78.0.254']
     const machine = await start({ storeAddresses })
@@ -158,7 +158,7 @@ describe('hostile O4: nothing is laid over the store', () => {
 it.each([
   ...['127.0.0.1', '0.1.2.3', '224.0.0.1', '239.1.1.1', '240.0.0.1', '255.255.255.255'],
   ...['10.78.0.255', '10.78.0.0', '10.99.0.1'],
-])('hostile O5: no packets are sent to %s', async (publicIp) => {
+])('no packets are sent to %s', async (publicIp) => {
   const bare = bareMachine('10.78.0.11')
   const addresses = [...bare.addresses, { device: 'eth0', address: '10.99.0.1/32' }]
   const machine = await start({ kernel: createModelKernel({ initial: { ...bare, addresses } }) })
@@ -168,7 +168,7 @@ it.each([
   expect(reasonOf(machine, '10.5.201.0/24')).toBe(`its public address ${publicIp} is not that of another machine`)
 })
 
-it('hostile O5: nor to somebody with the hardware address of this machine', async () => {
+it('nor to somebody with the hardware address of this machine', async () => {
   const machine = await start()
   const mac = machine.kernel.state().links.find(({ kind }) => kind === 'vxlan')?.mac ?? ''
   await put('10.5.201.0-24', vxlanLease('10.78.0.40', mac))
@@ -176,7 +176,7 @@ it('hostile O5: nor to somebody with the hardware address of this machine', asyn
   expect(reasonOf(machine, '10.5.201.0/24')).toBe(`it has the hardware address of this machine, ${mac}`)
 })
 
-describe('hostile O6: routes of an administrator', () => {
+describe('routes of an administrator', () => {
   const route = { destination: '10.5.77.0/24', gateway: '10.78.0.254', device: 'eth0', protocol: 'boot' } as const
 
   it.each(['vxlan', 'host-gw'])('stay over restarts of a machine without peers, with %s', async (type) => {
@@ -201,7 +201,7 @@ describe('hostile O6: routes of an administrator', () => {
   })
 })
 
-it('hostile O12: a thousand odd writes make a line for each kind, and none that is long', async () => {
+it('a thousand odd writes make a line for each kind, and none that is long', async () => {
   const machine = await start()
   const before = machine.log.length
   for (let number = 0; number < 250; number++) {
@@ -221,7 +221,7 @@ it('hostile O12: a thousand odd writes make a line for each kind, and none that 
   expect(problems.join()).not.toContain('\u001b')
 })
 
-it('hostile O12: nor does somebody fill the log who takes the lease away again and again, or asks the kernel for nonsense', async () => {
+it('nor does somebody fill the log who takes the lease away again and again, or asks the kernel for nonsense', async () => {
   await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'host-gw' } })
   const kernel = createModelKernel({
     initial: bareMachine('10.78.0.11'),

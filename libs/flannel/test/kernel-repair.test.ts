@@ -224,7 +224,7 @@ it('a peer that the kernel refuses costs no other peer, and is told once', async
   })
 })
 
-describe('O1: the service is ready when the ways to all machines are there', () => {
+describe('the service is ready when the ways to all machines are there', () => {
   const routesWhenReady = async (machine: TestMachine): Promise<readonly string[]> => {
     let destinations: readonly string[] = ['never ready']
     void machine.flannel.ready(new AbortController().signal).then(() => {

@@ -9,7 +9,7 @@ const answering =
     return await answer()
   }
 
-it('F8: a web page has the same client, over fetch', async () => {
+it('a web page has the same client, over fetch', async () => {
   const requests: string[] = []
   const warnings: string[] = []
   const headers = { Warning: `${encodeWarning('the brake holds')}, ${encodeWarning('a, "b"')}` }

@@ -135,7 +135,7 @@ describe('requests that are refused', () => {
   })
 
   it.each(['.service', `${'x'.repeat(248)}.service`, 'x.swap', 'x.scope', 'x.busname', 'a--b.slice'])(
-    'hostile 18: %s is refused, as no machine can run it',
+    '%s is refused, as no machine can run it',
     async (name) => {
       const answer = await cluster.ask('PUT', `/fleet/v1/units/${name}`, { options, desiredState: 'launched' })
       expect(answer.status).toBe(400)

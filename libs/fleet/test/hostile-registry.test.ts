@@ -148,7 +148,7 @@ it('nobody speaks for another machine', async () => {
   expect(text).not.toContain('failed')
 })
 
-it('hostile 12: what a machine says of itself steers no terminal', async () => {
+it('what a machine says of itself steers no terminal', async () => {
   const odd = { publicIp: steering, metadata: { [`a${steering}`]: steering }, hostName: steering }
   await put('machines/odd/object', encodeMachine({ id: 'odd', engineDisabled: false, version: '1', ...odd }))
   await cluster.clock.advance(1000)

@@ -35,7 +35,7 @@ const invocationOf = ({ systemd }: TestMachine, unit: string) => systemd.runtime
 const startsOf = ({ systemd }: TestMachine, unit: string): number =>
   systemd.calls().filter((call) => call === `start ${unit}` || call === `restart ${unit}`).length
 
-describe('R1: what somebody else has started', () => {
+describe('what somebody else has started', () => {
   it('goes on when fleetd is restarted, killed or upgraded', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
@@ -66,7 +66,7 @@ describe('R1: what somebody else has started', () => {
   })
 })
 
-describe('R3: timers, sockets and paths', () => {
+describe('timers, sockets and paths', () => {
   it.each([
     ['in one round', 0],
     ['the service a while later', 5000],
@@ -196,7 +196,7 @@ describe('R3: timers, sockets and paths', () => {
   })
 })
 
-describe('R5: another text, or a restart', () => {
+describe('another text, or a restart', () => {
   it('restarts what requires the unit, too', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
@@ -233,7 +233,7 @@ describe('R5: another text, or a restart', () => {
   })
 })
 
-describe('R6: two copies of a unit never run', () => {
+describe('two copies of a unit never run', () => {
   const slowly = async (cluster: TestCluster, unit: string, move: () => Promise<unknown>): Promise<void> => {
     const from = cluster.runsOn(unit)[0] ?? 0
     cluster.machine(from).systemd.slowStop(unit)
@@ -307,7 +307,7 @@ describe('R6: two copies of a unit never run', () => {
   })
 })
 
-describe('F13: what has ended stays ended', () => {
+describe('what has ended stays ended', () => {
   const report = async (cluster: TestCluster, unit: string) => (await stateOf(cluster, unit))['report']
 
   it.each([

@@ -70,7 +70,7 @@ describe('an order is carried out', () => {
   const livesOf = (cluster: TestCluster, unit: string) =>
     cluster.machines.map(({ systemd }) => systemd.runtimeOf(unit)?.invocationId)
 
-  it('F10: a start runs a unit again that has failed or ended, although it is wanted launched already', async () => {
+  it('a start runs a unit again that has failed or ended, although it is wanted launched already', async () => {
     const cluster = await start({ size: 1 })
     await cluster.put('a.service', service())
     await cluster.clock.advance(10)
@@ -84,7 +84,7 @@ describe('an order is carried out', () => {
     expect(report).toMatchObject({ order: id, job: { kind: 'start', result: 'done' } })
   })
 
-  it('R8: a stop ends what a socket or a timer has started, and leaves the socket', async () => {
+  it('a stop ends what a socket or a timer has started, and leaves the socket', async () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
     await cluster.put('sock.service', service(), 'loaded')
@@ -101,7 +101,7 @@ describe('an order is carried out', () => {
     expect(systemd.upNames()).toEqual(['sock.service', 'sock.socket'])
   })
 
-  it('F12: a restart restarts a global unit on every machine, or on the one that is named', async () => {
+  it('a restart restarts a global unit on every machine, or on the one that is named', async () => {
     const cluster = await start({ size: 3 })
     await cluster.put('g.service', service('Global=true'))
     await cluster.clock.advance(100)

@@ -19,7 +19,7 @@ async function start(options?: TestClusterOptions): Promise<TestCluster> {
   return cluster
 }
 
-describe('F2: the reason is published within a second', () => {
+describe('the reason is published within a second', () => {
   it('of a unit that could not be loaded, until it can', async () => {
     const cluster = await start({ size: 2 })
     cluster.machine(0).systemd.refuse('bad.service')
@@ -118,7 +118,7 @@ it('a machine on which nothing happens writes next to nothing for its units', as
   expect(writes).toBe(0)
 })
 
-describe('R12: a machine whose ID another live one uses', () => {
+describe('a machine whose ID another live one uses', () => {
   it('says so in the 503, and ends copies of what runs elsewhere by now', async () => {
     const cluster = await start({ size: 3 })
     await cluster.put('moves.service', service(`MachineMetadata=x=y`))

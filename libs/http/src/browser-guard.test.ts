@@ -17,7 +17,7 @@ function statusOf(address: ListenAddress, asked: Asked, access: BrowserAccess = 
   return createBrowserGuard(address, address, isTls, access)((name) => fields.get(name))?.status ?? 200
 }
 
-describe('hostile 1: a name that was made to point here', () => {
+describe('a name that was made to point here', () => {
   it.each([
     ['127.0.0.1:2379', 200],
     ['127.1', 200],
@@ -59,7 +59,7 @@ describe('hostile 1: a name that was made to point here', () => {
     expect(statusOf(loopback, { host: 'store.lab' }, {}, true)).toBe(200))
 })
 
-describe('hostile 10: a page of another site', () => {
+describe('a page of another site', () => {
   it.each<[what: string, asked: Asked, status: number]>([
     ['a form', { origin: 'https://evil.example' }, 403],
     ['a form without an origin', { site: 'cross-site' }, 403],

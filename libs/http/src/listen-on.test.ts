@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { listenOn } from './listen-on.ts'
 
-it('hostile 6: a socket is closed to others from its first moment, whatever the umask', async () => {
+it('a socket is closed to others from its first moment, whatever the umask', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'listen-on-'))
   const path = join(folder, 'a.sock')
   const server = createServer()

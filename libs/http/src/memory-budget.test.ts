@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { MemoryBudget, type MemoryHolder } from './memory-budget.ts'
 
-describe('hostile 3: a budget of memory for all clients', () => {
+describe('a budget of memory for all clients', () => {
   const start = (sizeBytesMax: number) => {
     const budget = new MemoryBudget(sizeBytesMax)
     const gone: string[] = []

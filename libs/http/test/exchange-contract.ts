@@ -460,7 +460,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       await new Promise<void>((resolve) => exchange.onGone(resolve))
     })
 
-    it('S1: hurts nobody else when those who are told of it throw', async () => {
+    it('hurts nobody else when those who are told of it throw', async () => {
       const { handler, next } = keep()
       const listener = await start(handler)
       const client = open(listener).send(get('/'))
@@ -560,8 +560,8 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
     const post = (more: string): string => `POST /a HTTP/1.1\r\n${more}Content-Length: 2\r\n\r\nhi`
 
     it.each([
-      ['hostile 1: under a name that was made to point here', 'Host: evil.example:1\r\n'],
-      ['hostile 10: from another site', 'Host: 127.0.0.1\r\nOrigin: https://evil.example\r\n'],
+      ['under a name that was made to point here', 'Host: evil.example:1\r\n'],
+      ['from another site', 'Host: 127.0.0.1\r\nOrigin: https://evil.example\r\n'],
     ])('%s is refused with the remedy, and the next one, too', async (_, fields) => {
       const listener = await start(
         () => {

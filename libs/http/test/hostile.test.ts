@@ -71,7 +71,7 @@ it.each([
   expect(kinds).toEqual(['tcp'])
 })
 
-describe('hostile 2: a client that is gone while its answer waits', () => {
+describe('a client that is gone while its answer waits', () => {
   it.each<[what: string, begin: (exchange: Exchange) => void]>([
     ['a long poll', () => undefined],
     ['a stream', (exchange) => exchange.stream(200, '').write('event')],
@@ -102,7 +102,7 @@ describe('hostile 2: a client that is gone while its answer waits', () => {
   })
 })
 
-describe('hostile 3: memory', () => {
+describe('memory', () => {
   const part = (sizeBytes: number): string =>
     `PUT /slow HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${sizeBytes + 1}\r\n\r\n${'x'.repeat(sizeBytes)}`
 
@@ -207,7 +207,7 @@ describe('a request that is answered for ever', () => {
   })
 })
 
-describe('hostile 3 and 5: the listener of values', () => {
+describe('the listener of values', () => {
   const startValues = async (handler: Handler, capacity: Capacity): Promise<HttpListener> => {
     const listener = await serve(handler, { listen, capacity })
     toStop.push(() => listener.close(0))
@@ -258,7 +258,7 @@ describe('hostile 3 and 5: the listener of values', () => {
   })
 })
 
-describe('hostile 5: connections over all listeners', () => {
+describe('connections over all listeners', () => {
   it('are as many as the limit of open files leaves', () => {
     const maxOf = (descriptorsMax: number): number => new Capacity({ descriptorsMax }).connectionsMax
     expect([65_536, 1024, 256, 100].map(maxOf)).toEqual([65_386, 874, 106, 33])
@@ -289,7 +289,7 @@ describe('hostile 5: connections over all listeners', () => {
   })
 })
 
-it('hostile 2 and 5: who hides behind more than is read makes room for others', async () => {
+it('who hides behind more than is read makes room for others', async () => {
   const capacity = new Capacity({ descriptorsMax: 3 })
   const listener = await start((exchange) => (exchange.target === '/watch' ? undefined : echo(exchange)), { capacity })
   const hidden = open(listener).send(get('/watch') + 'x'.repeat(400_000))
@@ -302,7 +302,7 @@ it('hostile 2 and 5: who hides behind more than is read makes room for others', 
   await hidden.over()
 })
 
-describe('hostile 21: a silent connection', () => {
+describe('a silent connection', () => {
   it('is closed after its time, but not one that waits for an answer', async () => {
     const waiting: Exchange[] = []
     const listener = await start(
@@ -331,7 +331,7 @@ function reasons(): { readonly log: Logger; readonly seen: unknown[] } {
   }
 }
 
-it('hostile 1: what a web page asked stands in the log, and what a proxy passed on', async () => {
+it('what a web page asked stands in the log, and what a proxy passed on', async () => {
   const { log, seen } = reasons()
   const values = await serve(() => textResponse(200, ''), { listen, log })
   toStop.push(() => values.close(0))
@@ -343,7 +343,7 @@ it('hostile 1: what a web page asked stands in the log, and what a proxy passed 
   expect(seen).toEqual([...both, ...both])
 })
 
-describe('hostile O7: handshakes that are not finished', () => {
+describe('handshakes that are not finished', () => {
   it('are few: the oldest ends, and who means it is let in', async () => {
     const server = selfSigned('server.test')
     const capacity = new Capacity({ handshakesMax: 3 })
@@ -360,7 +360,7 @@ describe('hostile O7: handshakes that are not finished', () => {
   })
 })
 
-describe('hostile O16: TLS that fails', () => {
+describe('TLS that fails', () => {
   it('is told in words', async () => {
     const [server, visitor, stranger] = [
       selfSigned('server.test'),

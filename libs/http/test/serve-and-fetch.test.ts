@@ -510,7 +510,7 @@ describe('errors of a client', () => {
   })
 })
 
-describe('hostile O4: a client tells where its requests go', () => {
+describe('a client tells where its requests go', () => {
   it.each([
     ['localhost', '127.0.0.1'],
     ['127.0.0.1', '127.0.0.1'],

@@ -78,7 +78,7 @@ describe('a listener with TLS', () => {
   })
 })
 
-describe('hostile O16: tlsWarnings', () => {
+describe('tlsWarnings', () => {
   const hourMs = 3_600_000
   it.each<
     [what: string, options: SelfSignedOptions, mode: number, names: readonly string[], warnings: readonly RegExp[]]

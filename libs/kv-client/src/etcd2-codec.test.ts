@@ -60,7 +60,7 @@ describe('an answer', () => {
     expect(decodeAnswer(200, headers, text).ok).toBe(true)
   })
 
-  it('hostile O13: of two thousand levels is read: one deep key must not hide all others', () => {
+  it('of two thousand levels is read: one deep key must not hide all others', () => {
     const levels = 2000
     const open = Array.from(
       { length: levels },

@@ -152,8 +152,8 @@ describe('a server that refuses', () => {
     ['a directory', refusing(403, 102, 'Not a file', '/a'), 'kv/invalid-key'],
     ['a value on the way', refusing(400, 104, 'Not a directory', '/a'), 'kv/invalid-key'],
     ['no leader', refusing(500, 300, 'Raft Internal Error', 'etcdserver: request timed out'), 'kv/timeout'],
-    ['S2: no space', refusing(500, 300, 'Raft Internal Error', 'etcdserver: no space'), 'kv/refused'],
-    ['S2: too many writes', refusing(500, 300, 'Raft Internal Error', 'etcdserver: too many requests'), 'kv/refused'],
+    ['no space', refusing(500, 300, 'Raft Internal Error', 'etcdserver: no space'), 'kv/refused'],
+    ['too many writes', refusing(500, 300, 'Raft Internal Error', 'etcdserver: too many requests'), 'kv/refused'],
     ['a proxy with nobody behind', textResponse(503, 'zero endpoints'), 'kv/timeout'],
   ])('%s', async (_, answer, code) => {
     const kv = connect([await listen(() => answer)])
@@ -173,7 +173,7 @@ describe('several endpoints', () => {
     expect(await kv.get('/a')).toMatchObject({ value: 'x' })
   })
 
-  it('S2: of which one is full and one is away say that it is full, and one that has room takes the write', async () => {
+  it('of which one is full and one is away say that it is full, and one that has room takes the write', async () => {
     const full = await listen(() => refusing(500, 300, 'Raft Internal Error', 'etcdserver: no space'))
     const error = await connect([await nobody(), full])
       .put('/a', 'x')

@@ -116,7 +116,7 @@ describe('endpoints', () => {
       'the store refused: 300: Raft Internal Error (etcdserver: no space)',
     ],
     [{ message: 'During election' }, 'the store refused: During election'],
-  ])('S2: that say 500 with a reason of their own are not taken for dead: %j', async (body, message) => {
+  ])('that say 500 with a reason of their own are not taken for dead: %j', async (body, message) => {
     const say = (status: number) => startV2Server((_, response) => sendEvent(response, body, { status }))
     await using first = await say(500)
     await using api = apiAt([first.url, closed])

@@ -177,7 +177,7 @@ describe('/health', () => {
     expect(other.send('GET /health').answer).toEqual(unhealthy)
   })
 
-  it('S2: is false on a full disk, and says why', () => {
+  it('is false on a full disk, and says why', () => {
     const api = createTestApi()
     api.replica.hasRoom = false
     expect(api.send('GET /health').answer).toEqual({

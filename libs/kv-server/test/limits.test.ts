@@ -56,7 +56,7 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
   ],
 ]
 
-describe('hostile 3: the limits of the operating guide', () => {
+describe('the limits of the operating guide', () => {
   // What is read of the store is held to its readers by fleetd's tests.
   const tables = section
     .split('\n\n')

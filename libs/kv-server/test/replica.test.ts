@@ -105,7 +105,7 @@ describe('a disk', () => {
     await replica.close(20)
   })
 
-  it('S2: says in the log when its room is lost and when it is regained, once each', async () => {
+  it('says in the log when its room is lost and when it is regained, once each', async () => {
     const disk = newDisk()
     const clock = createTestClock()
     const said: string[] = []
@@ -171,7 +171,7 @@ describe('proposals', () => {
     expect(failureOf(await propose(replica, set('late', 'x')))).toBe('stopped')
   })
 
-  it('§10.4 S1: that throw while they are encoded fail alone, at once or behind others that wait for room', async () => {
+  it('§10.4: that throw while they are encoded fail alone, at once or behind others that wait for room', async () => {
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
     const settled = new Map<string, string>()
     const write = (key: string, command: Command): void =>
@@ -202,7 +202,7 @@ describe('proposals', () => {
     await replica.close(20)
   })
 
-  it('S1: whose asker throws when he is told do not end the store', async () => {
+  it('whose asker throws when he is told do not end the store', async () => {
     const clock = createTestClock()
     const errors: Error[] = []
     const replica = await openLocalReplica({

@@ -103,7 +103,7 @@ describe.each(['workers', 'none'] as const)('a server with threads: %s', (thread
   })
 })
 
-it('hostile 5: goes on when the process can open no more files', async () => {
+it('goes on when the process can open no more files', async () => {
   await using program = await buildEntries(import.meta.url, { program: './no-descriptors.ts' })
   const limited = ['-c', 'ulimit -n 60 && exec "$@"', 'sh', process.execPath, program.file('program'), newDirectory()]
   const { stdout } = await promisify(execFile)('sh', limited)
@@ -116,8 +116,8 @@ describe('a store that is served on loopback', () => {
   const corsOrigins = ['https://ui.example']
 
   it.each<[what: string, fields: HttpHeaders, status: number]>([
-    ['hostile 1: not under a name made to point there', [['Host', 'evil.example:2379']], 403],
-    ['hostile 10: not for a form of another site', [['Origin', 'https://evil.example']], 403],
+    ['not under a name made to point there', [['Host', 'evil.example:2379']], 403],
+    ['not for a form of another site', [['Origin', 'https://evil.example']], 403],
     ['under a name that was given', [['Host', 'store.lab:2379']], 201],
     ['under the name that it publishes', [['Host', 'core1.lab:2379']], 201],
     ['for a page whose origin is listed', [['Origin', 'https://ui.example']], 201],

@@ -112,7 +112,7 @@ describe('many large directories', () => {
   })
 })
 
-describe('hostile 11: a long value', () => {
+describe('a long value', () => {
   const value = 'long "value" '.repeat(100_000)
   const withLong = (): TestApi => {
     const api = createTestApi()

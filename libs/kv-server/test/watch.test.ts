@@ -8,7 +8,7 @@ const put = (api: TestApi, count: number, key = 'a') => {
   for (let at = 0; at < count; at += 1) api.send(`PUT /v2/keys/${key} value=${at}`)
 }
 
-it('hostile 3: a large event is the same memory for all who are told of it', () => {
+it('a large event is the same memory for all who are told of it', () => {
   const api = createTestApi()
   const watches = ['', '&stream=true'].flatMap((more) => [
     api.send(`GET /v2/keys/a?wait=true${more}`),
@@ -205,7 +205,7 @@ describe('a stream', () => {
 })
 
 describe('many watches', () => {
-  it('hostile 3: of one key that gets a large value are written to 4 MiB in a turn', () => {
+  it('of one key that gets a large value are written to 4 MiB in a turn', () => {
     const api = createTestApi()
     const watches = Array.from({ length: 10 }, () => api.send('GET /v2/keys/a?wait=true'))
     api.ask({ method: 'PUT', target: '/v2/keys/a', body: `value=${'x'.repeat(2 * 2 ** 20)}` })

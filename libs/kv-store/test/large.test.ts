@@ -102,7 +102,7 @@ describe('many keys and large values', () => {
     }
   })
 
-  it('hostile 11: are handed out in pieces that show one moment', () => {
+  it('are handed out in pieces that show one moment', () => {
     const store = createStore()
     const value = 'abcdefg'.repeat(50_000)
     set(store, '/1/d/long', value)

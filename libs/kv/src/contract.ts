@@ -479,7 +479,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
       })
     })
 
-    describe('S1: a wrong argument is refused by its name, and concerns nobody else', () => {
+    describe('a wrong argument is refused by its name, and concerns nobody else', () => {
       const thrower = {
         get: () => {
           throw new Error('not to be read')

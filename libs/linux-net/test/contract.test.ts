@@ -121,7 +121,7 @@ describe.each([
       expect(diff(desired, await kernel.observe(ownership), ownership).commands).toEqual([])
     })
 
-    it('O1: an address that goes is not in the way of the route to the machine that has the subnet now', async () => {
+    it('an address that goes is not in the way of the route to the machine that has the subnet now', async () => {
       await become({
         ...emptyState,
         links: desired.links,

@@ -122,7 +122,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(machine.run('ip route show 10.5.4.0/24')).toContain('via 10.78.0.14 dev eth0')
   })
 
-  it.each(['a#b', '#', "a'#", '"\\#'])('hostile O15: works over a link called %s', async (name) => {
+  it.each(['a#b', '#', "a'#", '"\\#'])('works over a link called %s', async (name) => {
     for (const line of [
       'ip link set eth0 down',
       `ip link set eth0 name ${name}`,
@@ -271,7 +271,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(await findExternalInterface({ ...host, canReach: ['10.78.0.77'] })).toMatchObject(found)
   })
 
-  it('O4: counts what the kernel drops on arrival while it is watched', async () => {
+  it('counts what the kernel drops on arrival while it is watched', async () => {
     await become(withPeers(2))
     const mac = /ether (\S+)/.exec(machine.run('ip link show flannel.1'))?.[1] ?? ''
     const inner = makePacket({ source: '10.5.2.0', destination: '10.5.34.0', protocol: 'udp' })

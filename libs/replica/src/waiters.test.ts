@@ -4,7 +4,7 @@ import { Waiters } from './waiters.ts'
 const ignore = (): void => undefined
 const command = 'anything'
 
-describe('hostile 3: writes that wait', () => {
+describe('writes that wait', () => {
   it('are bounded by what their values take, too, however they end', () => {
     const waiters = new Waiters(16, 1000, ignore)
     const add = (valueBytes: number): void => waiters.add({ command, timeMs: 0, valueBytes, settle: ignore })

@@ -164,7 +164,7 @@ describe('unitFromText', () => {
     )
   })
 
-  it('F27: reads requirements as fleetd does: two pairs in one line are two requirements', () => {
+  it('reads requirements as fleetd does: two pairs in one line are two requirements', () => {
     const unit = unitFromText(
       'a.service',
       '[X-Fleet]\nMachineMetadata=disk=ssd zone=a\nMachineOf=b.service c.service\n',

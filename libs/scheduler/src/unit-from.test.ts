@@ -9,11 +9,11 @@ const machines = [
 
 describe('unitFromText', () => {
   it.each(['typo', 'x/y.conf', 'web.service.d', 'a b.service', '@1.service', ''])(
-    'F11: “%s” is no unit, and is not planned as one',
+    '“%s” is no unit, and is not planned as one',
     (name) => expect(() => unitFromText(name, '[Service]\n')).toThrow(/names no unit/),
   )
 
-  it('F11: a template takes no place, unless it is told to', () => {
+  it('a template takes no place, unless it is told to', () => {
     const template = unitFromText('web@.service', '[Service]\n')
     expect(template.targetState).toBe('inactive')
     expect(planCluster({ machines, units: [template] })).toMatchObject({ tasks: [], unplaced: [] })
@@ -23,7 +23,7 @@ describe('unitFromText', () => {
 })
 
 describe('unitFromData', () => {
-  it('F11: is placed as the unit of a text that says the same', () => {
+  it('is placed as the unit of a text that says the same', () => {
     const text =
       '[X-Fleet]\nMachineID=m1\nMachineOf=a.service\nMachineMetadata=disk=ssd\nMachineMetadata=disk=nvme\nConflicts=b@*.service\nReplaces=c.service\n'
     const data = unitFromData('web.service', {
@@ -40,7 +40,7 @@ describe('unitFromData', () => {
     )
   })
 
-  it('F11: takes one value for a key as it stands', () => {
+  it('takes one value for a key as it stands', () => {
     const units = [unitFromData('a.service', { metadata: { disk: 'hdd' } }), unitFromData('b.service')]
     expect(Object.fromEntries(planCluster({ machines, units }).placement)).toEqual({
       'a.service': 'm2',

@@ -173,7 +173,7 @@ describe('a machine with a lease', () => {
     expect(play({}, [listed(mine('10.5.2.0-25')), conflict]).at(-1)).toBe('list'))
 })
 
-describe('hostile O2: a key that somebody writes later takes no subnet from a machine', () => {
+describe('a key that somebody writes later takes no subnet from a machine', () => {
   const made = (lease: ListedLease, createdRevision: number): ListedLease => ({ ...lease, createdRevision })
   const own = made(mine('10.5.2.0-24'), 10)
   const adopts = 'adopt 10.5.2.0-24 ttl=86400'

@@ -40,16 +40,15 @@ describe('docker', () => {
     expect(docker(sample.replace('false', 'true'), { combined: true })).toEqual([
       'DOCKER_OPTS=" --bip=10.1.74.1/24 --ip-masq=false --mtu=1472"',
     ]))
-  it.each([undefined, '', 'FLANNEL_MTU=1472\n', 'FLANNEL_SUBNET=\n'])(
-    'O2: gets no options without a subnet: %j',
-    (text) => expect(docker(text)).toMatch(/^FLANNEL_SUBNET is missing/),
+  it.each([undefined, '', 'FLANNEL_MTU=1472\n', 'FLANNEL_SUBNET=\n'])('gets no options without a subnet: %j', (text) =>
+    expect(docker(text)).toMatch(/^FLANNEL_SUBNET is missing/),
   )
   it.each([
     ['FLANNEL_MTU', '1450$(id)'],
     ['FLANNEL_MTU', '0x5a'],
     ['FLANNEL_SUBNET', '10.1.74.1/24 --privileged'],
     ['FLANNEL_SUBNET', '10.1.74.1'],
-  ])('hostile O14: refuses %s=%s', (name, value) => {
+  ])('refuses %s=%s', (name, value) => {
     expect(docker(`${sample}${name}="${value}"\n`)).toBe(`Invalid value of ${name}: ${value}`)
     expect(docker(undefined, {}, { FLANNEL_SUBNET: '10.1.74.1/24', [name]: value })).toMatch(/^Invalid value/)
   })

@@ -8,7 +8,7 @@ const told = (text: string): string => {
   return fault === undefined ? 'JSON' : [fault.text, ...(fault.hint === undefined ? [] : [fault.hint])].join(' | ')
 }
 
-describe('O3: what is wrong with a text has its place', () => {
+describe('what is wrong with a text has its place', () => {
   it.each([
     [
       '{\n  “Network”: “10.5.0.0/16”\n}',

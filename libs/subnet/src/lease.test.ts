@@ -136,7 +136,7 @@ describe('readLease', () => {
     }))
   it('blocks a subnet whose value names no owner', () =>
     expect(readLease({ key: '10.5.34.0-24', value: 'x' }).kind).toBe('blocked'))
-  it('O3: says where a value that somebody wrote by hand stops being JSON', () =>
+  it('says where a value that somebody wrote by hand stops being JSON', () =>
     expect(readLease({ key: '10.5.34.0-24', value: '{PublicIP:10.78.0.11}' })).toMatchObject({
       reason: 'the value is not JSON: line 1, column 2: expected a name in double quotes or }, found P',
     }))
@@ -154,10 +154,10 @@ describe('readLease', () => {
       'backend-type',
     ],
     ['a BackendType for terminals', '{"PublicIP":"10.78.0.12","BackendType":"\\u001b[31mred"}', 'backend-type'],
-  ])('hostile O1: calls a value with %s no lease', (_, value, fault) =>
+  ])('calls a value with %s no lease', (_, value, fault) =>
     expect(readLease({ key: '10.5.34.0-24', value })).toMatchObject({ kind: 'blocked', fault }),
   )
-  it('hostile O1: brackets in texts are no levels', () => {
+  it('brackets in texts are no levels', () => {
     const value = `{"PublicIP":"10.78.0.12","BackendData":"${'['.repeat(200)}"}`
     expect(readLease({ key: '10.5.34.0-24', value }).kind).toBe('lease')
   })

@@ -100,7 +100,7 @@ describe('text', () => {
     expect(problem(text)?.message).toMatch(expected)
     expect(problem(text)?.hint).not.toBe('')
   })
-  it('O3: is refused with the place, and with what cannot be seen', () => {
+  it('is refused with the place, and with what cannot be seen', () => {
     expect(problem('{“Network”:“10.5.0.0/16”}')).toEqual({
       kind: 'bad-json',
       message:
@@ -148,10 +148,10 @@ describe('text', () => {
   it.each([
     [`{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan","VNI":${'['.repeat(20_000)}${']'.repeat(20_000)}}}`, 'levels'],
     [' '.repeat(2 ** 20 + 1), 'longer than 1048576 characters'],
-  ])('hostile O1: that could not be written again is refused in words', (text, words) => {
+  ])('that could not be written again is refused in words', (text, words) => {
     expect(() => read(text)).toThrow(words)
   })
-  it('hostile O12: with thousands of unknown members is told of in a few words', () => {
+  it('with thousands of unknown members is told of in a few words', () => {
     const members = Array.from({ length: 5000 }, (_, index) => `"\\u001b${index}":1`)
     const { warnings } = read(`{"Network":"10.5.0.0/16",${members.join()}}`)
     expect(warnings).toHaveLength(6)

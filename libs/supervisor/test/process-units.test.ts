@@ -164,7 +164,7 @@ it('a service that dies again and again is given up', async () => {
   await units[Symbol.asyncDispose]()
 })
 
-it('F17: a variable that is too long for the kernel is a program that cannot be executed, as under systemd', async () => {
+it('a variable that is too long for the kernel is a program that cannot be executed, as under systemd', async () => {
   const { units } = await machineWith({ 'a.service': `${sleeper}Environment=A=${'x'.repeat(200_000)}\n` })
   await units.start('a.service')
   const seen = await until(units, 'a.service', subState('failed'))
@@ -509,7 +509,7 @@ it('what has no effect is taken with a warning', async () => {
   await units[Symbol.asyncDispose]()
 })
 
-it('F20: specifiers are filled in everywhere, not only in commands', async () => {
+it('specifiers are filled in everywhere, not only in commands', async () => {
   const identity = { hostName: 'm1', machineId: 'c'.repeat(32) }
   const directory = await world.newDirectory()
   const units = await world.open(directory, { identity })
@@ -586,7 +586,7 @@ it('refuses a folder in which others may write', async () => {
   await chmod(directory, 0o700)
 })
 
-it('hostile 6: nobody else gets to the supervisor, whatever the umask and the folder', async () => {
+it('nobody else gets to the supervisor, whatever the umask and the folder', async () => {
   const directory = await world.newDirectory()
   await chmod(directory, 0o755)
   const mask = process.umask(0)
@@ -601,7 +601,7 @@ it('hostile 6: nobody else gets to the supervisor, whatever the umask and the fo
   expect(modes).toEqual(entries.map(() => 0))
 })
 
-it('hostile 7: units cannot read what the agent was given', async () => {
+it('units cannot read what the agent was given', async () => {
   const secret = 'FLEET_ETCD_PASSWORD'
   process.env[secret] = 'known to the agent'
   try {

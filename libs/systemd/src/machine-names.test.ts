@@ -51,7 +51,7 @@ it('knows other names, also those that a unit of ours has taken, and masks', asy
   expect(await ownerOf('empty.service')).toEqual({ path: '/etc/empty.service', isMask: true })
 })
 
-it('R2: a slice that something runs in already is free, those of systemd are not', () => {
+it('a slice that something runs in already is free, those of systemd are not', () => {
   const names = ['web.slice', 'web-blue.slice', '-.slice', 'system.slice', 'system-getty.slice', 'a.mount']
   expect(names.filter(isMadeOnDemand)).toEqual(['web.slice', 'web-blue.slice'])
 })

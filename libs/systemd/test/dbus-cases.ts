@@ -235,7 +235,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R4, R9: looking at stopped units beside running ones, and at one that is bad, causes no work in systemd',
+    name: 'looking at stopped units beside running ones, and at one that is bad, causes no work in systemd',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       const beside = (relation: string): LoadableUnit =>
@@ -283,7 +283,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: names that the machine has are refused with the path, and nothing of it is left',
+    name: 'names that the machine has are refused with the path, and nothing of it is left',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       const taken: readonly (readonly [name: string, path: RegExp])[] = [
@@ -307,7 +307,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: a mount that somebody made by hand is not taken over',
+    name: 'a mount that somebody made by hand is not taken over',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       await mkdir('/srv/contracthand', { recursive: true })
@@ -321,7 +321,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: a slice gives its settings to what runs in it already, and takes nothing along when it goes',
+    name: 'a slice gives its settings to what runs in it already, and takes nothing along when it goes',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       const [name, slice] = ['contract-sliced.service', 'contractslice.slice']
@@ -340,7 +340,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: a masked name is refused in systemd’s words, and good once it is unmasked',
+    name: 'a masked name is refused in systemd’s words, and good once it is unmasked',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       await run('systemctl', ['mask', 'contract-masked.service'])
@@ -358,7 +358,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: a unit that the machine gets later over ours is named, and never stopped by us',
+    name: 'a unit that the machine gets later over ours is named, and never stopped by us',
     run: async (unitsDirectory) => {
       const [name, path] = ['contract-later.service', '/etc/systemd/system/contract-later.service']
       await using units = await openManager({ unitsDirectory })
@@ -387,7 +387,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R2: what an earlier version put over a running unit of the machine goes without stopping that',
+    name: 'what an earlier version put over a running unit of the machine goes without stopping that',
     run: async (unitsDirectory) => {
       const [name, path] = ['contract-former.service', '/lib/systemd/system/contract-former.service']
       await writeFile(path, '[Service]\nExecStart=/bin/sleep 4243\n')
@@ -431,7 +431,7 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'R7: a mount that is in use, and a unit that refuses to be stopped, say so and stay',
+    name: 'a mount that is in use, and a unit that refuses to be stopped, say so and stay',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
       const [mount, stubborn] = ['srv-contractbusy.mount', 'contract-stubborn.service']

@@ -1,4 +1,4 @@
-/** F15: one answer, whoever is asked. What `checkUnit` refuses, lint calls an error, in the same words. */
+/** one answer, whoever is asked. What `checkUnit` refuses, lint calls an error, in the same words. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { lintExamples } from '../../../test-support/lint-examples.ts'
@@ -44,7 +44,7 @@ it.each([
     undefined,
   ],
   ['what is no text', 'User=caf\udce9', 'line 3 is not text in UTF-8', undefined],
-])('F15: %s is refused with its line, by lint and by clusters', (_what, lines, message, fleetMessage) => {
+])('%s is refused with its line, by lint and by clusters', (_what, lines, message, fleetMessage) => {
   const file = { path: 'units/x.service', text: `[Service]\nExecStart=/bin/sleep 600\n${lines}\n` }
   const checked = checkUnit('x.service', [file])
   const line = lines.includes('\n') ? 4 : 3
@@ -54,7 +54,7 @@ it.each([
   expect(found).toMatchObject({ severity: 'error', range: { start: { line } } })
 })
 
-it('F16: a comment line within a continued value is taken, and lint has only a note for fleet 1.0', () => {
+it('a comment line within a continued value is taken, and lint has only a note for fleet 1.0', () => {
   const text = '[Service]\nExecStart=/bin/echo run \\\n  --name web \\\n# -p 80:80\n  --last\n'
   const checked = checkUnit('x.service', [{ path: 'x.service', text }])
   expect(checked.ok && renderOptions(checked.value.options)).toBe(
@@ -63,7 +63,7 @@ it('F16: a comment line within a continued value is taken, and lint has only a n
   expect(lintUnits([{ path: 'x.service', text }]).find(({ id }) => id === 'UF014')?.severity).toBe('info')
 })
 
-it('F18: a cluster warns of a section that is not [X-Fleet]', () => {
+it('a cluster warns of a section that is not [X-Fleet]', () => {
   const text = '[Service]\nExecStart=/bin/true\n[X-fleet]\nMachineMetadata=disk=none\n'
   expect(checkUnit('x.service', [{ path: 'x.service', text }])).toMatchObject({
     ok: true,

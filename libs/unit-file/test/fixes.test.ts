@@ -15,7 +15,7 @@ import { realUnits } from './real-units.ts'
 
 const fixedTexts = ({ files }: ReturnType<typeof fixUnits>): readonly unknown[] => files.map(({ text }) => String(text))
 
-describe('F1: a fix writes what the file says, not what an instance makes of it', () => {
+describe('a fix writes what the file says, not what an instance makes of it', () => {
   const watch = {
     path: 'db-watch@.service',
     text: '[Unit]\nDescription=Watches db %i\nAfter=db@%i.service\n\n[Service]\nExecStart=/bin/sleep 900\n\n[X-Fleet]\nMachineOf=db@%i.service\n',

@@ -21,7 +21,7 @@ const found = (id: string, files: readonly LintFile[], context: LintContext = {}
 
 const textOf = (files: readonly LintFile[], path: string): unknown => files.find((file) => file.path === path)?.text
 
-describe('F3: units that need each other, and that nothing keeps together', () => {
+describe('units that need each other, and that nothing keeps together', () => {
   const front = service('front.service', ['Requires=store.service', 'After=store.service'])
   const store = service('store.service')
 
@@ -103,7 +103,7 @@ describe('templates that are only submitted', () => {
   })
 })
 
-describe('F18: sections that are [X-Fleet] but for a letter', () => {
+describe('sections that are [X-Fleet] but for a letter', () => {
   it.each(['X-fleet', 'x-fleet', 'X-FLEET', 'XFleet', 'X_Fleet', 'Fleet', 'X-Flet', 'X-Fleet '])('[%s]', (name) => {
     const file = unit('x.service', '[Service]', 'ExecStart=/bin/true', `[${name}]`, 'MachineMetadata=disk=none')
     expect(found('UF006', [file])[0]).toContain(`3 section [${name}] is not [X-Fleet]: nothing in it has an effect`)
@@ -130,7 +130,7 @@ describe('F18: sections that are [X-Fleet] but for a letter', () => {
   })
 })
 
-describe('F28: units that machines have of their own', () => {
+describe('units that machines have of their own', () => {
   const socket = unit('docker-tcp.socket', '[Socket]', 'ListenStream=2375', 'Service=docker.service')
 
   it('are no error: at most a note', () => {
@@ -151,7 +151,7 @@ describe('F28: units that machines have of their own', () => {
   })
 })
 
-it('operator 14: UF068: Restart=always with a pause is no warning', () => {
+it('UF068: Restart=always with a pause is no warning', () => {
   const file = unit('x.service', '[Service]', 'ExecStart=/bin/true', 'Restart=always', 'RestartSec=10', 'User=web')
   expect(lintUnits([file]).map(({ severity }) => severity)).toEqual(['info'])
 })

@@ -311,7 +311,7 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
-    name: 'R5: a restart restarts what requires the unit, and leaves alone what only stands after it',
+    name: 'a restart restarts what requires the unit, and leaves alone what only stands after it',
     run: (open) =>
       withUnits(
         open,
@@ -379,7 +379,7 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
-    name: 'R3: a timer whose unit is not loaded has a failed job that names it, and starts once it is',
+    name: 'a timer whose unit is not loaded has a failed job that names it, and starts once it is',
     run: (open) =>
       withUnits(open, ['contract-early.timer', 'contract-early.service'], async (units) => {
         await units.load('contract-early.timer', loadableUnit('[Timer]\nOnActiveSec=1d\n'))
@@ -396,7 +396,7 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
-    name: 'F17: a unit with a line of 100 KiB runs',
+    name: 'a unit with a line of 100 KiB runs',
     run: (open) =>
       withUnits(open, ['contract-long.service'], async (units) => {
         const text = `[Service]\nEnvironment=LONG=${'x'.repeat(100 * 1024)}\nExecStart=/bin/sleep infinity\n`

@@ -121,7 +121,7 @@ it('somebody else can start a unit, which is no job of ours', async () => {
   expect(machine.runtimeOf('a.service')?.job).toBeUndefined()
 })
 
-it('R3: a socket does not start while its service runs', async () => {
+it('a socket does not start while its service runs', async () => {
   const { units, machine } = await machineWith()
   await units.load('a.socket', loadableUnit('[Socket]\nListenStream=80\n'))
   await units.reload()
@@ -151,7 +151,7 @@ it('a stop can fail, and leaves the unit up', async () => {
   expect(machine.runtimeOf('a.service')).toBeUndefined()
 })
 
-it('R2, hostile 17: the machine can have units of its own, before ours or after', async () => {
+it('the machine can have units of its own, before ours or after', async () => {
   const { machine, units } = await machineWith()
   machine.addMachineUnit('docker.service', '/lib/systemd/system/docker.service')
   await expect(units.load('docker.service', sleeper)).rejects.toMatchObject({ code: 'systemd/name-taken' })

@@ -107,18 +107,15 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(reports).toEqual([])
   })
 
-  it.each([0o777, 0o775, 0o1777])(
-    'hostile O8: refuses a folder of mode %o, in which others may write',
-    async (mode) => {
-      await chmod(folder, mode)
-      await expect(openUnitDirectory(folder, log)).rejects.toMatchObject({
-        code: 'systemd/directory',
-        hint: expect.stringContaining(`chmod 755 ${folder}`),
-      })
-    },
-  )
+  it.each([0o777, 0o775, 0o1777])('refuses a folder of mode %o, in which others may write', async (mode) => {
+    await chmod(folder, mode)
+    await expect(openUnitDirectory(folder, log)).rejects.toMatchObject({
+      code: 'systemd/directory',
+      hint: expect.stringContaining(`chmod 755 ${folder}`),
+    })
+  })
 
-  it('hostile O8: a link is neither followed nor taken for a unit', async () => {
+  it('a link is neither followed nor taken for a unit', async () => {
     await writeFile(join(folder, 'ssh.service'), text)
     const path = join(folder, 'units')
     const directory = await openUnitDirectory(path, log)
@@ -130,7 +127,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect((await directory.list()).map(({ name }) => name)).toEqual(['a.service'])
   })
 
-  it('hostile O9: what lies there by mistake stops nothing, and stays', async () => {
+  it('what lies there by mistake stops nothing, and stays', async () => {
     const strange = ['.1.writing', 'x.writing', 'pipe.service']
     for (const name of strange.slice(0, 2)) await mkdir(join(folder, name))
     await writeFile(join(folder, 'letter.writing'), 'Dear Sir')

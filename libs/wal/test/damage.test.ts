@@ -192,7 +192,7 @@ it('refuses when a segment in the middle is gone', async () => {
   expect(() => open(story.disk)).toThrow(expect.objectContaining({ code: 'wal/corrupt' }))
 })
 
-it('hostile 16: damage to the last write is refused after a moment of rest, and before it set aside without a claim', async () => {
+it('damage to the last write is refused after a moment of rest, and before it set aside without a claim', async () => {
   const [marked, bare] = [await tell('marked', false), await tell('bare', false)]
   // Behind the last write of the one stands the mark.
   marked.disk.damage(marked.path, flip(((marked.recordOffsets.at(-2) ?? 0) + 40) * 8))

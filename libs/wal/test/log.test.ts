@@ -89,7 +89,7 @@ describe('appending', () => {
     ['a term that is not whole', { index: 3, term: 1.5, kind: 0, data: new Uint8Array(3) }],
     ['a kind of two bytes', { index: 3, term: 1, kind: 256, data: new Uint8Array(3) }],
     ['an index of its own', { index: 5, term: 1, kind: 0, data: new Uint8Array(3) }],
-  ])('S1: refuses a batch with %s, writes nothing of it, and goes on', (_, wrong) => {
+  ])('refuses a batch with %s, writes nothing of it, and goes on', (_, wrong) => {
     const disk = createMemoryDisk()
     const { log } = open(disk)
     log.append({ entries: entries(1, 1, 1) })

@@ -203,7 +203,7 @@ it('leaves few files behind', () => {
   expect(readdirSync(join(directory, 'lock')).length).toBeLessThanOrEqual(3)
 })
 
-describe('S11: what is closed after a failure is closed once', () => {
+describe('what is closed after a failure is closed once', () => {
   const failing = (errno: string): Disk => {
     const disk = createNodeDisk()
     const rename: Disk['rename'] = (from, to) => {

@@ -76,7 +76,7 @@ it('given up leaves nothing', async () => {
   await writer.abort()
   expect(disk.list('/data/snapshots')).toEqual([])
 })
-it('S11: that cannot be renamed says so and leaves nothing', async () => {
+it('that cannot be renamed says so and leaves nothing', async () => {
   const disk = createMemoryDisk(['/data'])
   const writer = await snapshotsOf(disk).create(at)
   disk.onOperation = ({ kind }) => (kind === 'rename' ? { kind: 'error', code: 'EIO' } : undefined)

@@ -60,7 +60,7 @@ describe('the document', () => {
 })
 
 describe('kvd', () => {
-  it('hostile 1 and 10: refuses what a web page asks, with the flag that would let it in', async () => {
+  it('refuses what a web page asks, with the flag that would let it in', async () => {
     const foreign = await ask('POST', '/v2/keys/page', 'value=x', { Origin: 'https://evil.example' })
     expect(foreign).toMatchObject({ status: 403, text: expect.stringContaining('--cors') })
     // fetch sends a Host of its own.

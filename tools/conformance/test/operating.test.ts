@@ -84,17 +84,17 @@ describe('backup and restore', () => {
     expect(await done('kvctl get /a')).toBe('1\n')
   })
 
-  it('S8: refuse a backup that nobody has made a cluster of, and say how', async () => {
+  it('refuse a backup that nobody has made a cluster of, and say how', async () => {
     await done(`${start}kvctl set /a 1\n${procedure('backup')}systemctl stop kvd\nrm -r "$DATA"\nmv "$BACKUP" "$DATA"`)
     expect(await host.run(start)).toMatchObject({ exit: 1, stderr: 'kvd.service failed, exit 1\n' })
     expect(host.journal()).toContain('the data directory knows of 2 members')
-    // S8: the remedy as it is typed.
+    // the remedy as it is typed.
     expect(host.journal()).toMatch(/^kvd: .*start it once with --force-new-cluster/m)
   })
 })
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0
-describe('S7: coming from etcd', () => {
+describe('coming from etcd', () => {
   it.skipIf(!hasEtcd)('keeps keys, indexes, users and rights (needs etcd)', async () => {
     const etcd = await startServer({ command: etcdCommand, folder: join(host.folder, 'old') })
     const ask = async (path: string, init: RequestInit = {}): Promise<unknown> => {
@@ -177,7 +177,7 @@ describe('a full disk', () => {
         )
         expect(before).toMatch(/^GET 200 .*"value":"before"/m)
         expect(before).toMatch(/^DELETE 200 /m)
-        // S2: the truth, wherever it is asked for.
+        // the truth, wherever it is asked for.
         expect(before).toContain('GET 503 {"health": "false", "reason": "no space"}')
         expect(before).toContain('Error:  300: Raft Internal Error (etcdserver: no space) [0]\n')
         expect(before).toMatch(

@@ -55,7 +55,7 @@ describe('a start is refused', () => {
       /other is not the data dir.*member/,
     ],
     [
-      'S7: on the data directory of an etcd',
+      'on the data directory of an etcd',
       () => dirname(holding('etcd/member', 'wal', '')),
       /etcd is the data directory of an etcd$/,
     ],
@@ -66,7 +66,7 @@ describe('a start is refused', () => {
       /cannot create the parent folder .*on\/the\/way$/,
     ],
     [
-      'S3: where no folder can be made',
+      'where no folder can be made',
       () => '/proc/nope/x',
       /cannot create the parent folder of the data directory \/proc\/nope/,
     ],

@@ -40,13 +40,13 @@ it.each([
   ['SIGHUP', 'hangup'],
   ['SIGTERM', 'terminated'],
   ['SIGINT', 'interrupt'],
-] as const)('S10: %s ends it, in order and by that signal', async (signal, word) => {
+] as const)('%s ends it, in order and by that signal', async (signal, word) => {
   expect(await endedBy([signal])).toEqual({
     by: signal,
     said: [`osutil: received ${word} signal, shutting down...`],
   })
 })
 
-it('S10: behind nohup a closed terminal is nothing to it', async () => {
+it('behind nohup a closed terminal is nothing to it', async () => {
   expect(await endedBy(['SIGHUP', 'SIGTERM'], '/usr/bin/nohup')).toMatchObject({ by: 'SIGTERM' })
 })

@@ -24,9 +24,9 @@ const examples = documents.flatMap((path) => {
   return [...blocks].map(([, code = ''], at) => [path, at + 1, code] as const)
 })
 
-it('S9: there are examples in the READMEs', () => expect(examples.length).toBeGreaterThan(15))
+it('there are examples in the READMEs', () => expect(examples.length).toBeGreaterThan(15))
 
-it.each(examples)('S9: %s, example %d, can be put into a .mjs file', (_path, _number, code) => {
+it.each(examples)('%s, example %d, can be put into a .mjs file', (_path, _number, code) => {
   const program = parse(code, { ecmaVersion: oldestLanguage, sourceType: 'module', allowAwaitOutsideFunction: true })
   expect(program.body.length).toBeGreaterThan(0)
 })

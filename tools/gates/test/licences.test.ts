@@ -14,7 +14,7 @@ function packagesIn(folder: string): readonly string[] {
   return [...new Set(names)]
 }
 
-it('hostile 20: beside each program that was built stand the licences of what is inside', () => {
+it('beside each program that was built stand the licences of what is inside', () => {
   const folders = readdirSync(join(projectRoot, 'apps')).map((name) => join(projectRoot, 'apps', name, 'dist'))
   const programs = folders.filter(existsSync).map((folder) => ({ folder, packages: packagesIn(folder) }))
   expect(programs.flatMap(({ packages }) => packages)).toContain('bcryptjs')

@@ -79,7 +79,7 @@ afterAll(async () => {
   await everyMachineListed()
 })
 
-it('R1, R8: a restart of fleetd leaves alone what a timer has started; a stop ends it', async () => {
+it('a restart of fleetd leaves alone what a timer has started; a stop ends it', async () => {
   await want('bak.service', 'loaded')
   await want('bak.timer', 'launched')
   await untilActive('bak.service', 'm1', 'activating')
@@ -93,7 +93,7 @@ it('R1, R8: a restart of fleetd leaves alone what a timer has started; a stop en
   expect((await unitOn(theLab(), 'm1', 'bak.service')).activeState).not.toBe('activating')
 })
 
-it('R5: a restart and another text restart what requires the unit', async () => {
+it('a restart and another text restart what requires the unit', async () => {
   const first = await lives('app.service')
   await fleetctlDone('restart db.service')
   const second = await untilOtherLife('app.service', first)
@@ -103,12 +103,12 @@ it('R5: a restart and another text restart what requires the unit', async () => 
   await untilActive('app.service', 'm1')
 })
 
-it('R3: timers that start together with their services wait on every machine', async () => {
+it('timers that start together with their services wait on every machine', async () => {
   await fleetctlDone('start gl.timer gl.service')
   await untilPlaces(['gl.timer'], 'the timer on both machines', (places) => places['gl.timer']?.join() === 'm1,m2')
 })
 
-it('R7, R10, R11: a command knows how the job ended', async () => {
+it('a command knows how the job ended', async () => {
   const late = await fleetctl('start late.service')
   expect(late.code).not.toBe(0)
   expect(late.stderr).toMatch(/late\.service failed.*\b9\b/s)
@@ -129,7 +129,7 @@ it('R7, R10, R11: a command knows how the job ended', async () => {
   expect((await unitOn(theLab(), 'm1', 'srv-data.mount')).activeState).not.toBe('active')
 })
 
-it('R6, R3, F13: a drain starts units after they have ended, sockets first, and none that is done', async () => {
+it('a drain starts units after they have ended, sockets first, and none that is done', async () => {
   const lab = theLab()
   const moving = ['slow.service', 'sock.socket', 'sock.service']
   for (const unit of ['once.service', ...moving]) await want(unit, 'launched')
@@ -159,7 +159,7 @@ it('R6, R3, F13: a drain starts units after they have ended, sockets first, and 
   await ask('DELETE', `cordons/${idOf(from)}`)
 })
 
-it('R12: a machine whose ID another one uses says so, and ends copies', async () => {
+it('a machine whose ID another one uses says so, and ends copies', async () => {
   await until(() => unitOn(theLab(), 'm3', 'copy.service'), {
     what: 'the copy is ended',
     everyMs: 200,

@@ -8,8 +8,8 @@ const said = (activeState: string, report: UnitReport): FleetUnitState => ({
 })
 const expected = { targetState: 'launched', options: [], originalTimeoutMs: 10_000 } as const
 
-it('R3: what a unit lacks may be on its way, when the same command sends it', () => {
-  const text = 'F7: in whatever words'
+it('what a unit lacks may be on its way, when the same command sends it', () => {
+  const text = 'in whatever words'
   const lacking = said('inactive', {
     job: { kind: 'start', result: 'failed' },
     reason: { kind: 'missing-trigger', text, about: 'a.service' },
@@ -21,7 +21,7 @@ it('R3: what a unit lacks may be on its way, when the same command sends it', ()
   expect(watch(lacking, 8000)).toEqual({ kind: 'failed' })
 })
 
-it('R3: an older fleetd names what a unit lacks in its text alone', () => {
+it('an older fleetd names what a unit lacks in its text alone', () => {
   const reason = { kind: 'missing-trigger', text: 'a.service, which it is to start, is not on this machine' }
   const lacking = said('inactive', { job: { kind: 'start', result: 'failed' }, reason })
   const watch = watchStart({ ...expected, together: ['a.timer', 'a.service'] })
@@ -29,13 +29,13 @@ it('R3: an older fleetd names what a unit lacks in its text alone', () => {
   expect(watchStart({ ...expected, together: ['b.service'] })(lacking, 3000)).toEqual({ kind: 'failed' })
 })
 
-it('R2: a restart that was refused has failed, though the unit goes on running', () => {
+it('a restart that was refused has failed, though the unit goes on running', () => {
   const reason = { kind: 'name-taken', text: 'this machine has its own a.service' }
   const refused = said('active', { order: '2', job: { kind: 'restart', result: 'failed' }, reason })
   expect(watchStart({ ...expected, order: '2' })(refused, 100)).toEqual({ kind: 'failed' })
 })
 
-it('R3: a service that was started anew behind its socket is up; one that begins again and again is not', () => {
+it('a service that was started anew behind its socket is up; one that begins again and again is not', () => {
   const options = [{ section: 'Service', name: 'ExecStart', value: '/bin/web' }]
   const run = (invocation: string) => said('active', { invocation, job: { kind: 'start', result: 'done' } })
   const once = watchStart({ ...expected, options })

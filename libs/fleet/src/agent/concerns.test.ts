@@ -38,11 +38,8 @@ it.each<[string, KeyMeaning, { units?: string[]; known?: string; isWaiting?: boo
   ['what another machine says of a unit', { kind: 'unit-state', unit: 'ours.service', machine: 'm2' }, {}, false],
   ['the lease of the engine', { kind: 'engine-lease' }, {}, false],
   ['anything, after an outage', target('theirs'), { resync: true }, true],
-])(
-  'F9: a machine wakes for %s or not',
-  (_, meaning, { units = [], known, isWaiting = false, resync = false }, wakes) => {
-    const change = { units: new Set(units), machines: new Set<string>(), meanings: [meaning], resync }
-    const isKnownHere = (unit: string): boolean => unit === known
-    expect(concernsMachine(change, { view, ownId: 'm1', isKnownHere, isWaiting })).toBe(wakes)
-  },
-)
+])('a machine wakes for %s or not', (_, meaning, { units = [], known, isWaiting = false, resync = false }, wakes) => {
+  const change = { units: new Set(units), machines: new Set<string>(), meanings: [meaning], resync }
+  const isKnownHere = (unit: string): boolean => unit === known
+  expect(concernsMachine(change, { view, ownId: 'm1', isKnownHere, isWaiting })).toBe(wakes)
+})

@@ -126,7 +126,7 @@ describe('passwords', () => {
 })
 
 describe('a flood of wrong passwords', () => {
-  it('hostile 4: lets a user in with the next hashes, from the address of the flood and from others', async () => {
+  it('lets a user in with the next hashes, from the address of the flood and from others', async () => {
     const { checker, finish, asked } = createCase()
     const found: string[] = []
     const ask = (address: string, user: string, password: string, hash?: string): void =>
@@ -141,7 +141,7 @@ describe('a flood of wrong passwords', () => {
     expect(asked.length).toBeLessThanOrEqual(6)
   })
 
-  it('hostile 4: leaves no more than two hashes before that of a new user', async () => {
+  it('leaves no more than two hashes before that of a new user', async () => {
     const { checker, asked } = createCase()
     for (let count = 0; count < 100; count += 1) {
       checker.check(`user ${count}`, 'guess', 'hash of pw', from(`10.0.0.${count}`), () => undefined)
@@ -149,7 +149,7 @@ describe('a flood of wrong passwords', () => {
     expect(asked).toHaveLength(2)
   })
 
-  it('hostile 4: is told of with the address, each refusal once', async () => {
+  it('is told of with the address, each refusal once', async () => {
     const refusals: string[] = []
     const { checker, finish } = createCase({
       onRefusal: (finding, address) => refusals.push(`${finding} ${address}`),
@@ -164,7 +164,7 @@ describe('a flood of wrong passwords', () => {
 })
 
 describe('a refusal', () => {
-  it('hostile 15: comes at the same time whether there is such a user or not, and also beyond the limit', async () => {
+  it('comes at the same time whether there is such a user or not, and also beyond the limit', async () => {
     const clock = createStandingClock()
     const { checker, finish, asked } = createCase(clock)
     const refusedAt = (hash: string | undefined): readonly string[] => {
@@ -189,7 +189,7 @@ describe('a refusal', () => {
     expect(asked).toHaveLength(4)
   })
 
-  it('hostile 15: comes later on a slow machine, for both', async () => {
+  it('comes later on a slow machine, for both', async () => {
     const clock = createStandingClock()
     const { checker, finish } = createCase(clock)
     const found: string[] = []
@@ -205,7 +205,7 @@ describe('a refusal', () => {
     expect(found).toEqual(['bob at 700', 'eve at 1050'])
   })
 
-  it('hostile 15: does not hold back who is let in', async () => {
+  it('does not hold back who is let in', async () => {
     const { checker, finish } = createCase(createStandingClock())
     const found: PasswordFinding[] = []
     checker.check('bob', 'pw', 'hash of pw', from('10.0.0.1'), (finding) => found.push(finding))

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { createStandingClock } from '../../test/test-clocks.ts'
 import { createRefusalLine } from './refusal-line.ts'
 
-it('hostile 4: refusals leave when they are due, in their order, and a thousand a second at most', () => {
+it('refusals leave when they are due, in their order, and a thousand a second at most', () => {
   const clock = createStandingClock()
   const answerLater = createRefusalLine(clock)
   const left: number[] = []

@@ -156,7 +156,7 @@ describe('a right to what is below a key', () => {
     ['ann:pw', 'GET', '/w/?recursive=true', '', 200],
     ['ann:pw', 'GET', '/w/?wait=true', '', 401],
     ['ann:pw', 'GET', '/w/none/', '', 404],
-  ])('hostile 13: by %s, %s %s %s: %i', async (as, method, path, body, status) => {
+  ])('by %s, %s %s %s: %i', async (as, method, path, body, status) => {
     const { ask } = await createBelow()
     const headers = { 'content-type': 'application/x-www-form-urlencoded' }
     expect((await ask(method, `${keys}${path}`, { as, body, headers })).status).toBe(status)
@@ -170,7 +170,7 @@ describe('a right to what is below a key', () => {
     ['bob:b:b', 'DELETE', ''],
     ['bob:b:b', 'DELETE', '?recursive=true'],
     ['bob:b:b', 'DELETE', '?prevValue=secret'],
-  ])('hostile 13: is none to a file in its place, by %s: %s /w/%s', async (as, method, query) => {
+  ])('is none to a file in its place, by %s: %s /w/%s', async (as, method, query) => {
     const { ask } = await createBelow()
     await ask('DELETE', `${keys}/w?recursive=true`, { as: 'root:pw' })
     await ask('PUT', `${keys}/w`, { as: 'root:pw' })
@@ -179,7 +179,7 @@ describe('a right to what is below a key', () => {
 })
 
 describe('a right to one key', () => {
-  it('hostile 9: lets a guest read what is below it, as in etcd, and remove nothing there', async () => {
+  it('lets a guest read what is below it, as in etcd, and remove nothing there', async () => {
     const { ask } = await createCase()
     const as = 'root:pw'
     await ask('PUT', `${keys}/exact/sub/secret`, { as })
@@ -194,7 +194,7 @@ describe('a right to one key', () => {
 })
 
 describe('a right to write', () => {
-  it('hostile 14: shows the value that it replaces, as in etcd, and that of no other key', async () => {
+  it('shows the value that it replaces, as in etcd, and that of no other key', async () => {
     const { ask, replica } = await createCase()
     const headers = { 'content-type': 'application/x-www-form-urlencoded' }
     const write = (path: string, body: string) => ask('PUT', `${keys}${path}`, { as: 'bob:b:b', body, headers })

@@ -46,7 +46,7 @@ const hash = hashPassword('pw', 4)
 const codeOf = (failure: unknown): unknown => (isClusterError(failure) ? failure.code : failure)
 
 describe('the thread that hashes passwords', () => {
-  it('S12: can be there before the first password, which then only waits for its hash', async () => {
+  it('can be there before the first password, which then only waits for its hash', async () => {
     const { hasher, workers } = createCase()
     hasher.prepare()
     hasher.prepare()

@@ -40,7 +40,7 @@ describe('a watch', () => {
     ['the user loses the role', 'PUT', '/v2/auth/users/bob', '{"user":"bob","revoke":["app"]}'],
     ['the role loses the right', 'PUT', '/v2/auth/roles/app', '{"role":"app","revoke":{"kv":{"read":["/app/*"]}}}'],
     ['the role is removed', 'DELETE', '/v2/auth/roles/app', ''],
-  ])('hostile 8: tells nothing more and ends when %s', async (_what, method, path, body) => {
+  ])('tells nothing more and ends when %s', async (_what, method, path, body) => {
     const created = await createCase()
     const [stream, poll] = [await watch(created, 'bob:pw'), await watch(created, 'bob:pw', '')]
     await created.ask(method, path, { as: 'root:pw', body })
@@ -49,7 +49,7 @@ describe('a watch', () => {
     expect([poll.answer?.body, poll.isEnded]).toEqual(['', true])
   })
 
-  it('hostile 8: goes on when the rights of others change', async () => {
+  it('goes on when the rights of others change', async () => {
     const created = await createCase()
     const stream = await watch(created, 'ann:pw')
     await created.ask('DELETE', '/v2/auth/users/bob', { as: 'root:pw' })
@@ -58,7 +58,7 @@ describe('a watch', () => {
     expect(stream.isEnded).toBe(false)
   })
 
-  it('hostile 8: of a guest ends when auth is enabled and guests may not read, and goes on when they may', async () => {
+  it('of a guest ends when auth is enabled and guests may not read, and goes on when they may', async () => {
     const created = createAuthCase()
     const { ask } = created
     await ask('PUT', '/v2/auth/users/root', { body: '{"user":"root","password":"pw"}' })

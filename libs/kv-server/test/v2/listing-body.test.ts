@@ -11,7 +11,7 @@ const set = (store: Store, path: string, value: string) =>
 
 describe('the body of a long answer', () => {
   it.each(['"quoted" ', 'plain', 'Gr\xc3\xbc\xc3\x9fe \xf0\x9f\x98\x80 \xe2\x80\xa8', '\x80\xff\xe2\x82'])(
-    'hostile 11: is whole where a value comes in pieces: %j',
+    'is whole where a value comes in pieces: %j',
     (text) => {
       const store = createStore()
       // One more letter moves all characters over the ends of the pieces.

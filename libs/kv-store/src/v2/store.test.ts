@@ -168,7 +168,7 @@ describe('a watcher', () => {
     expect(indexes(stream.take())).toEqual(Array.from({ length: 100 }, (_, i) => i + 1))
   })
 
-  it('hostile 3: is over when it has not taken 32 MiB of events, however few they are', () => {
+  it('is over when it has not taken 32 MiB of events, however few they are', () => {
     const store = createStore()
     const watching = store.watch('/1/a', { isRecursive: false, isStream: true, fromIndex: 0 }, () => undefined)
     if (watching.kind !== 'watching') throw new Error('refused')

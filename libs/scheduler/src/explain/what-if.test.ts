@@ -12,7 +12,7 @@ const planner = createPlanner({
   ],
 })
 
-it('F11: a loss tells which units had no place even before it', () => {
+it('a loss tells which units had no place even before it', () => {
   const { failing, total, worst, unplacedBefore } = worstLoss(planner, { kind: 'any', count: 1 })
   expect({ failing, total, worst: worst?.machines, unplacedBefore }).toEqual({
     failing: 1,
@@ -22,7 +22,7 @@ it('F11: a loss tells which units had no place even before it', () => {
   })
 })
 
-it('F11: tells why units have no place, now and after a loss, and stays as it was', () => {
+it('tells why units have no place, now and after a loss, and stays as it was', () => {
   const summaries = explainUnplaced(planner).map(({ unit, lines }) => [unit, lines[1]])
   expect(summaries).toEqual([['db.service', 'm-a: metadata disk=ssd is required, the machine has no disk']])
   const after = explainUnplaced(planner, loseMachines(['m-a']))

@@ -30,7 +30,7 @@ describe('reading by the rules of a cluster', () => {
     ['a header without end', '[S\nA=1\n', '1: unable to find end of section'],
   ])('%s', (_rule, text, expected) => expect(valuesOf(text)).toEqual(expected))
 
-  it('F16: a comment line within a continued value is left out, and the value goes on', () => {
+  it('a comment line within a continued value is left out, and the value goes on', () => {
     const text = '[Service]\nExecStart=/bin/echo run \\\n  --name web \\\n# -p 80:80\n  --last\nRestart=no\n'
     expect(valuesOf(text)).toEqual(['/bin/echo run \\\n  --name web \\\n  --last', 'no'])
     // where fleet 1.0 reads past it, it stays: hashes are made with it

@@ -112,7 +112,7 @@ describe('checkRequirements', () => {
     ['Replaces', 'web', 'warning', 'write web.service'],
     ['Global', 'y', 'warning', 'write Global=true'],
     ['MachineID', 'web1', 'warning', 'fleetctl list-machines --full'],
-  ] as const)('F26: %s=%s is told as %s, with what the syntax is', (key, value, severity, remedy) => {
+  ] as const)('%s=%s is told as %s, with what the syntax is', (key, value, severity, remedy) => {
     const findings = checkRequirements('x.service', xFleet([key, value]))
     expect(findings).toMatchObject([{ severity, remedy: expect.stringContaining(remedy) }])
   })

@@ -8,7 +8,7 @@ const found = (text: string) =>
 
 const service = (...lines: readonly string[]): string => `[Service]\n${lines.join('\n')}\n`
 
-describe('F22: characters of web pages that look like others', () => {
+describe('characters of web pages that look like others', () => {
   it.each([
     [
       'ExecStart=/bin/echo\u00a0hi',
