@@ -1,4 +1,4 @@
-import type { FoundFile } from '@cluster/advice'
+import type { FoundFile } from '@cluster/fleet-ops'
 import { expect, it } from 'vitest'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 

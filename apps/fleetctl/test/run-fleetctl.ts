@@ -1,7 +1,8 @@
 /** Runs fleetctl in one process against the fake cluster, with virtual time and files in memory. */
-import type { FoundFile } from '@cluster/advice'
+
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { parseEndpoint } from '@cluster/fleet-api'
+import type { FoundFile } from '@cluster/fleet-ops'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
 import { dropInsAmong } from '../src/files/drop-in-files.ts'

@@ -1,4 +1,4 @@
-import { groupReasons } from '@cluster/advice'
+import { groupReasons } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
 import { renderReasons } from '../src/print/machine-reasons.ts'
 import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'

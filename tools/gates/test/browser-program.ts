@@ -1,7 +1,8 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
-import { consequencesOf, pictureOf } from '@cluster/advice'
+
 import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
 import { fetchFleet } from '@cluster/fleet-api/browser'
+import { consequencesOf, pictureOf } from '@cluster/fleet-ops'
 import { createManualClock, createModelKv } from '@cluster/kv'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, textOf } from '@cluster/prelude'

@@ -1,7 +1,8 @@
 /** Units of the cluster by name or pattern, with as few requests as possible. */
-import { isTemplate, templateOf, type UnitArgument } from '@cluster/advice'
+
 import { exitCodes, isInterruption } from '@cluster/cli'
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+import { isTemplate, templateOf, type UnitArgument } from '@cluster/fleet-ops'
 import { isClusterError, nearestWords } from '@cluster/prelude'
 import { defaultFleetSuffix, matchGlob } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'

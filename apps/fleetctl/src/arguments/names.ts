@@ -1,5 +1,5 @@
 /** From what a person types to units: docs/rules/fleet.md §10.2. */
-import type { UnitArgument } from '@cluster/advice'
+import type { UnitArgument } from '@cluster/fleet-ops'
 import { defaultFleetSuffix, hasFleetUnitType } from '@cluster/unit-file'
 import type { LocalFiles } from '../files/local-files.ts'
 

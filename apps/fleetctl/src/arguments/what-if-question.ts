@@ -1,6 +1,7 @@
 /** The question of `fleetctl what-if`, from the words of a person. */
-import type { Question } from '@cluster/advice'
+
 import type { FlagValues } from '@cluster/cli'
+import type { Question } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataRemarks } from '@cluster/scheduler'
 

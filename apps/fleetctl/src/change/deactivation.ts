@@ -2,9 +2,10 @@
  * What stop and unload have in common. They act on what is wanted of a unit and on what runs, and go on with the others
  * when one cannot be told (docs/rules/fleet.md trap 23). Source: docs/rules/fleet.md §10.3.
  */
-import { isGlobal } from '@cluster/advice'
+
 import { exitCodes, type Invocation, outputForm } from '@cluster/cli'
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+import { isGlobal } from '@cluster/fleet-ops'
 import { match } from 'ts-pattern'
 import { findStates, findUnits, type NamedUnits, tellNotFound, unitsNamed } from '../arguments/lookup.ts'
 import type { FleetContext } from '../context.ts'

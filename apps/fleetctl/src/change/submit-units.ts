@@ -1,4 +1,7 @@
 /** The step that submit, load and start have in common: units from names and files into the cluster. */
+
+import { exitCodes, isInterruption } from '@cluster/cli'
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import {
   besides,
   isGlobal,
@@ -15,9 +18,7 @@ import {
   type UnitArgument,
   type UnitFiles,
   type UnitSource,
-} from '@cluster/advice'
-import { exitCodes, isInterruption } from '@cluster/cli'
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+} from '@cluster/fleet-ops'
 import { ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import {

@@ -2,8 +2,9 @@
  * `fleetctl adopt`: the cluster takes over services that run on this computer, without a restart. Of a unit that it has
  * already, the differences between the cluster and this computer are shown.
  */
-import { isTemplate } from '@cluster/advice'
+
 import { exitCodes, isInterruption } from '@cluster/cli'
+import { isTemplate } from '@cluster/fleet-ops'
 import { checkUnit, problemText, readAtMostOne, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { findUnits } from '../arguments/lookup.ts'
 import { unitArguments } from '../arguments/names.ts'

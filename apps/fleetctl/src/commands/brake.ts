@@ -1,7 +1,8 @@
 /** `fleetctl brake`: what the engine holds back after a mass loss, and letting it go. Ours. */
-import { counted } from '@cluster/advice'
+
 import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
 import type { FleetBrake } from '@cluster/fleet-api'
+import { counted } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'

@@ -1,6 +1,7 @@
 /** `fleetctl drain`: tells what would move, asks, and has machines left. Ours. */
-import { type Consequences, consequencesOf, counted, unitsOn } from '@cluster/advice'
+
 import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
+import { type Consequences, consequencesOf, counted, unitsOn } from '@cluster/fleet-ops'
 import { createPlanner, drainMachines } from '@cluster/scheduler'
 import { findMachines } from '../arguments/machine-argument.ts'
 import { unsupported } from '../change/cordons.ts'

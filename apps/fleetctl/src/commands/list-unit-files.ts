@@ -1,7 +1,8 @@
 /** `fleetctl list-unit-files`: all units of the cluster, what is wanted of them and where they are. */
-import { isGlobal } from '@cluster/advice'
+
 import { outputForm, printTable } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
+import { isGlobal } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'

@@ -2,9 +2,10 @@
  * `fleetctl restart`: units stopped and started again, one after another, a global one machine by machine. When one does
  * not come back, the next is left alone.
  */
-import { differsHere, isGlobal, sourceOf, type UnitArgument, type UnitFiles } from '@cluster/advice'
+
 import { exitCodes, outputForm } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
+import { differsHere, isGlobal, sourceOf, type UnitArgument, type UnitFiles } from '@cluster/fleet-ops'
 import { findStates, findUnits, tellNotFound, unitsNamed } from '../arguments/lookup.ts'
 import { relaunch } from '../change/relaunch.ts'
 import type { FleetContext, RunCommand } from '../context.ts'

@@ -2,9 +2,10 @@
  * `fleetctl ssh`: a shell or a command on a machine, or on the machine that has a unit. Source:
  * docs/rules/fleet.md §10.4.
  */
-import { isGlobal } from '@cluster/advice'
+
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
+import { isGlobal } from '@cluster/fleet-ops'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachine } from '../arguments/machine-argument.ts'
 import { unitArguments } from '../arguments/names.ts'

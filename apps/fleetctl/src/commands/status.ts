@@ -2,9 +2,10 @@
  * `fleetctl status`: how units are, from their machines; of a global unit from all that have it. Here these are systemd's
  * own words; of other machines what they publish, or systemd's words by ssh where that is all there is.
  */
-import { textInCluster, type UnitArgument } from '@cluster/advice'
+
 import { exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
+import { textInCluster, type UnitArgument } from '@cluster/fleet-ops'
 import { didYouMean, type NamedUnits, unitsNamed } from '../arguments/lookup.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printClusterStatus } from '../machines/cluster-status.ts'

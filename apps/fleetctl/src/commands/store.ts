@@ -1,7 +1,8 @@
 /** `fleetctl store`: which machines keep the store together, and changes of that. Ours. */
-import { counted } from '@cluster/advice'
+
 import { exitCodes, isInterruption, outputForm, printTable } from '@cluster/cli'
 import type { FleetStore, FleetStoreMember } from '@cluster/fleet-api'
+import { counted } from '@cluster/fleet-ops'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { findMachine, hostNames } from '../arguments/machine-argument.ts'
 import { unsupported } from '../change/cordons.ts'

@@ -1,4 +1,6 @@
 /** `fleetctl what-if`: where changes would lead, planned here on what the API tells once. Ours; changes nothing. */
+
+import { exitCodes, type OutputForm, outputForm, paintFor, printJson, renderTable, startProgress } from '@cluster/cli'
 import {
   type Consequences,
   consequencesOf,
@@ -11,8 +13,7 @@ import {
   questionText,
   type UnitArgument,
   type WhatIf,
-} from '@cluster/advice'
-import { exitCodes, type OutputForm, outputForm, paintFor, printJson, renderTable, startProgress } from '@cluster/cli'
+} from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
 import { createPlanner, type Planner, type SetOutcome, type SetsProgress, whatIfLost } from '@cluster/scheduler'
 import { unitsNamed } from '../arguments/lookup.ts'

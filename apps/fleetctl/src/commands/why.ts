@@ -1,4 +1,6 @@
 /** `fleetctl why`: for each machine the rule that decided, the line of the unit file, and what would help. Ours. */
+
+import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
 import {
   fileLineText,
   planSubmission,
@@ -9,8 +11,7 @@ import {
   type WhyAnswer,
   whyIfStarted,
   whyOf,
-} from '@cluster/advice'
-import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
+} from '@cluster/fleet-ops'
 import { didYouMean } from '../arguments/lookup.ts'
 import { findMachine } from '../arguments/machine-argument.ts'
 import { unitArguments } from '../arguments/names.ts'

@@ -1,7 +1,7 @@
 /** Unit files on this computer. Read synchronously: they are small, and `fs/promises` takes longer to load than they do. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { FoundDropIn, FoundFile } from '@cluster/advice'
+import type { FoundDropIn, FoundFile } from '@cluster/fleet-ops'
 
 export type LocalFiles = {
   readonly read: (path: string) => Promise<FoundFile>

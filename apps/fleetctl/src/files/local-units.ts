@@ -1,5 +1,5 @@
 /** Reads what is on this computer of the units that a person names. */
-import { besides, placesOf, templateOf, type UnitArgument, type UnitFiles } from '@cluster/advice'
+import { besides, placesOf, templateOf, type UnitArgument, type UnitFiles } from '@cluster/fleet-ops'
 import type { LocalFiles } from './local-files.ts'
 
 /** Reads the files that a submission of these units may look at. */

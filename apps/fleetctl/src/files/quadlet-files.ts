@@ -1,5 +1,5 @@
 /** Quadlet files of this computer as units: the arguments that name them, and what a command reads under those names. */
-import { isTemplate } from '@cluster/advice'
+import { isTemplate } from '@cluster/fleet-ops'
 import {
   type ClusterUnits,
   draftQuadlet,

@@ -1,5 +1,5 @@
 /** `fleetctl doctor`: what usually keeps a machine from being a good member of a cluster, and what to do. Ours. */
-import { counted } from '@cluster/advice'
+import { counted } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import { settingsIn } from '../files/fleet-conf.ts'
 import { checkNetwork } from './check-network.ts'

@@ -1,7 +1,8 @@
 /** `fleetctl status` without a unit: how the whole cluster is, on one screen. Ours. */
-import { counted, groupReasons, isGlobal } from '@cluster/advice'
+
 import { exitCodes, printJson } from '@cluster/cli'
 import type { FleetStore, FleetUnitState } from '@cluster/fleet-api'
+import { counted, groupReasons, isGlobal } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { type Machines, machineCell, machinesById, withMachineCells } from '../print/machine-cell.ts'

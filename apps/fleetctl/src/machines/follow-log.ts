@@ -1,6 +1,7 @@
 /** Following units from machine to machine: their logs go on where they run. */
-import { isGlobal } from '@cluster/advice'
+
 import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
+import { isGlobal } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import { findUnits } from '../arguments/lookup.ts'
 import type { FleetContext } from '../context.ts'

@@ -1,6 +1,7 @@
 /** Where is a unit? */
-import { isGlobal } from '@cluster/advice'
+
 import type { FleetClient, FleetUnit } from '@cluster/fleet-api'
+import { isGlobal } from '@cluster/fleet-ops'
 
 /** The machines that have a unit, or could not load it; of a scheduled one only where it is placed. */
 export async function machinesOf(

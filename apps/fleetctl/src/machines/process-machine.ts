@@ -2,8 +2,9 @@
  * `status` and `journal` where fleetd runs units as processes on this computer: there is no systemctl and no journalctl
  * to ask, but the log in the process manager's folder, and what the machine has published.
  */
-import { textInCluster } from '@cluster/advice'
+
 import type { FleetUnit } from '@cluster/fleet-api'
+import { textInCluster } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { machineCell, machinesById } from '../print/machine-cell.ts'
 import { detailsOf } from '../print/unit-reason.ts'

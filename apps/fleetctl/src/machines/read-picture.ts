@@ -1,6 +1,7 @@
 /** The cluster as the API lists it, read once, for advice. */
-import { type ClusterPicture, pictureOf } from '@cluster/advice'
+
 import type { FleetClient, FleetUnitState } from '@cluster/fleet-api'
+import { type ClusterPicture, pictureOf } from '@cluster/fleet-ops'
 import { type Machines, machinesById } from '../print/machine-cell.ts'
 
 export type FleetPicture = Omit<ClusterPicture, 'states'> & {

@@ -1,5 +1,5 @@
 /** What machines say to a unit, for a terminal. */
-import { counted, fileLineText, type MachineReason, type ReasonGroup } from '@cluster/advice'
+import { counted, fileLineText, type MachineReason, type ReasonGroup } from '@cluster/fleet-ops'
 import { wrapped } from './wrap.ts'
 
 export type ReasonStyle = {

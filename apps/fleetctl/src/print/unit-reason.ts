@@ -1,6 +1,7 @@
 /** Why a unit is not as it should be, in the machine's words, for a person. */
-import { counted, fileLineText, type UnitSource } from '@cluster/advice'
+
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api'
+import { counted, fileLineText, type UnitSource } from '@cluster/fleet-ops'
 
 /** What is to be said when a machine gives no reason of its own. */
 export function reasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {

@@ -1,6 +1,7 @@
 /** Consequences for people and programs. */
-import { type Consequences, counted, fileLineText, groupsBy, type LoadSummary, type Unplaced } from '@cluster/advice'
+
 import { type Paint, renderTable } from '@cluster/cli'
+import { type Consequences, counted, fileLineText, groupsBy, type LoadSummary, type Unplaced } from '@cluster/fleet-ops'
 import { type Machines, machineCell, withMachineCells } from './machine-cell.ts'
 import { renderReasons } from './machine-reasons.ts'
 import { wrapped } from './wrap.ts'

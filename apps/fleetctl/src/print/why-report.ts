@@ -1,7 +1,8 @@
 /** The answer of `fleetctl why` for a person. */
-import { counted, groupReasons, type KnownRemedy, type MachineReason, type WhyAnswer } from '@cluster/advice'
+
 import type { Paint } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
+import { counted, groupReasons, type KnownRemedy, type MachineReason, type WhyAnswer } from '@cluster/fleet-ops'
 import { type Machines, machineCell, withMachineCells } from './machine-cell.ts'
 import { renderReasons } from './machine-reasons.ts'
 import { detailsOf } from './unit-reason.ts'

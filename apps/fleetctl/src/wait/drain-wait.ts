@@ -1,6 +1,7 @@
 /** Waiting until a drained machine is left by everything that fits elsewhere. */
-import { counted, type DrainProgress, drainProgress } from '@cluster/advice'
+
 import { isInterruption, startProgress } from '@cluster/cli'
+import { counted, type DrainProgress, drainProgress } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { type FleetPicture, readPicture } from '../machines/read-picture.ts'

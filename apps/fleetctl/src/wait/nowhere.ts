@@ -1,7 +1,8 @@
 /** Why a unit has no machine: the engine's explanation, as soon as it is clear that waiting would not help. */
-import { type UnitSource, whyOf } from '@cluster/advice'
+
 import { paintFor } from '@cluster/cli'
 import type { UnitExplanation } from '@cluster/fleet-api'
+import { type UnitSource, whyOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { readPicture, statesOf } from '../machines/read-picture.ts'
 import { renderWhy } from '../print/why-report.ts'

@@ -2,8 +2,9 @@
  * Waiting until machines are done with what they were told to start, and telling what came of it. The lines on stdout are
  * the original's, and so are the errors where a machine is one of the original's: docs/rules/fleet.md §10.3.
  */
-import type { UnitSource } from '@cluster/advice'
+
 import type { FleetUnitState } from '@cluster/fleet-api'
+import type { UnitSource } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { hint } from '../print/log.ts'
 import type { Results } from '../print/results.ts'

@@ -1,6 +1,7 @@
 /** Waiting until units have ended where they ran, and telling what came of it. Source: docs/rules/fleet.md §10.3. */
-import { triggersOf } from '@cluster/advice'
+
 import { exitCodes } from '@cluster/cli'
+import { triggersOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { Results } from '../print/results.ts'
 import { reasonLines, reasonOf } from '../print/unit-reason.ts'

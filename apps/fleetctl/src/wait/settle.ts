@@ -1,6 +1,7 @@
 /** What all waits for units have in common: the original's lines on stdout, and what is said when one is broken off. */
-import { counted } from '@cluster/advice'
+
 import { exitCodes, isInterruption } from '@cluster/cli'
+import { counted } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { failureOf } from '../print/failure.ts'
 import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'

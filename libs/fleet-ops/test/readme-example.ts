@@ -1,4 +1,4 @@
-import { consequencesOf, fileLineText, pictureOf } from '@cluster/advice'
+import { consequencesOf, fileLineText, pictureOf } from '@cluster/fleet-ops'
 import { createPlanner, drainMachines } from '@cluster/scheduler'
 
 // Units and machines as `GET /fleet/v1/units` and `/machines` list them.
