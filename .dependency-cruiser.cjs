@@ -5,7 +5,7 @@
 const { readdirSync, readFileSync } = require('node:fs')
 const { join } = require('node:path')
 
-const layers = ['prelude', 'pure', 'adapter', 'service', 'app', 'tool']
+const layers = ['prelude', 'pure', 'adapter', 'service', 'testing', 'app', 'tool']
 
 const packages = ['libs', 'apps', 'tools'].flatMap((root) =>
   readdirSync(join(__dirname, root), { withFileTypes: true })
@@ -35,7 +35,7 @@ const allBut = (...places) => ({
   pathNot: [...places.map((place) => `^${place}(/|\\.ts$)`), tests],
 })
 
-const tests = '(\\.test\\.ts$|/test/|/e2e/|/contract\\.ts$)'
+const tests = '(\\.test\\.ts$|/test/|/e2e/)'
 const builtin = (...names) => `^(node:)?(${names.join('|')})(/|$)`
 /** Also where it is not installed: then the bare name is all there is. */
 const npm = (...names) => `((^|/)node_modules/|^)(${names.join('|')})(/|$)`
@@ -46,6 +46,7 @@ const forbiddenLayers = {
   pure: ['adapter', 'service', 'app', 'tool'],
   adapter: ['service', 'app', 'tool'],
   service: ['app', 'tool'],
+  testing: ['app', 'tool'],
   app: ['app', 'tool'],
 }
 
@@ -61,6 +62,13 @@ const layerRules = Object.entries(forbiddenLayers).map(([from, to]) => ({
 module.exports = {
   forbidden: [
     ...layerRules,
+    {
+      name: 'testing-is-for-tests',
+      comment: 'tests of any layer, and tools, may import @cluster/testing; product code may not',
+      severity: 'error',
+      from: { path: sources('prelude', 'pure', 'adapter', 'service', 'app'), pathNot: tests },
+      to: { path: '^libs/testing/' },
+    },
     {
       name: 'pure-has-no-io',
       comment: 'pure libraries and the prelude are given what they need: no node: module',

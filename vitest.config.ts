@@ -8,7 +8,7 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     include: ['src/**/*.test.ts', 'test/**/*.test.ts'],
-    setupFiles: [`${import.meta.dirname}/test-support/property-seed.ts`],
+    setupFiles: [`${import.meta.dirname}/libs/testing/support/property-seed.ts`],
     // Against hanging alone: on a busy machine a program may take a minute to start, and no test says how long it takes.
     testTimeout: 300_000,
     hookTimeout: 300_000,

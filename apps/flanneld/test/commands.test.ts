@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
-import { createManualClock, createModelKv, type ModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { createModelKernel, emptyState, type ModelKernel } from '@cluster/linux-net/state'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { commandNames } from '../src/command-names.ts'

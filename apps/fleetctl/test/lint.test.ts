@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { encodeText, lintCatalogue } from '@cluster/unit-file'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { lintExamples } from '../../../test-support/lint-examples.ts'
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 
 let folder = ''

@@ -1,4 +1,4 @@
-import { createManualClock, createModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { type Logger, silentLogger, silentMeter } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { networkConfigOf, runOverlay, writeConfigIfAbsent } from './overlay.ts'

@@ -1,4 +1,4 @@
-import { createManualClock } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { silentLogger, silentMeter } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createEvents } from './events.ts'

@@ -1,4 +1,4 @@
-import { createManualClock } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { emptyState } from '@cluster/linux-net/state'
 import { expect, it } from 'vitest'
 import type { ExternalInterface } from './external.ts'

@@ -1,4 +1,5 @@
-import { createManualClock, createModelKv, isKvError, type ModelKv } from '@cluster/kv'
+import { isKvError } from '@cluster/kv'
+import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { type Random, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
   describeSubnet,

@@ -1,5 +1,5 @@
 import { createFlannel } from '@cluster/flannel'
-import { createModelKv } from '@cluster/kv'
+import { createModelKv } from '@cluster/testing'
 import { createModelKernel, emptyState } from '@cluster/linux-net/state'
 
 // Store and kernel in memory, so that this runs anywhere.

@@ -1,5 +1,5 @@
 import { createFlannel, createVolatileSubnetFile } from '@cluster/flannel'
-import { createManualClock, createModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { createModelKernel, emptyState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 

@@ -1,5 +1,5 @@
 /** docs/rules/flannel.md §12: scenarios 10 and 16, and how a service waits before there is anything. */
-import { createModelKv } from '@cluster/kv'
+import { createModelKv } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { macOf, networkPerTest, overlayRoutes, prefix, subnetOf, vxlanConfig, vxlanLease } from './test-overlay.ts'
 

@@ -1,5 +1,5 @@
 /** A network of machines in memory: one store, a kernel each, and time that moves when it is told to. */
-import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
 import {
   createModelKernel,
   emptyState,

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { createManualClock, createModelKv, type Kv, type ManualClock } from '@cluster/kv'
+import { type Kv } from '@cluster/kv'
+import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createTouched } from './engine/touched.ts'

@@ -1,6 +1,7 @@
 /** An honest agent needs no more than `agentRights`. If this fails after a new key was added, the table needs a row for it. */
 import { decideForAgent, type StoreRequest } from '@cluster/auth'
-import type { ModelKv, Precondition } from '@cluster/kv'
+import type { Precondition } from '@cluster/kv'
+import type { ModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { defaultPrefix as fleet } from '../src/index.ts'
 import { service, startCluster } from './test-cluster.ts'

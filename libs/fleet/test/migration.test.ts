@@ -1,5 +1,6 @@
 /** A cluster that moves to another store: no unit stops for it, none runs twice, nothing is lost. */
-import { createModelKv, type Kv, KvError, type ModelKv } from '@cluster/kv'
+import { type Kv, KvError } from '@cluster/kv'
+import { createModelKv, type ModelKv } from '@cluster/testing'
 import { afterEach, expect, it } from 'vitest'
 import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '../src/index.ts'
 import { idOf, service, startCluster, type TestCluster, type TestMachine } from './test-cluster.ts'

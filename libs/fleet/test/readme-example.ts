@@ -1,8 +1,8 @@
 import { createFleet, createKeyspace, createRegistry } from '@cluster/fleet'
-import { createManualClock, createModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { hashOptions, renderOptions } from '@cluster/unit-file'
-import { createFakeSystemd } from '@cluster/unit-manager'
+import { createFakeSystemd } from '@cluster/testing'
 
 // Two machines over one store, in one process and in virtual time.
 const clock = createManualClock()

@@ -1,5 +1,5 @@
 /** Machines that see only their slice do what the others do. The first machine leads, and gets no scheduled units. */
-import { createModelKv } from '@cluster/kv'
+import { createModelKv } from '@cluster/testing'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
 import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { afterEach, describe, expect, it } from 'vitest'
-import { selfSigned } from '../../../test-support/self-signed.ts'
+import { selfSigned } from '@cluster/testing/support/self-signed'
 import type { AnswerStream, Exchange, ExchangeHandler, ExchangeServeOptions, HttpListener } from '../src/index.ts'
 import { RawClient } from './raw-client.ts'
 

@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { afterEach, describe, expect, it } from 'vitest'
-import { selfSigned } from '../../../test-support/self-signed.ts'
+import { selfSigned } from '@cluster/testing/support/self-signed'
 import { Capacity } from '../src/capacity.ts'
 import {
   type Exchange,

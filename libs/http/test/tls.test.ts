@@ -5,7 +5,7 @@ import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type SelfSignedOptions, selfSigned } from '../../../test-support/self-signed.ts'
+import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import {
   createHttpClient,
   fetchServerCertificates,

@@ -1,4 +1,4 @@
-import { createManualClock } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createEndpoints } from './endpoints.ts'

@@ -1,4 +1,4 @@
-import { createManualClock } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { seededRandom, silentLogger } from '@cluster/prelude'
 import { expect, it, onTestFinished } from 'vitest'
 import { createEndpoints } from './endpoints.ts'

@@ -1,4 +1,4 @@
-import { createManualClock } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { type Logger, seededRandom, silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { reportMembers } from './report-members.ts'

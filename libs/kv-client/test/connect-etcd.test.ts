@@ -4,8 +4,8 @@ import { type HttpResponse, jsonResponse, serve, textResponse } from '@cluster/h
 import { toRevision } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { startEtcd, whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { startEtcd3 } from '../../../test-support/etcd3.ts'
+import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { connectEtcd, connectEtcd2, connectEtcd3 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

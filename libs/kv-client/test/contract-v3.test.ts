@@ -1,9 +1,9 @@
 import { systemClock } from '@cluster/daemon/system'
-import { kvContract } from '@cluster/kv/contract'
+import { kvContract } from '@cluster/testing/contracts/kv'
 import { seededRandom } from '@cluster/prelude'
 import { describe } from 'vitest'
-import { whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { startEtcd3 } from '../../../test-support/etcd3.ts'
+import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { connectEtcd3 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

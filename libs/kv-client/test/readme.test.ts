@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { expect, it, vi } from 'vitest'
-import { startEtcd, whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { expectReadmeExample } from '../../../test-support/readme-example.ts'
+import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 
 const read = (name: string): Promise<string> => readFile(new URL(name, import.meta.url), 'utf8')
 

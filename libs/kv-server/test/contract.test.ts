@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { kvContract } from '@cluster/kv/contract'
-import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
+import { kvContract } from '@cluster/testing/contracts/kv'
+import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
 import { openStore } from '../src/open-store.ts'
 
 for (const threads of ['workers', 'none'] as const) {

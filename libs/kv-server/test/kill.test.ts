@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { buildEntries } from '../../../test-support/build-entries.ts'
+import { buildEntries } from '@cluster/testing/support/build-entries'
 import { openStore } from '../src/open-store.ts'
 
 const rounds = Number(process.env['KV_SERVER_KILLS'] ?? 20)

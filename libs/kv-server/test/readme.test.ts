@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, it } from 'vitest'
-import { expectReadmeExample } from '../../../test-support/readme-example.ts'
+import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 
 const home = process.cwd()
 let folder: string

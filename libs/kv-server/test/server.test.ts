@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { createHttpClient, type HttpHeaders, readText } from '@cluster/http'
 import type { Result } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
+import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
 import { openServer, type Server, type ServerOptions } from '../src/server.ts'
 
 let built: Built

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { KvError } from './errors.ts'
 import { type FollowUpdate, follow } from './follow.ts'
 import type { Kv } from './kv.ts'
-import { createManualClock } from './manual-clock.ts'
-import { createModelKv } from './model-kv.ts'
+import { createManualClock } from '@cluster/testing'
+import { createModelKv } from '@cluster/testing'
 
 function start(change: (kv: Kv) => Kv = (kv) => kv) {
   const clock = createManualClock()

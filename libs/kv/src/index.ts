@@ -1,7 +1,7 @@
 /**
  * A key-value port for cluster state: a tree of text values, read as of one revision, written under a precondition,
- * watched from a revision on. With it: `follow`, the loop that keeps a prefix in memory through outages, and a model
- * of the port to test with. The suite that every adapter passes is `@cluster/kv/contract`.
+ * watched from a revision on. With it: `follow`, the loop that keeps a prefix in memory through outages. A model of
+ * the port is in `@cluster/testing`; the suite that every adapter passes is `@cluster/testing/contracts/kv`.
  * @packageDocumentation
  */
 export { isKvError, KvError, type KvErrorCode } from './errors.ts'
@@ -19,13 +19,11 @@ export type {
   Revision,
   WatchOptions,
 } from './kv.ts'
-export { createManualClock, type ManualClock } from './manual-clock.ts'
 export { createMirror } from './mirror.ts'
-export { createModelKv, type ModelKv, type ModelKvOptions } from './model-kv.ts'
 export { toRevision } from './revision.ts'
 export { createStoreLog, type StoreLog } from './store-log.ts'
 
 // For adapters of the port.
 
 export { checkSignal, checkWatch, readDelete, readPut } from './arguments.ts'
-export { checkKey, checkPrefix, compareKeys, directoriesOf, isBelow, wellFormed } from './key.ts'
+export { checkKey, checkPrefix, compareEntries, compareKeys, directoriesOf, isBelow, wellFormed } from './key.ts'

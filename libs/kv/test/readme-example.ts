@@ -1,4 +1,5 @@
-import { createManualClock, createModelKv, follow } from '@cluster/kv'
+import { follow } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
 
 // A store in memory. In a daemon: connectEtcd of @cluster/kv-client, and the clock of the machine.

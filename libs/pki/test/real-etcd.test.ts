@@ -15,8 +15,8 @@ import {
   renderKey,
 } from '@cluster/pki'
 import { expect, it } from 'vitest'
-import { whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { startEtcd3 } from '../../../test-support/etcd3.ts'
+import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
 
 const reason = whyWithoutEtcd()
 if (reason !== undefined) console.warn(`left out: a real etcd with our certificates, ${reason}`)

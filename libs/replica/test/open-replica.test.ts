@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { type Built, buildEntries } from '../../../test-support/build-entries.ts'
-import { freePort } from '../../../test-support/free-port.ts'
+import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { freePort } from '@cluster/testing/support/free-port'
 import { type OpenReplicaOptions, openReplica, type StateMachine } from '../src/index.ts'
 
 let built: Built

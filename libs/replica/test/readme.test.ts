@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, it, vi } from 'vitest'
-import { threeFreePorts } from '../../../test-support/free-port.ts'
-import { expectReadmeExample } from '../../../test-support/readme-example.ts'
+import { threeFreePorts } from '@cluster/testing/support/free-port'
+import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 
 const home = process.cwd()
 let folder: string

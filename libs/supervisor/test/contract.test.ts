@@ -1,4 +1,4 @@
-import { unitManagerContract } from '@cluster/unit-manager/contract'
+import { unitManagerContract } from '@cluster/testing/contracts/unit-manager'
 import { afterAll, beforeAll, describe, it } from 'vitest'
 import { createProcessWorld, type ProcessWorld } from './process-machine.ts'
 

@@ -7,7 +7,7 @@
 
 import { systemClock } from '@cluster/daemon/system'
 import { describeError, type Logger } from '@cluster/prelude'
-import { contractCases } from '@cluster/unit-manager/contract'
+import { contractCases } from '@cluster/testing/contracts/unit-manager'
 import { openDbusUnitManager } from '../src/dbus-unit-manager.ts'
 import { dbusCases } from './dbus-cases.ts'
 

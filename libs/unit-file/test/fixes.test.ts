@@ -1,7 +1,7 @@
 /** Fixes, by what systemd makes of a unit before and after. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lintExamples } from '../../../test-support/lint-examples.ts'
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import {
   evaluateUnit,
   fixUnits,

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { expectReadmeExample } from '../../../test-support/readme-example.ts'
+import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 
 const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
 

@@ -1,7 +1,7 @@
 /**
  * Run systemd units through a port. Two libraries implement it: `@cluster/systemd` asks systemd over D-Bus,
  * `@cluster/supervisor` runs units as plain processes. `createFakeSystemd` is a machine in memory for tests. All three
- * pass the suite in `@cluster/unit-manager/contract`.
+ * pass the suite in `@cluster/testing/contracts/unit-manager`.
  *
  * `load` a unit, `reload`, `start`; whenever `changes` names a unit, look with `list`. `diagnose` says why a unit is not
  * as it should be.
@@ -10,7 +10,6 @@
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
 export type { UnitReason, UnitReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
-export { createFakeSystemd, type FakeSystemd } from './fake-systemd.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
 export { type Activity, activityOf, hasEnded, isUp } from './states.ts'

@@ -1,4 +1,5 @@
-import { createFakeSystemd, diagnose, loadableUnit } from '@cluster/unit-manager'
+import { diagnose, loadableUnit } from '@cluster/unit-manager'
+import { createFakeSystemd } from '@cluster/testing'
 
 const text = '[Service]\nExecStart=/nonexistent/web\n'
 const machine = createFakeSystemd()

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeFolder } from '@cluster/daemon/system'
-import { freePort } from '../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 
 export type ServerProcess = AsyncDisposable & {
   readonly pid: number

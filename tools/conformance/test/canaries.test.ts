@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createHttpClient, type FetchRequest, readText } from '@cluster/http'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { freePort, threeFreePorts } from '../../../test-support/free-port.ts'
+import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { openPrograms, type Program, type ProgramInput } from './programs.ts'
 
 const canary = 'Canary7Qz'

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { freePort } from '../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 import { kvdCommand, patientTogether, type ServerProcess, startCluster, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')

@@ -5,7 +5,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { freePort } from '../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 import { kvdCommand, patientAlone, type ServerProcess, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
-import { freePort } from '../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 import { etcdCommand, kvdCommand, startServer } from '../src/server-process.ts'
 
 const commands = { kvd: kvdCommand(resolve(import.meta.dirname, '../../..')), etcd: etcdCommand }

@@ -3,8 +3,8 @@ import { type ExecFileException, execFile } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { freePort } from '../../../test-support/free-port.ts'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { freePort } from '@cluster/testing/support/free-port'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 
 const root = resolve(import.meta.dirname, '../../..')
 export const kvdDist = join(root, 'apps/kvd/dist')

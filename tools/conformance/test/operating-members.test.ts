@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { freePort } from '../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 import { patientTogether } from '../src/server-process.ts'
 import { createHost, guideBlocks, type Host, procedure } from './guide.ts'
 

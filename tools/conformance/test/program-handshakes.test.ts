@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
-import { freePort, threeFreePorts } from '../../../test-support/free-port.ts'
+import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import {
   knock,
   oldProtocols,

@@ -3,7 +3,7 @@
 import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
 import { fetchFleet } from '@cluster/fleet-api/browser'
 import { consequencesOf, pictureOf } from '@cluster/fleet-ops'
-import { createManualClock, createModelKv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, textOf } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'

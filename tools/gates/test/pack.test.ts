@@ -21,7 +21,7 @@ import { problemAffectsResolutionKind } from '@arethetypeswrong/core/problems'
 import { transformSync } from 'esbuild'
 import { publint } from 'publint'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { threeFreePorts } from '../../../test-support/free-port.ts'
+import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { run, runToEnd } from './run-program.ts'
 import { projectRoot } from './workspace-copy.ts'
 
@@ -136,7 +136,7 @@ describe.each(libraries.map((library) => [library.name, library] as const))('%s'
 
   it('resolves, with types, for everybody who uses ESM', async () => {
     const packed = createPackageFromTarballData(new Uint8Array(readFileSync(tarball(library))))
-    const checked = await checkPackage(packed, { excludeEntrypoints: [/\/contract$/] })
+    const checked = await checkPackage(packed, { excludeEntrypoints: [/\/(contracts|support)\//] })
     if (!checked.types) throw new Error(`${name} has no types`)
     const kinds = ['node16-esm', 'bundler'] as const
     const problems = checked.problems.filter((problem) =>

@@ -4,7 +4,7 @@
  */
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { bringUpCluster } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames, storeUrl } from '../src/names.ts'

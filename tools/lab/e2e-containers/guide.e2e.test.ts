@@ -1,6 +1,6 @@
 /** The blocks of docs/containers.md, run as they stand there. */
 import { beforeAll, expect, it } from 'vitest'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { fleetctlDone, freshCluster, theLab } from '../e2e/scenario.ts'
 
 const blocks = [...blocksOf('containers.md')]

@@ -1,6 +1,6 @@
 /** Containers of three machines reach each other by address, through flanneld and the lines of docs/overlay.md. */
 import { beforeEach, expect, it } from 'vitest'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { fleetctlDone, freshCluster, machineNames, theLab, untilPlaces } from '../e2e/scenario.ts'
 import { until } from '../src/until.ts'
 import { addressOf, pageAt } from './containers.ts'

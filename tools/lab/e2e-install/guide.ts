@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { runOrThrow } from '../src/command.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'

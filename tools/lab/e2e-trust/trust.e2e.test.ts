@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { bringUpCluster, fleetSocket, listedMachines, waitForFleet } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
-import { whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { startEtcd3 } from '../../../test-support/etcd3.ts'
+import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import {
   activeOn,
   type LocalMachine,

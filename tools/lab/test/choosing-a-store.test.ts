@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { kvdCommand, startServer } from '@cluster/conformance/server-process'
 import { afterEach, expect, it } from 'vitest'
-import { whyWithoutEtcd } from '../../../test-support/etcd.ts'
-import { startEtcd3 } from '../../../test-support/etcd3.ts'
-import { blocksOf } from '../../../test-support/guide-blocks.ts'
+import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import {
   activeOn,
   bringUpLocal,

@@ -3,7 +3,7 @@ import { appendFileSync, cpSync, existsSync, readFileSync, renameSync, rmSync, s
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { threeFreePorts } from '../../../test-support/free-port.ts'
+import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { until } from '../src/until.ts'
 import { idOf, machineIn, patient } from './token-machine.ts'

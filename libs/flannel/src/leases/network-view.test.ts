@@ -1,4 +1,5 @@
-import { createManualClock, createModelKv, type Kv } from '@cluster/kv'
+import { type Kv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createEvents } from '../events.ts'

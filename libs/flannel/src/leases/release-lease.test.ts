@@ -1,4 +1,5 @@
-import { createManualClock, createModelKv, type DeleteOptions, type Kv } from '@cluster/kv'
+import { type DeleteOptions, type Kv } from '@cluster/kv'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { assert } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { releaseLease } from './release-lease.ts'

@@ -1,4 +1,5 @@
-import { createManualClock, toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { RegistryChange } from '../observed-cluster.ts'
 import { encodeMachine, encodeUnitState } from '../registry/codec.ts'

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { createManualClock, KvError, toRevision } from '@cluster/kv'
+import { KvError, toRevision } from '@cluster/kv'
+import { createManualClock } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createLeases } from './leases.ts'

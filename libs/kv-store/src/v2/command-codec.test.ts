@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { writes } from '../../../../test-support/store-commands.ts'
+import { writes } from '@cluster/testing/support/store-commands'
 import type { Command } from './command.ts'
 import { decodeCommand, encodeCommand, encodedSizeMax } from './command-codec.ts'
 

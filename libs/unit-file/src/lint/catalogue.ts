@@ -1,6 +1,6 @@
 /**
  * The catalogue of lint findings: what there is, how bad it is, and whether `systemd-analyze verify` of systemd 252 says
- * it too. Ids are never reused. A bad and a good example of each: test-support/lint-examples.ts. Rules:
+ * it too. Ids are never reused. A bad and a good example of each: libs/testing/support/lint-examples.ts. Rules:
  * docs/rules/unit-lint.md; those from UF114 are about what fleet makes of several units.
  */
 

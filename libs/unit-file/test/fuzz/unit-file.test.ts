@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import { fuzz } from '../../../../test-support/fuzz.ts'
-import { lintExamples } from '../../../../test-support/lint-examples.ts'
+import { fuzz } from '@cluster/testing/support/fuzz'
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import {
   checkRequirements,
   encodeText,

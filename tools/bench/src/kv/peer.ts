@@ -10,7 +10,7 @@ import {
 } from '@cluster/conformance/server-process'
 import { makeFolder } from '@cluster/daemon/system'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
-import { freePort } from '../../../../test-support/free-port.ts'
+import { freePort } from '@cluster/testing/support/free-port'
 import type { Target } from './load.ts'
 
 export type PeerName = 'etcd' | 'kvd'

@@ -2,7 +2,7 @@
 import { createFleet, type Fleet } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type Clock, type Meter, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { createFakeSystemd } from '@cluster/unit-manager'
+import { createFakeSystemd } from '@cluster/testing'
 
 export type GroupPlan = {
   /** The machines have the numbers from `first` on. */

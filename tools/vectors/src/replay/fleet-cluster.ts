@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises'
 import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { fetchFleet } from '@cluster/fleet-api/browser'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
-import type { ManualClock } from '@cluster/kv'
+import type { ManualClock } from '@cluster/testing'
 import {
   type AnyWorld,
   clientOfStore,

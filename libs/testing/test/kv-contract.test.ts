@@ -1,4 +1,4 @@
-import { kvContract } from '../src/contract.ts'
+import { kvContract } from '../src/contracts/kv.ts'
 import { createManualClock, createModelKv } from '../src/index.ts'
 
 kvContract({

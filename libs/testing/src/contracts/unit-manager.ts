@@ -3,7 +3,7 @@
  * or the bare `contractCases` where no test runner is.
  * @packageDocumentation
  */
-import { contractCases, type OpenUnitManager } from './contract-cases.ts'
+import { contractCases, type OpenUnitManager } from './unit-manager-cases.ts'
 
 export {
   type ContractCase,
@@ -11,8 +11,8 @@ export {
   isRunning,
   type OpenUnitManager,
   until,
-} from './contract-cases.ts'
-export { type DiagnosedUnit, diagnosedUnits } from './diagnosed-units.ts'
+} from './unit-manager-cases.ts'
+export { type DiagnosedUnit, diagnosedUnits } from '@cluster/unit-manager'
 
 /** The part of a test runner that is needed; vitest's `describe` and `it` fit. */
 export type TestRunner = {

@@ -5,10 +5,10 @@
  */
 import { isClusterError, type Result, seededRandom } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Conflict, Key, Kv, KvEntry, KvEvent, PutOptions, Revision } from './kv.ts'
-import { createManualClock } from './manual-clock.ts'
-import { createModelKv } from './model-kv.ts'
-import { toRevision } from './revision.ts'
+import type { Conflict, Key, Kv, KvEntry, KvEvent, PutOptions, Revision } from '@cluster/kv'
+import { createManualClock } from '../manual-clock.ts'
+import { createModelKv } from '../fakes/model-kv.ts'
+import { toRevision } from '@cluster/kv'
 
 /** A store for one run of the suite. Each test works below a prefix of its own. */
 export type ContractStore = {

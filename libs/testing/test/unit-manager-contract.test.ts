@@ -1,6 +1,6 @@
 import { describe, it } from 'vitest'
-import { unitManagerContract } from '../src/contract.ts'
-import { createFakeSystemd } from '../src/fake-systemd.ts'
+import { unitManagerContract } from '../src/contracts/unit-manager.ts'
+import { createFakeSystemd } from '../src/fakes/fake-systemd.ts'
 
 unitManagerContract({
   name: 'fake',

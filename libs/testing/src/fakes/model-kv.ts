@@ -4,12 +4,12 @@
  */
 import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { checkSignal, checkWatch, readDelete, readPut } from './arguments.ts'
-import { KvError } from './errors.ts'
-import { checkKey, checkPrefix, compareEntries, directoriesOf, isBelow, wellFormed } from './key.ts'
-import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from './kv.ts'
+import { checkSignal, checkWatch, readDelete, readPut } from '@cluster/kv'
+import { KvError } from '@cluster/kv'
+import { checkKey, checkPrefix, compareEntries, directoriesOf, isBelow, wellFormed } from '@cluster/kv'
+import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
 import { preconditionHolds } from './precondition.ts'
-import { toRevision } from './revision.ts'
+import { toRevision } from '@cluster/kv'
 
 export type ModelKvOptions = {
   /** Default: that of this computer. */

@@ -1,4 +1,4 @@
-import type { KvEntry, Precondition } from './kv.ts'
+import type { KvEntry, Precondition } from '@cluster/kv'
 
 /** Whether a write under `precondition` may happen where `found` stands; no precondition always holds. */
 export function preconditionHolds(precondition: Precondition | undefined, found: KvEntry | undefined): boolean {

@@ -1,0 +1,8 @@
+/**
+ * Test against a whole cluster in one process, in virtual time. The fakes that it is made of can also be used alone. The
+ * contract suites for implementers of a port are `@cluster/testing/contracts/kv` and `…/contracts/unit-manager`.
+ * @packageDocumentation
+ */
+export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
+export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
+export { createManualClock, type ManualClock } from './manual-clock.ts'
