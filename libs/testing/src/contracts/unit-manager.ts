@@ -12,7 +12,7 @@ export {
   type OpenUnitManager,
   until,
 } from './unit-manager-cases.ts'
-export { type DiagnosedUnit, diagnosedUnits } from '@cluster/unit-manager'
+export { type DiagnosedUnit, diagnosedUnits } from './diagnosed-units.ts'
 
 /** The part of a test runner that is needed; vitest's `describe` and `it` fit. */
 export type TestRunner = {

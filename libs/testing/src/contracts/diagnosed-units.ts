@@ -1,5 +1,5 @@
 /** Units that cannot come up on an ordinary machine, and what is to be said of them. */
-import type { UnitReasonKind } from './diagnose/unit-reason.ts'
+import type { UnitReasonKind } from '@cluster/unit-manager'
 
 export type DiagnosedUnit = {
   readonly name: string
