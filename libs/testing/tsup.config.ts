@@ -1,4 +1,7 @@
 import { defineConfig } from 'tsup'
 import base from '../../tsup.config.ts'
 
-export default defineConfig({ ...base, entry: ['src/index.ts', 'src/contracts/kv.ts', 'src/contracts/unit-manager.ts'] })
+export default defineConfig({
+  ...base,
+  entry: ['src/index.ts', 'src/contracts/kv.ts', 'src/contracts/unit-manager.ts'],
+})

@@ -12,9 +12,9 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { encodeText, lintCatalogue } from '@cluster/unit-file'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 
 let folder = ''

@@ -1,5 +1,5 @@
-import { createManualClock, createModelKv } from '@cluster/testing'
 import { type Logger, silentLogger, silentMeter } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { networkConfigOf, runOverlay, writeConfigIfAbsent } from './overlay.ts'
 

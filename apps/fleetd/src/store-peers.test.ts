@@ -1,8 +1,8 @@
 import { createServer } from 'node:http'
 import { identityOf } from '@cluster/kv-server'
 import { silentLogger } from '@cluster/prelude'
-import { expect, it } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { expect, it } from 'vitest'
 import { choosePeer, membershipOf } from './store-peers.ts'
 
 const peers = ['10.0.0.1:2380', 'https://10.0.0.2:2380', '[fd00::3]:2380']

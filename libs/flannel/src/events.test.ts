@@ -1,5 +1,5 @@
-import { createManualClock } from '@cluster/testing'
 import { silentLogger, silentMeter } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createEvents } from './events.ts'
 

@@ -1,5 +1,5 @@
-import { createManualClock } from '@cluster/testing'
 import { emptyState } from '@cluster/linux-net/state'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ExternalInterface } from './external.ts'
 import { createExternalFollower } from './follow-external.ts'

@@ -1,5 +1,4 @@
 import { isKvError } from '@cluster/kv'
-import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { type Random, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
   describeSubnet,
@@ -10,6 +9,7 @@ import {
   subnetsOverlap,
   toIp4,
 } from '@cluster/subnet'
+import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { createEvents } from '../src/events.ts'
 import { acquireLease } from '../src/leases/acquire-lease.ts'

@@ -1,6 +1,6 @@
 import { createFlannel } from '@cluster/flannel'
-import { createModelKv } from '@cluster/testing'
 import { createModelKernel, emptyState } from '@cluster/linux-net/state'
+import { createModelKv } from '@cluster/testing'
 
 // Store and kernel in memory, so that this runs anywhere.
 const kv = createModelKv()

@@ -1,7 +1,7 @@
 import { createFlannel, createVolatileSubnetFile } from '@cluster/flannel'
-import { createManualClock, createModelKv } from '@cluster/testing'
 import { createModelKernel, emptyState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 
 // Store, kernel and clock in memory. In a daemon: connectEtcd of @cluster/kv-client, openKernel of @cluster/linux-net.
 const clock = createManualClock()

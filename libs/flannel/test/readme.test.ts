@@ -1,5 +1,5 @@
-import { it } from 'vitest'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { it } from 'vitest'
 
 it.each(['readme-example.ts', 'readme-repair-example.ts'])('%s runs and prints what the README says', (file) =>
   expectReadmeExample(import.meta.url, file),

@@ -1,5 +1,5 @@
 /** A network of machines in memory: one store, a kernel each, and time that moves when it is told to. */
-import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
+
 import {
   createModelKernel,
   emptyState,
@@ -18,6 +18,7 @@ import {
   seededRandom,
   silentMeter,
 } from '@cluster/prelude'
+import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
 import { afterEach, beforeEach } from 'vitest'
 import {
   createFlannel,

@@ -1,6 +1,6 @@
 import { serve } from '@cluster/http'
-import { it, vi } from 'vitest'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { it, vi } from 'vitest'
 
 it('the example in the README runs and prints what the README says', async () => {
   const bodies: Record<string, string> = {

@@ -1,5 +1,5 @@
 /** What the engine tidies away must not be what somebody is writing at that moment. */
-import { type Kv } from '@cluster/kv'
+import type { Kv } from '@cluster/kv'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createKeyspace } from '../src/registry/keyspace.ts'

@@ -1,8 +1,7 @@
 import { createFleet, createKeyspace, createRegistry } from '@cluster/fleet'
-import { createManualClock, createModelKv } from '@cluster/testing'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createFakeSystemd, createManualClock, createModelKv } from '@cluster/testing'
 import { hashOptions, renderOptions } from '@cluster/unit-file'
-import { createFakeSystemd } from '@cluster/testing'
 
 // Two machines over one store, in one process and in virtual time.
 const clock = createManualClock()

@@ -2,10 +2,16 @@
 import { setImmediate } from 'node:timers/promises'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
-import { type Conflict, type Kv, type Revision } from '@cluster/kv'
-import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
+import type { Conflict, Kv, Revision } from '@cluster/kv'
 import { err, type Logger, type Result, seededRandom, silentMeter } from '@cluster/prelude'
-import { createFakeSystemd, type FakeSystemd } from '@cluster/testing'
+import {
+  createFakeSystemd,
+  createManualClock,
+  createModelKv,
+  type FakeSystemd,
+  type ManualClock,
+  type ModelKv,
+} from '@cluster/testing'
 import { type AuditEntry, createFleet, type Fleet, type FleetConfig, type RecordStore } from '../src/index.ts'
 
 export type LogLine = { readonly level: string; readonly message: string; readonly fields: object }

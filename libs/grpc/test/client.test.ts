@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import { afterEach, describe, expect, it, vi } from 'vitest'
 import { selfSigned } from '@cluster/testing/support/self-signed'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { frameOf } from '../src/frame.ts'
 import { createGrpcClient, field, type GrpcClientOptions, type GrpcError, message, method } from '../src/index.ts'
 import { type GrpcServer, type ServedCall, startGrpcServer } from './grpc-server.ts'

@@ -1,5 +1,5 @@
-import { it, vi } from 'vitest'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { it, vi } from 'vitest'
 import { startGrpcServer } from './grpc-server.ts'
 
 it('the example in the README runs and prints what the README says', async () => {

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { afterEach, describe, expect, it } from 'vitest'
 import { selfSigned } from '@cluster/testing/support/self-signed'
+import { afterEach, describe, expect, it } from 'vitest'
 import { Capacity } from '../src/capacity.ts'
 import {
   type Exchange,

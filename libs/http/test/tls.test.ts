@@ -4,8 +4,8 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import {
   createHttpClient,
   fetchServerCertificates,

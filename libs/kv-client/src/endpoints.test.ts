@@ -1,5 +1,5 @@
-import { createManualClock } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { createEndpoints } from './endpoints.ts'
 

@@ -1,5 +1,5 @@
-import { createManualClock } from '@cluster/testing'
 import { seededRandom, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createEndpoints } from './endpoints.ts'
 import { followMembers } from './follow-members.ts'

@@ -1,5 +1,5 @@
-import { createManualClock } from '@cluster/testing'
 import { type Logger, seededRandom, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { reportMembers } from './report-members.ts'
 

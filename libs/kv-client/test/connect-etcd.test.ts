@@ -3,9 +3,9 @@ import { systemClock } from '@cluster/daemon/system'
 import { type HttpResponse, jsonResponse, serve, textResponse } from '@cluster/http'
 import { toRevision } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
-import { expect, it } from 'vitest'
 import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { expect, it } from 'vitest'
 import { connectEtcd, connectEtcd2, connectEtcd3 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

@@ -1,9 +1,9 @@
 import { systemClock } from '@cluster/daemon/system'
-import { kvContract } from '@cluster/testing/contracts/kv'
 import { seededRandom } from '@cluster/prelude'
-import { describe } from 'vitest'
+import { kvContract } from '@cluster/testing/contracts/kv'
 import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { describe } from 'vitest'
 import { connectEtcd3 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

@@ -1,8 +1,8 @@
 import { systemClock } from '@cluster/daemon/system'
-import { kvContract } from '@cluster/testing/contracts/kv'
 import { seededRandom } from '@cluster/prelude'
-import { describe } from 'vitest'
+import { kvContract } from '@cluster/testing/contracts/kv'
 import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { describe } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

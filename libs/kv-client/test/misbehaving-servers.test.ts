@@ -14,8 +14,8 @@ import {
 } from '@cluster/http'
 import { type KvEvent, toRevision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connectEtcd2, type EtcdConnectOptions } from '../src/index.ts'
 
 /** No answer takes that long, however busy the computer is. Who gives none lets the time pass: see `fallSilent`. */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
-import { expect, it, vi } from 'vitest'
 import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { expect, it, vi } from 'vitest'
 
 const read = (name: string): Promise<string> => readFile(new URL(name, import.meta.url), 'utf8')
 

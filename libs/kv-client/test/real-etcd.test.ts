@@ -1,8 +1,8 @@
 import { systemClock } from '@cluster/daemon/system'
 import { type FollowUpdate, follow, type KvEvent, type Revision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
-import { afterEach, describe, expect, it } from 'vitest'
 import { startEtcd, type TestEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { afterEach, describe, expect, it } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'
 
 const reason = whyWithoutEtcd()

@@ -4,8 +4,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '@cluster/prelude'
-import { expect, it } from 'vitest'
 import { buildEntries } from '@cluster/testing/support/build-entries'
+import { expect, it } from 'vitest'
 import { openStore } from '../src/open-store.ts'
 
 const rounds = Number(process.env['KV_SERVER_KILLS'] ?? 20)

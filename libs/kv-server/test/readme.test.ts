@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, it } from 'vitest'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { afterEach, beforeEach, it } from 'vitest'
 
 const home = process.cwd()
 let folder: string

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { createHttpClient, type HttpHeaders, readText } from '@cluster/http'
 import type { Result } from '@cluster/prelude'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openServer, type Server, type ServerOptions } from '../src/server.ts'
 
 let built: Built

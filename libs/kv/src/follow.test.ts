@@ -1,10 +1,9 @@
 import { seededRandom } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { KvError } from './errors.ts'
 import { type FollowUpdate, follow } from './follow.ts'
 import type { Kv } from './kv.ts'
-import { createManualClock } from '@cluster/testing'
-import { createModelKv } from '@cluster/testing'
 
 function start(change: (kv: Kv) => Kv = (kv) => kv) {
   const clock = createManualClock()

@@ -1,9 +1,8 @@
+import { createManualClock, createModelKv } from '@cluster/testing'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { KvEvent, KvSnapshot } from './kv.ts'
-import { createManualClock } from '@cluster/testing'
 import { createMirror } from './mirror.ts'
-import { createModelKv } from '@cluster/testing'
 import { toRevision } from './revision.ts'
 
 const at = toRevision

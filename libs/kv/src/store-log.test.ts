@@ -1,7 +1,7 @@
 import { type Logger, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { KvError, type KvErrorCode } from './errors.ts'
-import { createManualClock } from '@cluster/testing'
 import { createStoreLog } from './store-log.ts'
 
 function start() {

@@ -1,6 +1,6 @@
 import { follow } from '@cluster/kv'
-import { createManualClock, createModelKv } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 
 // A store in memory. In a daemon: connectEtcd of @cluster/kv-client, and the clock of the machine.
 const clock = createManualClock()

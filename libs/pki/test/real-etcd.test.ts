@@ -14,9 +14,9 @@ import {
   renderChain,
   renderKey,
 } from '@cluster/pki'
-import { expect, it } from 'vitest'
 import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { expect, it } from 'vitest'
 
 const reason = whyWithoutEtcd()
 if (reason !== undefined) console.warn(`left out: a real etcd with our certificates, ${reason}`)

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { type OpenReplicaOptions, openReplica, type StateMachine } from '../src/index.ts'
 
 let built: Built

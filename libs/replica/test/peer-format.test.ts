@@ -1,5 +1,5 @@
-import { expect, it } from 'vitest'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { expect, it } from 'vitest'
 import { decodePeerMessage, encodePeerMessage } from '../src/threads/peer-wire.ts'
 
 it('the example in docs/formats/peer.md is what members read and write', () => {

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, it, vi } from 'vitest'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { afterEach, beforeEach, it, vi } from 'vitest'
 
 const home = process.cwd()
 let folder: string

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { seededRandom } from '@cluster/prelude'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { MessageReceiver } from '../src/threads/records.ts'
 import { createRingMemory, RingReader } from '../src/threads/ring.ts'
 import { createWake, createWakeMemory, sleepAsync } from '../src/threads/wake.ts'

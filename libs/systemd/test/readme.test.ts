@@ -1,6 +1,6 @@
 import { createFakeSystemd } from '@cluster/testing'
-import { it, vi } from 'vitest'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import { it, vi } from 'vitest'
 
 // a computer on which tests run has no systemd, or one that is not ours: the fake passes the same contract
 vi.mock('@cluster/systemd', () => ({ openDbusUnitManager: async () => createFakeSystemd().open() }))

@@ -1,7 +1,8 @@
 /** one answer, whoever is asked. What `checkUnit` refuses, lint calls an error, in the same words. */
+
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { checkUnit, type LintFile, lintCatalogue, lintUnits, renderOptions } from '../src/index.ts'
 import { realUnits } from './real-units.ts'
 

@@ -1,7 +1,8 @@
 /** The files of a unit put together, and what a stranger asks of `evaluateUnit` first. */
+
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { effectiveText, evaluateUnit, parseUnitName, type UnitEvaluation } from '../src/index.ts'
 import { realUnits } from './real-units.ts'
 

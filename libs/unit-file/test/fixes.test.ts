@@ -1,7 +1,8 @@
 /** Fixes, by what systemd makes of a unit before and after. */
+
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import {
   evaluateUnit,
   fixUnits,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { fixUnits, lintCatalogue, lintUnit, lintUnits, parseUnitFile, renderUnitFile } from '../src/index.ts'
 import { lintRules } from '../src/lint/lint.ts'
 

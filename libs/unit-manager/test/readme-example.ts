@@ -1,5 +1,5 @@
-import { diagnose, loadableUnit } from '@cluster/unit-manager'
 import { createFakeSystemd } from '@cluster/testing'
+import { diagnose, loadableUnit } from '@cluster/unit-manager'
 
 const text = '[Service]\nExecStart=/nonexistent/web\n'
 const machine = createFakeSystemd()

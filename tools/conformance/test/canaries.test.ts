@@ -5,8 +5,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createHttpClient, type FetchRequest, readText } from '@cluster/http'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { openPrograms, type Program, type ProgramInput } from './programs.ts'
 
 const canary = 'Canary7Qz'

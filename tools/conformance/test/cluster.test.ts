@@ -3,8 +3,8 @@ import { execFile, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { kvdCommand, patientTogether, type ServerProcess, startCluster, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')

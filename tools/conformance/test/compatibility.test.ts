@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { kvdCommand, patientAlone, type ServerProcess, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')

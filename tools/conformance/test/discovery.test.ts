@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { etcdCommand, kvdCommand, startServer } from '../src/server-process.ts'
 
 const commands = { kvd: kvdCommand(resolve(import.meta.dirname, '../../..')), etcd: etcdCommand }

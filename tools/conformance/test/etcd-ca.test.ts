@@ -5,8 +5,8 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createHost, type Host } from './guide.ts'
 
 const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0

@@ -1,8 +1,8 @@
 /** The procedures of the operating guide for several members, as they stand there: the life of one cluster. */
 
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { patientTogether } from '../src/server-process.ts'
 import { createHost, guideBlocks, type Host, procedure } from './guide.ts'
 

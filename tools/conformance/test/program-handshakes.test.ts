@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'
-import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
 import {
   knock,
   oldProtocols,

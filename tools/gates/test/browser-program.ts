@@ -3,11 +3,11 @@
 import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
 import { fetchFleet } from '@cluster/fleet-api/browser'
 import { consequencesOf, pictureOf } from '@cluster/fleet-ops'
-import { createManualClock, createModelKv } from '@cluster/testing'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, textOf } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
 import { createPlanner, explain, loseMachines, planCluster, unitFromText } from '@cluster/scheduler'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { decodeBytes, hashOptions, parseUnitFile, readOptions, renderUnitFile } from '@cluster/unit-file'
 
 const web = '[Service]\nExecStart=/usr/bin/web\n[X-Fleet]\nConflicts=web@*.service\n'

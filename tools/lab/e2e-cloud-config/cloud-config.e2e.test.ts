@@ -3,8 +3,8 @@
  * CoreOS's users are taken word for word, but for addresses, the discovery registry and the certificates.
  */
 import { cpSync, existsSync, readFileSync } from 'node:fs'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { bringUpCluster } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames, storeUrl } from '../src/names.ts'

@@ -1,6 +1,7 @@
 /** A machine with nothing but the package joins a cluster with certificates, by the document of docs/cloud-config.md. */
-import { expect, it } from 'vitest'
+
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { expect, it } from 'vitest'
 import { openGuideLab } from '../e2e-install/guide.ts'
 import { until } from '../src/until.ts'
 

@@ -1,6 +1,7 @@
 /** The blocks of docs/containers.md, run as they stand there. */
-import { beforeAll, expect, it } from 'vitest'
+
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { beforeAll, expect, it } from 'vitest'
 import { fleetctlDone, freshCluster, theLab } from '../e2e/scenario.ts'
 
 const blocks = [...blocksOf('containers.md')]

@@ -1,6 +1,7 @@
 /** Containers of three machines reach each other by address, through flanneld and the lines of docs/overlay.md. */
-import { beforeEach, expect, it } from 'vitest'
+
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { beforeEach, expect, it } from 'vitest'
 import { fleetctlDone, freshCluster, machineNames, theLab, untilPlaces } from '../e2e/scenario.ts'
 import { until } from '../src/until.ts'
 import { addressOf, pageAt } from './containers.ts'

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { bringUpCluster, fleetSocket, listedMachines, waitForFleet } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'

@@ -1,7 +1,8 @@
 /** `systemd-analyze verify` of a machine agrees with lint on those findings that it has, bad example and good one. */
+
+import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { encodeText, type LintFile, lintCatalogue } from '@cluster/unit-file'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { freshCluster, theLab } from './scenario.ts'
 
 const shared = lintCatalogue.filter(({ verify }) => verify !== 'silent')

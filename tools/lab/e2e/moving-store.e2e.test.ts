@@ -3,8 +3,8 @@
  * no unit stops, and the overlay keeps its routes.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { storeUrl } from '../src/names.ts'
 import { until } from '../src/until.ts'
 import {

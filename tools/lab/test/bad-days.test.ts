@@ -2,9 +2,9 @@
 import { spawn } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { afterEach, expect, it } from 'vitest'
 import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { afterEach, expect, it } from 'vitest'
 import {
   activeOn,
   type LocalMachine,

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { kvdCommand, startServer } from '@cluster/conformance/server-process'
-import { afterEach, expect, it } from 'vitest'
 import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { afterEach, expect, it } from 'vitest'
 import {
   activeOn,
   bringUpLocal,

@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import {
   bringUpLocal,
   fleetctlEnvironment,

@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib'
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { describeStep, planCloudConfig } from '../../src/index.ts'
 
 fuzz(import.meta.url, {

@@ -1,6 +1,6 @@
-import { type Kv } from '@cluster/kv'
-import { createManualClock, createModelKv } from '@cluster/testing'
+import type { Kv } from '@cluster/kv'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createEvents } from '../events.ts'
 import { createKeyspace } from './keyspace.ts'

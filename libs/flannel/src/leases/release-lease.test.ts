@@ -1,6 +1,6 @@
-import { type DeleteOptions, type Kv } from '@cluster/kv'
-import { createManualClock, createModelKv } from '@cluster/testing'
+import type { DeleteOptions, Kv } from '@cluster/kv'
 import { assert } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { releaseLease } from './release-lease.ts'
 

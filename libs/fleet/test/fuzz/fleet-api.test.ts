@@ -1,6 +1,6 @@
+import { fuzz } from '@cluster/testing/support/fuzz'
 import { readOptions } from '@cluster/unit-file'
 import { expect } from 'vitest'
-import { fuzz } from '@cluster/testing/support/fuzz'
 import { checkContent, checkTargetState, readUnitRequest } from '../../src/api/unit-request.ts'
 
 const put = (name: string, desiredState: string, ...options: readonly (readonly [string, string, string])[]): string =>

@@ -1,7 +1,7 @@
 import { toRevision } from '@cluster/kv'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { clusterStateOf, currentStateOf } from '../../src/registry/cluster-view.ts'
 import {
   encodeBrakeRecord,

@@ -1,5 +1,5 @@
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { BodyBytes, ChunkedReader } from '../../src/request-body.ts'
 
 const sizeMax = 200

@@ -1,5 +1,5 @@
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { fieldOf, parseHeaderBlock, parseRequestLine, refusalOf } from '../../src/parse-head.ts'
 
 const head = (...lines: readonly string[]): string => `${lines.join('\r\n')}\r\n\r\n`

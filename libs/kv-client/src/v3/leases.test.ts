@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { KvError, toRevision } from '@cluster/kv'
-import { createManualClock } from '@cluster/testing'
 import { seededRandom } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createLeases } from './leases.ts'
 import type { Members } from './members.ts'

@@ -1,5 +1,5 @@
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { parseRole, parseUserFields, renderRole } from '../../src/auth/records.ts'
 import { addFields, emptyForm, soleValueOf } from '../../src/v2/form.ts'
 import { decodePeerUrls } from '../../src/v2/peer-urls.ts'

@@ -6,9 +6,9 @@ import {
   type Store,
   type Watcher,
 } from '@cluster/kv-store/v2'
+import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
 import { openListingBody } from '../../src/v2/listing-body.ts'
 import { renderEvent, renderFile } from '../../src/v2/node-json.ts'
 import { type Answer, NaiveStore, NaiveWatcher } from './naive-store.ts'

@@ -1,6 +1,6 @@
+import { writes } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { writes } from '@cluster/testing/support/store-commands'
 import type { Command } from './command.ts'
 import { decodeCommand, encodeCommand, encodedSizeMax } from './command-codec.ts'
 

@@ -1,6 +1,6 @@
 import { isClusterError } from '@cluster/prelude'
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { createRestore, createStore, type Store } from '../../src/v2.ts'
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')

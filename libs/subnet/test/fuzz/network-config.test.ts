@@ -1,5 +1,5 @@
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { expect } from 'vitest'
 import { parseNetworkConfig } from '../../src/index.ts'
 
 fuzz(import.meta.url, {

@@ -3,12 +3,13 @@
  * test file. It ends with random commands, run beside the model.
  * @packageDocumentation
  */
+
+import type { Conflict, Key, Kv, KvEntry, KvEvent, PutOptions, Revision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv'
 import { isClusterError, type Result, seededRandom } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Conflict, Key, Kv, KvEntry, KvEvent, PutOptions, Revision } from '@cluster/kv'
-import { createManualClock } from '../manual-clock.ts'
 import { createModelKv } from '../fakes/model-kv.ts'
-import { toRevision } from '@cluster/kv'
+import { createManualClock } from '../manual-clock.ts'
 
 /** A store for one run of the suite. Each test works below a prefix of its own. */
 export type ContractStore = {

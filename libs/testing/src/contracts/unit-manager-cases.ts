@@ -4,9 +4,8 @@
  */
 import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from 'node:assert/strict'
 import { isClusterError } from '@cluster/prelude'
-import { loadableUnit } from '@cluster/unit-manager'
-import { hasEnded } from '@cluster/unit-manager'
 import type { JobKind, LoadableUnit, UnitManager, UnitRuntime } from '@cluster/unit-manager'
+import { hasEnded, loadableUnit } from '@cluster/unit-manager'
 
 /** Opens a manager; each call within one case reaches the same machine, as a daemon does that restarts. */
 export type OpenUnitManager = () => Promise<UnitManager>

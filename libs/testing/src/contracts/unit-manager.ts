@@ -5,6 +5,7 @@
  */
 import { contractCases, type OpenUnitManager } from './unit-manager-cases.ts'
 
+export { type DiagnosedUnit, diagnosedUnits } from './diagnosed-units.ts'
 export {
   type ContractCase,
   contractCases,
@@ -12,7 +13,6 @@ export {
   type OpenUnitManager,
   until,
 } from './unit-manager-cases.ts'
-export { type DiagnosedUnit, diagnosedUnits } from './diagnosed-units.ts'
 
 /** The part of a test runner that is needed; vitest's `describe` and `it` fit. */
 export type TestRunner = {

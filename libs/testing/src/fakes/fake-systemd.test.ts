@@ -1,6 +1,6 @@
+import { loadableUnit } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { createFakeSystemd } from './fake-systemd.ts'
-import { loadableUnit } from '@cluster/unit-manager'
 
 const sleeper = loadableUnit('[Service]\nExecStart=/bin/sleep infinity\n')
 const restarting = loadableUnit('[Service]\nExecStart=/bin/sleep infinity\nRestart=always\n')

@@ -7,17 +7,25 @@
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { anyMachine, atMostOneOfText, evaluateUnit, type UnitEvaluation } from '@cluster/unit-file'
-import { createChangeHub } from '@cluster/unit-manager'
-import { serviceAlreadyActive, triggerNotLoaded } from '@cluster/unit-manager'
-import { nameTaken, SystemdError } from '@cluster/unit-manager'
-import { lastLinesOf } from '@cluster/unit-manager'
-import { requireManageable, typeOf } from '@cluster/unit-manager'
-import { describeCondition, readDefinition, type UnitDefinition } from '@cluster/unit-manager'
-import { createJobQueue } from '@cluster/unit-manager'
-import { createPermitKeeper } from '@cluster/unit-manager'
-import { noRelations, type UnitGraph } from '@cluster/unit-manager'
-import { hasEnded } from '@cluster/unit-manager'
 import type { LoadableUnit, UnitExit, UnitManager, UnitRuntime } from '@cluster/unit-manager'
+import {
+  createChangeHub,
+  createJobQueue,
+  createPermitKeeper,
+  describeCondition,
+  hasEnded,
+  lastLinesOf,
+  nameTaken,
+  noRelations,
+  readDefinition,
+  requireManageable,
+  SystemdError,
+  serviceAlreadyActive,
+  triggerNotLoaded,
+  typeOf,
+  type UnitDefinition,
+  type UnitGraph,
+} from '@cluster/unit-manager'
 
 /** What was asked of the fake, in order: `load a.service`, `reload`, `start a.service`, … */
 export type FakeCall = string

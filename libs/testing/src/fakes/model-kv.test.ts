@@ -1,9 +1,9 @@
+import type { KvEvent } from '@cluster/kv'
+import { toRevision } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import type { KvEvent } from '@cluster/kv'
 import { createManualClock } from '../manual-clock.ts'
 import { createModelKv } from './model-kv.ts'
-import { toRevision } from '@cluster/kv'
 
 const open = (options: { historyMax?: number } = {}) => {
   const clock = createManualClock()

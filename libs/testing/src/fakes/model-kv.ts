@@ -2,14 +2,25 @@
  * The port in memory: the oracle for adapters, the store for tests of services. Time is the clock it is given.
  * Directories are kept as etcd keeps them: made by the first put below, gone only with `deletePrefix`.
  */
+
+import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
+import {
+  checkKey,
+  checkPrefix,
+  checkSignal,
+  checkWatch,
+  compareEntries,
+  directoriesOf,
+  isBelow,
+  KvError,
+  readDelete,
+  readPut,
+  toRevision,
+  wellFormed,
+} from '@cluster/kv'
 import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { checkSignal, checkWatch, readDelete, readPut } from '@cluster/kv'
-import { KvError } from '@cluster/kv'
-import { checkKey, checkPrefix, compareEntries, directoriesOf, isBelow, wellFormed } from '@cluster/kv'
-import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
 import { preconditionHolds } from './precondition.ts'
-import { toRevision } from '@cluster/kv'
 
 export type ModelKvOptions = {
   /** Default: that of this computer. */

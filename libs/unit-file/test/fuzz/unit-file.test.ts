@@ -1,6 +1,6 @@
-import { expect } from 'vitest'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { lintExamples } from '@cluster/testing/support/lint-examples'
+import { expect } from 'vitest'
 import {
   checkRequirements,
   encodeText,

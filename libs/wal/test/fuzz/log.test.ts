@@ -1,7 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
+import { fuzz } from '@cluster/testing/support/fuzz'
 import { inspectLog, type MemoryDisk } from '@cluster/wal'
 import { expect } from 'vitest'
-import { fuzz } from '@cluster/testing/support/fuzz'
 import { crc32 } from '../../src/crc32.ts'
 import { viewOf } from '../../src/payload.ts'
 import { headerBytes, recordMagic } from '../../src/record.ts'

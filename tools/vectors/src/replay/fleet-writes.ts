@@ -2,7 +2,7 @@
  * What one fleetd writes to the store, deed by deed, beside the requests that were recorded from fleet. Reads, and how
  * often something is written, are free.
  */
-import { type Precondition } from '@cluster/kv'
+import type { Precondition } from '@cluster/kv'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { createMachine, idOf, optionsOf, readAnswer, requestOf, service } from '../../../../test-support/fleet.ts'
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
