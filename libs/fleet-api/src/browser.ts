@@ -28,7 +28,10 @@ export type {
   UnitOrder,
   UnitReason,
   UnitReport,
+  WhatIfQuestion,
+  WhatIfResult,
 } from './schema.ts'
+export type { FleetEvent, WatchOptions } from './watch.ts'
 
 export type FetchFleetOptions = FleetClientOptions & {
   /** Where fleetd listens: `http://10.0.0.1:49153`. Default: where the page comes from. */
@@ -40,20 +43,35 @@ export type FetchFleetOptions = FleetClientOptions & {
 export function fetchFleet({ url = '', fetch = globalThis.fetch, ...options }: FetchFleetOptions = {}): FleetClient {
   const base = url.replace(/\/+$/, '')
   const endpoint = base === '' ? 'the server of this page' : base
+  const asApiError = (cause: unknown, signal: AbortSignal | null): FleetApiError => {
+    if (signal?.aborted === true) {
+      return new FleetApiError('fleet-api/aborted', `the request to ${endpoint} was given up`, { cause })
+    }
+    const hint = 'check that fleetd listens there; it answers no pages of other sites'
+    return new FleetApiError('fleet-api/unreachable', `fleetd cannot be reached at ${endpoint}`, { hint, cause })
+  }
+  // Safari cannot iterate a ReadableStream with `for await`.
+  async function* chunksOf(body: ReadableStream<Uint8Array>, signal: AbortSignal | null): AsyncGenerator<Uint8Array> {
+    const reader = body.getReader()
+    try {
+      for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value
+    } catch (cause) {
+      throw asApiError(cause, signal)
+    }
+  }
   return createFleetClient(
     endpoint,
-    async ({ method, path, body = null, signal = null }) => {
+    async ({ method, path, body = null, isStream = false, signal = null }) => {
       try {
         const headers: Record<string, string> = body === null ? {} : { 'Content-Type': 'application/json' }
         const answer = await fetch(`${base}${path}`, { method, headers, body, signal })
         const warnings = decodeWarnings(answer.headers.get('Warning') ?? '')
+        if (isStream && answer.status === 200 && answer.body !== null) {
+          return { status: 200, body: '', stream: chunksOf(answer.body, signal), warnings }
+        }
         return { status: answer.status, body: await answer.text(), warnings }
       } catch (cause) {
-        if (signal?.aborted === true) {
-          throw new FleetApiError('fleet-api/aborted', `the request to ${endpoint} was given up`, { cause })
-        }
-        const hint = 'check that fleetd listens there; it answers no pages of other sites'
-        throw new FleetApiError('fleet-api/unreachable', `fleetd cannot be reached at ${endpoint}`, { hint, cause })
+        throw asApiError(cause, signal)
       }
     },
     options,

@@ -1,6 +1,6 @@
 /** A client of the fleet v1 API, of our daemon and of the original one alike. Source: docs/rules/fleet.md §8. */
 import { renderGoJson } from '@cluster/go-text'
-import type { Result } from '@cluster/prelude'
+import type { Clock, Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import {
@@ -11,6 +11,7 @@ import {
   decodeCordons,
   decodeEngine,
   decodeErrorMessage,
+  decodeEvent,
   decodeExplanation,
   decodeLog,
   decodeMachinePage,
@@ -20,6 +21,7 @@ import {
   decodeToken,
   decodeUnit,
   decodeUnitPage,
+  decodeWhatIf,
   encodeMetadataChanges,
   type Page,
 } from './codec.ts'
@@ -38,8 +40,11 @@ import type {
   MetadataChange,
   UnitExplanation,
   UnitOrder,
+  WhatIfQuestion,
+  WhatIfResult,
 } from './schema.ts'
 import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
+import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
 
 export type UnitChange = {
   /** The whole content. Absent: the content stays as it is. */
@@ -122,6 +127,14 @@ export type FleetClient = {
   readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
   /** A new token for a user; the one that he had is no longer valid. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string } | 'unsupported'>
+  /** What the engine would do after a change, without making it. Throws `fleet-api/unsupported` on an original fleetd. */
+  readonly whatIf: (question: WhatIfQuestion, signal?: AbortSignal) => Promise<WhatIfResult>
+  /**
+   * Follows the cluster: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a
+   * cut and ends when the signal fires. It throws if the first connection fails (`fleet-api/unsupported` on an original
+   * fleetd), or if a later one is refused.
+   */
+  readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
 
 export type FleetLogQuery = {
@@ -136,6 +149,8 @@ export type FleetLogQuery = {
 export type FleetClientOptions = {
   /** Called with what the daemon remarks on a list, such as that its brake holds; again with every list. */
   readonly onWarning?: ((text: string) => void) | undefined
+  /** Times the pause before `watch` reconnects. Default: real time. */
+  readonly clock?: Pick<Clock, 'sleep'> | undefined
 }
 
 const base = '/fleet/v1'
@@ -147,7 +162,7 @@ const pagesMax = 65_535
 export function createFleetClient(
   endpoint: string,
   send: FleetTransport,
-  { onWarning }: FleetClientOptions = {},
+  { onWarning, clock }: FleetClientOptions = {},
 ): FleetClient {
   const place = (request: FleetRequest): string => `${request.method} ${request.path} at ${endpoint}`
 
@@ -211,8 +226,34 @@ export function createFleetClient(
   const oursDone = async (sent: FleetRequest): Promise<'done' | 'unsupported'> =>
     (await ours(sent, [200, 204])) === 'unsupported' ? 'unsupported' : 'done'
 
+  const supported = async (sent: FleetRequest): Promise<FleetAnswer> => {
+    const answer = await ours(sent, [200])
+    if (answer !== 'unsupported') return answer
+    throw new FleetApiError('fleet-api/unsupported', `${place(sent)}: this daemon does not have the route`, {
+      hint: 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd do not have it',
+    })
+  }
+
   return {
     endpoint,
+    async whatIf(question, signal) {
+      const sent: FleetRequest = { method: 'POST', path: `${base}/what-if`, body: renderGoJson(question), signal }
+      return decoded(sent, await supported(sent), decodeWhatIf)
+    },
+    watch: ({ signal } = {}) =>
+      watchEvents({
+        signal,
+        clock,
+        async open(after, signal) {
+          const sent = { ...get(`${base}/watch${after === '' ? '' : `?after=${after}`}`, signal), isStream: true }
+          const answer = await supported(sent)
+          if (answer.stream === undefined) throw invalidAnswer(place(sent), endpoint, 'no event stream')
+          const decode = (kind: string, body: string) =>
+            decoded(sent, { ...answer, body }, (value) => decodeEvent(kind, value))
+          return { chunks: answer.stream, decode }
+        },
+        endpoint,
+      }),
     listUnits: (signal) => list(`${base}/units`, new URLSearchParams(), decodeUnitPage, signal),
     getUnit: (name, signal) => single(unitPath(name), decodeUnit, signal),
     async putUnit(name, { options, targetState }, signal) {

@@ -22,7 +22,9 @@ import type {
   UnitExplanation,
   UnitReason,
   UnitReport,
+  WhatIfResult,
 } from './schema.ts'
+import type { FleetEvent } from './watch.ts'
 
 /** What is wrong with an answer: the place in it, and what was found there. */
 export type BadAnswer = { readonly message: string }
@@ -550,3 +552,38 @@ export const encodeMetadataChanges = (changes: readonly MetadataChange[]): JsonV
       ? { op: 'add', path: `/${change.machineId}/metadata/${change.key}`, value: { value: change.value } }
       : { op: 'remove', path: `/${change.machineId}/metadata/${change.key}` },
   )
+
+const whatIfSchema = v.object({
+  moves: v.array(v.object({ unit: v.string(), from: v.optional(v.string()), to: v.string() })),
+  placed: v.array(v.string()),
+  unplaced: v.array(v.object({ unit: v.string(), summary: v.array(v.string()) })),
+})
+
+/** The answer to `POST what-if`. */
+export const decodeWhatIf = (value: unknown): Result<WhatIfResult, BadAnswer> => read(whatIfSchema, value)
+
+const eventSchema = <Data>(data: v.GenericSchema<unknown, Data>, toEvent: (data: Data) => FleetEvent) =>
+  v.pipe(data, v.transform(toEvent))
+
+const eventSchemas = new Map<string, v.GenericSchema<unknown, FleetEvent>>([
+  ['reset', eventSchema(v.object({}), () => ({ kind: 'reset' }))],
+  ['unit', eventSchema(unitSchema, (unit) => ({ kind: 'unit', unit }))],
+  ['unit-gone', eventSchema(v.object({ name: v.string() }), ({ name }) => ({ kind: 'unit-gone', name }))],
+  ['state', eventSchema(unitStateSchema, (state) => ({ kind: 'state', state }))],
+  [
+    'state-gone',
+    eventSchema(v.object({ name: v.string(), machineID: v.string() }), ({ name, machineID }) => ({
+      kind: 'state-gone',
+      name,
+      machineId: machineID,
+    })),
+  ],
+  ['machine', eventSchema(machineSchema, (machine) => ({ kind: 'machine', machine }))],
+  ['machine-gone', eventSchema(v.object({ id: v.string() }), ({ id }) => ({ kind: 'machine-gone', machineId: id }))],
+])
+
+/** One event of `GET watch`; `undefined` for a kind that this client does not know. */
+export function decodeEvent(kind: string, value: unknown): Result<FleetEvent | undefined, BadAnswer> {
+  const schema = eventSchemas.get(kind)
+  return schema === undefined ? ok(undefined) : read(schema, value)
+}

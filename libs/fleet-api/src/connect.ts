@@ -47,6 +47,9 @@ export function connectFleet({
   return { ...client, [Symbol.asyncDispose]: () => http[Symbol.asyncDispose]() }
 }
 
+/** fleetd sends a keep-alive comment every 15 s; a stream that misses three of them is dead. */
+const streamIdleTimeoutMs = 45_000
+
 type Limits = {
   readonly timeoutMs: number
   readonly answerBytesMax: number
@@ -55,7 +58,7 @@ type Limits = {
 
 const httpTransport =
   (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, authorization }: Limits): FleetTransport =>
-  async ({ method, path, body, signal }) => {
+  async ({ method, path, body, isStream = false, signal }) => {
     // A unix socket needs some host name all the same; this is the one that the original sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers: [string, string][] = body === undefined ? [] : [['Content-Type', 'application/json']]
@@ -68,9 +71,19 @@ const httpTransport =
         ...(body === undefined ? {} : { body }),
         socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : undefined,
         timeToHeadersMs: timeoutMs,
-        idleTimeoutMs: timeoutMs,
+        idleTimeoutMs: isStream ? streamIdleTimeoutMs : timeoutMs,
         signal,
       })
+      if (isStream && answer.status === 200) {
+        const stream = (async function* () {
+          try {
+            yield* answer.body
+          } catch (error) {
+            throw asApiError(error, endpoint, streamIdleTimeoutMs)
+          }
+        })()
+        return { status: 200, body: '', stream, warnings: [] }
+      }
       return {
         status: answer.status,
         body: await readText(answer.body, { sizeBytesMax: answerBytesMax }),

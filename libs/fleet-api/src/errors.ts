@@ -11,6 +11,8 @@ export type FleetApiErrorCode =
   | 'fleet-api/unavailable'
   /** The daemon understood and said no (HTTP 4xx). */
   | 'fleet-api/refused'
+  /** The daemon does not have this route: it is an original fleetd, or the client reads the store directly. */
+  | 'fleet-api/unsupported'
   /** The daemon failed (HTTP 5xx other than 503). */
   | 'fleet-api/server-failed'
   /** What came back is not what a fleet daemon says. */

@@ -27,7 +27,10 @@ export {
   type UnitOrder,
   type UnitReason,
   type UnitReport,
+  type WhatIfQuestion,
+  type WhatIfResult,
 } from './schema.ts'
+export type { FleetEvent, WatchOptions } from './watch.ts'
 
 // For sibling packages: a client over a way of their own, and the other side of the wire.
 
@@ -51,6 +54,7 @@ export {
   encodeUnitState,
 } from './codec.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
+export { handlerTransport } from './handler-transport.ts'
 export { decodePageToken, encodePageToken } from './page-token.ts'
 export { explanationOf } from './schema.ts'
 export type { FleetTransport } from './transport.ts'

@@ -235,3 +235,18 @@ export const explanationOf = ({ unit, situation, summary, lines, machines }: Exp
     verdict,
   })),
 })
+
+/** A change to try out: drain or lose machines (by full ID), or remove units (by name). */
+export type WhatIfQuestion =
+  | { readonly drain: readonly string[] }
+  | { readonly lose: readonly string[] }
+  | { readonly remove: readonly string[] }
+
+/** What the engine would do after such a change. */
+export type WhatIfResult = {
+  readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
+  /** Units that wait now and would be placed. */
+  readonly placed: readonly string[]
+  /** Units that would fit nowhere, with the reason (given for the first 200). */
+  readonly unplaced: readonly { readonly unit: string; readonly summary: readonly string[] }[]
+}

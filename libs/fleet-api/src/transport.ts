@@ -6,12 +6,16 @@ export type FleetRequest = {
   readonly path: string
   /** JSON text. */
   readonly body?: string | undefined
+  /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */
+  readonly isStream?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 export type FleetAnswer = {
   readonly status: number
   readonly body: string
+  /** The body as it arrives, if the request had `isStream`. Throws like the transport itself. */
+  readonly stream?: AsyncIterable<Uint8Array> | undefined
   /** Texts of `Warning` headers with code 299, decoded. */
   readonly warnings: readonly string[]
 }

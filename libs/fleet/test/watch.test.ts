@@ -1,5 +1,6 @@
+import { createFleetClient, type FleetEvent, handlerTransport } from '@cluster/fleet-api'
 import type { HttpResponse } from '@cluster/http'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { idOf, requestOf, service, startCluster, type TestCluster } from './test-cluster.ts'
 
 let cluster: TestCluster
@@ -52,6 +53,7 @@ describe('the watch', () => {
       `machine ${idOf(0)}`,
       `machine ${idOf(1)}`,
       'unit a.service',
+      'synced',
     ])
     await cluster.put('b.service', service(), 'inactive')
     expect(namesOf(await stream.next())).toContain('unit b.service')
@@ -68,7 +70,7 @@ describe('the watch', () => {
     await cluster.ask('DELETE', '/fleet/v1/units/a.service')
     await cluster.clock.advance(1000)
     const again = await watch(last, 1)
-    expect(namesOf(await again.next())).toEqual(['unit-gone a.service'])
+    expect(namesOf(await again.next())).toEqual(['unit-gone a.service', 'synced'])
     again.stop()
   })
 
@@ -93,5 +95,36 @@ describe('the watch', () => {
 
   it('refuses an ID that is none', async () => {
     await expect(watch('x')).rejects.toThrow('no stream, but 400')
+  })
+})
+
+describe('the client', () => {
+  const connect = () => createFleetClient('test', handlerTransport(cluster.machine(0).fleet().api))
+
+  it('sees a new unit start, and sees it gone only when it is destroyed', async () => {
+    const stop = new AbortController()
+    const events: FleetEvent[] = []
+    const watching = (async () => {
+      for await (const event of connect().watch({ signal: stop.signal })) {
+        events.push(event)
+      }
+    })()
+    await vi.waitUntil(() => events.length > 0, 30_000)
+    await cluster.put('a.service', service(), 'launched')
+    await cluster.clock.advance(5000)
+    expect(events.filter(({ kind }) => kind.endsWith('-gone'))).toEqual([])
+    expect(events.findLast(({ kind }) => kind === 'state')).toMatchObject({ state: { activeState: 'active' } })
+    await cluster.ask('DELETE', '/fleet/v1/units/a.service')
+    await cluster.clock.advance(5000)
+    expect(events.filter(({ kind }) => kind === 'unit-gone')).toEqual([{ kind: 'unit-gone', name: 'a.service' }])
+    stop.abort()
+    await watching
+  })
+
+  it('asks what a drain would move', async () => {
+    await cluster.put('a.service', service(), 'launched')
+    await cluster.clock.advance(5000)
+    const from = (await connect().getUnit('a.service'))?.machineId ?? ''
+    expect(await connect().whatIf({ drain: [from] })).toMatchObject({ moves: [{ unit: 'a.service', from }], unplaced: [] })
   })
 })

@@ -5,12 +5,11 @@
 import { createStoreApi } from '@cluster/fleet'
 import {
   createFleetClient,
-  decodeWarnings,
   FleetApiError,
   type FleetClient,
-  type FleetTransport,
+  handlerTransport,
 } from '@cluster/fleet-api'
-import { type Handler, type HttpBody, readText, type TlsOptions } from '@cluster/http'
+import type { TlsOptions } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { type Clock, isClusterError } from '@cluster/prelude'
@@ -47,7 +46,7 @@ export function clientOfStore(kv: Kv, { prefix, clock, endpoint }: StoreClientOp
   const onFailure = (error: unknown): void => {
     failure = error
   }
-  const send = transportTo(createStoreApi({ kv, prefix, version, clock, onFailure }))
+  const send = handlerTransport(createStoreApi({ kv, prefix, version, clock, onFailure }))
   return createFleetClient(endpoint, async (request) => {
     const answer = await send(request)
     // There is no daemon between the person and the store that could have failed.
@@ -55,32 +54,4 @@ export function clientOfStore(kv: Kv, { prefix, clock, endpoint }: StoreClientOp
     if (failure.code === 'kv/aborted') throw new FleetApiError('fleet-api/aborted', 'the request was given up')
     throw new FleetApiError('fleet-api/unreachable', 'the store cannot do it now', { cause: failure })
   })
-}
-
-/** Requests to a handler in this process. */
-const transportTo =
-  (handler: Handler): FleetTransport =>
-  async ({ method, path, body = '', signal = new AbortController().signal }) => {
-    const url = new URL(path, 'http://store')
-    const response = await handler({
-      method,
-      target: path,
-      path: url.pathname,
-      query: url.searchParams,
-      headers: body === '' ? [] : [['Content-Type', 'application/json']],
-      body: bytesOf(body),
-      peer: { kind: 'unix' },
-      signal,
-    })
-    const { headers = [], body: answer = '' } = response
-    return {
-      status: response.status,
-      body: await readText(bytesOf(answer)),
-      warnings: headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarnings(value) : [])),
-    }
-  }
-
-async function* bytesOf(body: HttpBody): AsyncGenerator<Uint8Array> {
-  const chunks = typeof body === 'string' || body instanceof Uint8Array ? [body] : body
-  for await (const chunk of chunks) yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk
 }

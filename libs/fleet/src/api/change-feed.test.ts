@@ -1,15 +1,17 @@
+import { createHash } from 'node:crypto'
 import { toRevision } from '@cluster/kv'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { RegistryChange } from '../observed-cluster.ts'
-import { encodeMachine, encodeUnitState } from '../registry/codec.ts'
+import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createViewReader } from '../registry/view-reader.ts'
 import { createChangeFeed } from './change-feed.ts'
 
 const keyspace = createKeyspace('/f')
 const about = { publicIp: '', metadata: {}, engineDisabled: false, version: '' }
-const hash = '8385c9176f09a5ee3bbb88d45c6fc3f0b69d1f52'
+const text = '[Service]\nExecStart=/bin/true\n'
+const hash = createHash('sha1').update(text).digest('hex')
 const state = { loadState: 'loaded', activeState: 'active', subState: 'running', hash }
 
 it('a machine that goes or returns takes along what it says of its units, whose keys stay as they are', () => {
@@ -19,8 +21,12 @@ it('a machine that goes or returns takes along what it says of its units, whose 
     revision: toRevision(1),
   }))
   const machine = { key: keyspace.machine('m1'), value: encodeMachine({ id: 'm1', ...about }), revision: toRevision(2) }
+  const unit = [
+    { key: keyspace.unitText(hash), value: encodeUnitText(text), revision: toRevision(1) },
+    { key: keyspace.jobObject('a.service'), value: encodeJobObject({ name: 'a.service', hash }), revision: toRevision(1) },
+  ]
   let at = 5
-  const view = () => createViewReader(keyspace).read([...entries, machine], toRevision(at))
+  const view = () => createViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
   const listeners: ((change: RegistryChange) => void)[] = []
   const feed = createChangeFeed({ view, onChange: (listener) => void listeners.push(listener) }, createManualClock())
   const change = (meanings: RegistryChange['meanings'], resync: boolean): void => {

@@ -32,6 +32,14 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
   const doorbells = new Set<Trigger>()
   /** Of everything after it is known whether it changed. */
   let knownAfter = Number.POSITIVE_INFINITY
+  /** Creating a unit takes several writes. Until the last one, the unit is not in the view, but it is not "gone" either. */
+  let listedUnits = new Set<string>()
+  const isVisible = (changed: Changed, { units }: ClusterView): boolean => {
+    if (changed.kind !== 'unit') return true
+    if (!units.has(changed.unit)) return listedUnits.delete(changed.unit)
+    listedUnits.add(changed.unit)
+    return true
+  }
 
   observed.onChange(({ meanings, resync }) => {
     const view = observed.view()
@@ -39,9 +47,11 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     const { revision } = view
     if (resync) {
       changes.clear()
+      listedUnits = new Set(view.units.keys())
       knownAfter = revision
     } else {
       for (const changed of [...meanings.flatMap(changedBy), ...changedWithMachines(view, meanings)]) {
+        if (!isVisible(changed, view)) continue
         const name = Object.values(changed).join(' ')
         changes.delete(name)
         changes.set(name, { changed, revision })

@@ -55,16 +55,18 @@ async function* events(
 ): AsyncGenerator<string> {
   const doorbell = feed.follow(signal)
   let seen = after
+  let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
     const view = feed.view()
     // A revision from the future is of another store.
     const isKnown = view !== undefined && seen !== undefined && seen <= view.revision
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
     if (view === undefined) yield ': the store is away\n\n'
-    else if (changes?.length === 0) yield ': nothing new\n\n'
+    else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
     else if (changes !== undefined) yield* eventsOf(view, changes, String(seen))
     else yield* eventsOf(view, [{ kind: 'reset' }, ...everything(view)], '')
     seen = view?.revision ?? seen
+    hasSynced ||= view !== undefined
     await doorbell.wait(aliveMs, signal)
   }
 }
@@ -80,13 +82,14 @@ const everything = ({ units, states, machines }: ClusterView): readonly Changed[
 /** So many events are made without a pause: a cluster has thousands, and heartbeats must not wait. */
 const sliceSize = 500
 
-type Told = Changed | { readonly kind: 'reset' }
+type Told = Changed | { readonly kind: 'reset' | 'synced' }
 
 /**
- * What is told at one moment. The last event alone has its revision as the ID: a client that is cut off before comes back
- * with the ID of what it knew before, and is told all of it again.
+ * One batch of events, closed by `synced`. Only that event has the new revision as its ID, so a client that is cut off
+ * inside a batch resumes with the previous ID and gets the whole batch again.
  */
-async function* eventsOf(view: ClusterView, all: readonly Told[], idBefore: string): AsyncGenerator<string> {
+async function* eventsOf(view: ClusterView, batch: readonly Told[], idBefore: string): AsyncGenerator<string> {
+  const all: readonly Told[] = [...batch, { kind: 'synced' }]
   for (let at = 0; at < all.length; at += sliceSize) {
     if (at > 0) await setImmediate()
     const events = all.slice(at, at + sliceSize).map((told, index) => {
@@ -102,7 +105,8 @@ async function* eventsOf(view: ClusterView, all: readonly Told[], idBefore: stri
 function nowOf(view: ClusterView, told: Told): readonly [event: string, data: JsonValue] {
   switch (told.kind) {
     case 'reset':
-      return ['reset', {}]
+    case 'synced':
+      return [told.kind, {}]
     case 'unit': {
       const unit = view.units.get(told.unit)
       return unit === undefined

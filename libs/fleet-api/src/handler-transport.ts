@@ -1,0 +1,34 @@
+/** A transport without a network: it calls the API's HTTP handler in the same process. */
+import type { Handler, HttpBody } from '@cluster/http'
+import type { FleetTransport } from './transport.ts'
+import { decodeWarnings } from './warning.ts'
+
+/** The handler sees each request as one from the unix socket, so it grants every right. */
+export const handlerTransport =
+  (handler: Handler): FleetTransport =>
+  async ({ method, path, body = '', isStream = false, signal = new AbortController().signal }) => {
+    const url = new URL(path, 'http://local')
+    const response = await handler({
+      method,
+      target: path,
+      path: url.pathname,
+      query: url.searchParams,
+      headers: body === '' ? [] : [['Content-Type', 'application/json']],
+      body: chunksOf(body),
+      peer: { kind: 'unix' },
+      signal,
+    })
+    const { status, headers = [] } = response
+    const warnings = headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarnings(value) : []))
+    const stream = chunksOf(response.body ?? '')
+    if (isStream && status === 200) return { status, body: '', stream, warnings }
+    const decoder = new TextDecoder()
+    let text = ''
+    for await (const chunk of stream) text += decoder.decode(chunk, { stream: true })
+    return { status, body: text, warnings }
+  }
+
+async function* chunksOf(body: HttpBody): AsyncGenerator<Uint8Array> {
+  const chunks = typeof body === 'string' || body instanceof Uint8Array ? [body] : body
+  for await (const chunk of chunks) yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk
+}

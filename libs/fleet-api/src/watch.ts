@@ -1,0 +1,105 @@
+/** The client side of `GET watch`: parses the server-sent events, and resumes the stream after a cut. */
+import type { Clock } from '@cluster/prelude'
+import type { EventSourceMessage } from 'eventsource-parser'
+import { FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+import type { FleetMachine, FleetUnit, FleetUnitState } from './schema.ts'
+
+/** An event carries the current value of a unit, state or machine. Changes in quick succession may arrive as one. */
+export type FleetEvent =
+  /** Discard all earlier events: a full snapshot follows. */
+  | { readonly kind: 'reset' }
+  | { readonly kind: 'unit'; readonly unit: FleetUnit }
+  | { readonly kind: 'unit-gone'; readonly name: string }
+  | { readonly kind: 'state'; readonly state: FleetUnitState }
+  | { readonly kind: 'state-gone'; readonly name: string; readonly machineId: string }
+  | { readonly kind: 'machine'; readonly machine: FleetMachine }
+  | { readonly kind: 'machine-gone'; readonly machineId: string }
+  /** The events so far add up to the cluster at one revision of the store. Render or decide now. */
+  | { readonly kind: 'synced' }
+  /** The connection was lost, or could not be made again. The client keeps trying; `synced` follows when it is back. */
+  | { readonly kind: 'disconnected'; readonly error: FleetApiError }
+
+export type WatchOptions = {
+  /** Ends the iteration, without an error. */
+  readonly signal?: AbortSignal | undefined
+}
+
+type Connection = {
+  readonly chunks: AsyncIterable<Uint8Array>
+  /** `undefined` for a kind of event that this client does not know. */
+  readonly decode: (kind: string, data: string) => FleetEvent | undefined
+}
+
+type WatchSource = WatchOptions & {
+  readonly endpoint: string
+  /** Opens the stream after the event with this ID; `''` asks for a snapshot. */
+  readonly open: (after: string, signal: AbortSignal) => Promise<Connection>
+  readonly clock: Pick<Clock, 'sleep'> | undefined
+}
+
+const reconnectDelayMs = 1000
+
+const transientCodes: readonly FleetApiErrorCode[] = [
+  'fleet-api/unreachable',
+  'fleet-api/timeout',
+  'fleet-api/unavailable',
+  'fleet-api/server-failed',
+]
+
+export async function* watchEvents({ endpoint, open, signal, clock }: WatchSource): AsyncGenerator<FleetEvent> {
+  let lastId = ''
+  let hasConnected = false
+  while (signal?.aborted !== true) {
+    // Also closes the connection when the caller leaves its loop.
+    const connection = new AbortController()
+    const close = (): void => connection.abort()
+    signal?.addEventListener('abort', close)
+    let error: FleetApiError
+    try {
+      const { chunks, decode } = await open(lastId, connection.signal)
+      hasConnected = true
+      for await (const { event: kind = '', id = lastId, data } of messagesOf(chunks)) {
+        if (connection.signal.aborted) return
+        const event = kind === 'synced' ? ({ kind } as const) : decode(kind, data)
+        lastId = id
+        if (event !== undefined) yield event
+      }
+      error = new FleetApiError('fleet-api/unreachable', `fleetd at ${endpoint} closed the event stream`)
+    } catch (cause) {
+      if (connection.signal.aborted) return
+      if (!hasConnected || !isFleetApiError(cause) || !transientCodes.includes(cause.code)) throw cause
+      error = cause
+    } finally {
+      signal?.removeEventListener('abort', close)
+      close()
+    }
+    if (isAborted(signal)) return
+    yield { kind: 'disconnected', error }
+    await (clock?.sleep ?? sleep)(reconnectDelayMs, signal)
+  }
+}
+
+const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true
+
+async function* messagesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<EventSourceMessage> {
+  const { createParser } = await import('eventsource-parser')
+  const messages: EventSourceMessage[] = []
+  const parser = createParser({ onEvent: (message) => messages.push(message) })
+  const decoder = new TextDecoder()
+  for await (const chunk of chunks) {
+    parser.feed(decoder.decode(chunk, { stream: true }))
+    yield* messages.splice(0)
+  }
+}
+
+const sleep: Clock['sleep'] = (ms, signal) =>
+  new Promise((resolve) => {
+    if (isAborted(signal)) return resolve()
+    const wake = (): void => {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', wake)
+      resolve()
+    }
+    const timer = setTimeout(wake, ms)
+    signal?.addEventListener('abort', wake)
+  })
