@@ -3,6 +3,7 @@
  * (docs/rules/fleet.md §8), the real planner, and machines that do what they are told a moment later.
  */
 import {
+  createFleetClient,
   explanationOf,
   type FailedAnswer,
   type FleetAccessRules,
@@ -126,6 +127,8 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
     return Promise.resolve().then(answer)
   }
   return {
+    // Routes that this fake does not have answer as on an original fleetd.
+    ...createFleetClient('fake', async () => ({ status: 404, body: '', warnings: [] })),
     endpoint: 'unix:///fake.sock',
     listUnits: (signal) =>
       request('LIST units', signal, () => [...units.keys()].sort().map((name) => shown(cluster, name, true))),

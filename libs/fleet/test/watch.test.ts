@@ -125,6 +125,9 @@ describe('the client', () => {
     await cluster.put('a.service', service(), 'launched')
     await cluster.clock.advance(5000)
     const from = (await connect().getUnit('a.service'))?.machineId ?? ''
-    expect(await connect().whatIf({ drain: [from] })).toMatchObject({ moves: [{ unit: 'a.service', from }], unplaced: [] })
+    expect(await connect().whatIf({ drain: [from] })).toMatchObject({
+      moves: [{ unit: 'a.service', from }],
+      unplaced: [],
+    })
   })
 })

@@ -23,7 +23,11 @@ it('a machine that goes or returns takes along what it says of its units, whose 
   const machine = { key: keyspace.machine('m1'), value: encodeMachine({ id: 'm1', ...about }), revision: toRevision(2) }
   const unit = [
     { key: keyspace.unitText(hash), value: encodeUnitText(text), revision: toRevision(1) },
-    { key: keyspace.jobObject('a.service'), value: encodeJobObject({ name: 'a.service', hash }), revision: toRevision(1) },
+    {
+      key: keyspace.jobObject('a.service'),
+      value: encodeJobObject({ name: 'a.service', hash }),
+      revision: toRevision(1),
+    },
   ]
   let at = 5
   const view = () => createViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
