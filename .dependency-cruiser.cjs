@@ -103,7 +103,7 @@ module.exports = {
       to: {
         path: [
           builtin('fs', 'net', 'http', 'https', 'http2', 'tls', 'dgram', 'child_process', 'worker_threads'),
-          '^libs/(kv-client|wal|grpc|linux-net|pki|daemon|cli|systemd|supervisor)/',
+          '^libs/(kv-client|fs|wal|grpc|linux-net|pki|daemon|cli|systemd|supervisor)/',
         ],
         // values and the port to the kernel, with its fake: no I/O
         pathNot: '^libs/linux-net/src/state/',

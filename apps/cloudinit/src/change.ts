@@ -2,12 +2,12 @@
  * What a step changes on this machine: nothing, where it is as the step wants it. So a document can be applied at every boot,
  * and a dry run tells what the next one would do.
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { lstatSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs'
-import { open, rename, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Step, WriteFile } from '@cluster/cloud-config'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import { keysOf, withKeys } from './authorized-keys.ts'
 import { differingLines } from './differing-lines.ts'
@@ -72,7 +72,7 @@ export async function changeOf(
       return {
         isForSystemd: true,
         make: async () => {
-          makeFolder(dirname(file))
+          ensureDirectory(dirname(file))
           rmSync(file, { force: true })
           symlinkSync('/dev/null', file)
         },
@@ -101,9 +101,9 @@ export async function changeOf(
         make: async () => {
           const name = `coreos-cloudinit-${createHash('sha256').update(step.text).digest('hex').slice(0, 10)}`
           const file = `${workspace}/scripts/${name}`
-          makeFolder(dirname(file))
-          await replaceFile(file, encodeText(step.text), 0o700)
-          await replaceFile(`${workspace}/scripts/unit-name`, `${name}.service`, 0o644)
+          ensureDirectory(dirname(file))
+          await writeFileAtomic(file, encodeText(step.text), { mode: 0o700 })
+          await writeFileAtomic(`${workspace}/scripts/unit-name`, `${name}.service`, { mode: 0o644 })
           await must(['systemd-run', '--collect', `--unit=${name}.service`, '/bin/bash', file])
         },
       }
@@ -161,19 +161,11 @@ async function write(
       hasMode || found === undefined ? details : [`mode ${octal(found.mode)} becomes ${octal(mode)}`, ...details],
     isForSystemd: /^\/(?:etc|run|lib|usr\/lib)\/systemd\//.test(path),
     make: async () => {
-      makeFolder(dirname(file))
-      // Beside its place until it is whole, and nobody else's business until its owner has it.
-      const temporary = `${file}.${randomBytes(8).toString('hex')}`
-      await using created = await open(temporary, 'wx', 0o600)
-      try {
-        await created.writeFile(bytes)
+      ensureDirectory(dirname(file))
+      const chown = async (temporary: string): Promise<void> => {
         if (owner !== undefined) await must(['chown', '--no-dereference', '--', owner, temporary])
-        await created.chmod(mode)
-        await rename(temporary, file)
-      } catch (error) {
-        await rm(temporary, { force: true })
-        throw error
       }
+      await writeFileAtomic(file, bytes, { mode, chown })
     },
   }
 }

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
 import { type Addresses, type AddressName, type Finding, planCloudConfig } from '@cluster/cloud-config'
-import type { Clock } from '@cluster/prelude'
+import { backoffMs, type Clock } from '@cluster/prelude'
 import { allSteps } from './all-steps.ts'
 import { carryOut } from './carry-out.ts'
 import { noteFiles, obsoleteFiles } from './earlier-files.ts'
@@ -132,7 +132,8 @@ async function firstThere(
   signal: AbortSignal,
 ): Promise<{ readonly source: Source; readonly userData: UserData }> {
   const failures = new Map<Source, string>()
-  for (let pauseMs = 100, waitedMs = 0; ; pauseMs = Math.min(30_000, pauseMs * 2)) {
+  for (let retry = 0, waitedMs = 0; ; retry++) {
+    const pauseMs = backoffMs({ initialMs: 100, maxMs: 30_000 }, retry)
     for (const source of sources) {
       if (failures.has(source)) continue
       try {

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { Step } from '@cluster/cloud-config'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { encodeText } from '@cluster/unit-file'
 
@@ -37,8 +37,8 @@ export async function noteFiles(workspace: string, source: string, steps: readon
   const before = readNotes(workspace)
   const notes = { ...before, [source]: Object.fromEntries(written) }
   if (isDeepStrictEqual(notes, before)) return
-  makeFolder(workspace)
-  await replaceFile(notesIn(workspace), `${JSON.stringify(notes, null, 2)}\n`, 0o600)
+  ensureDirectory(workspace)
+  await writeFileAtomic(notesIn(workspace), `${JSON.stringify(notes, null, 2)}\n`, { mode: 0o600 })
 }
 
 const notesIn = (workspace: string): string => `${workspace}/written.json`

@@ -1,5 +1,5 @@
 /** HTTP GET for machines that boot: the network, or the service behind it, may be there only in a moment. */
-import type { Clock } from '@cluster/prelude'
+import { backoffMs, type Clock } from '@cluster/prelude'
 
 export type GetOptions = {
   readonly headers?: Readonly<Record<string, string>>
@@ -21,7 +21,7 @@ export const createGet =
       if (answer instanceof Uint8Array) return answer
       if (answer.isFinal && !isRequired) return undefined
       if (answer.isFinal || tries >= triesMax) throw new Error(`${url}: ${answer.why}`)
-      await clock.sleep(Math.min(5000, 100 * 2 ** (tries - 1)), signal)
+      await clock.sleep(backoffMs({ initialMs: 100, maxMs: 5000 }, tries - 1), signal)
       signal.throwIfAborted()
     }
   }

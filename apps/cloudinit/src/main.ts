@@ -1,6 +1,6 @@
 /** cloudinit, also as coreos-cloudinit: the real surroundings, the exit code. */
 import { ioOf } from '@cluster/cli'
-import { systemClock } from '@cluster/daemon/system'
+import { systemClock } from '@cluster/prelude/system'
 import { runCloudinit } from './cloudinit.ts'
 import { runProgram } from './host.ts'
 

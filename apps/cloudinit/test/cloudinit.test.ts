@@ -14,7 +14,7 @@ import {
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { memoryIo } from '@cluster/cli'
-import { systemClock } from '@cluster/daemon/system'
+import { systemClock } from '@cluster/prelude/system'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { runCloudinit } from '../src/cloudinit.ts'
 import type { RunProgram } from '../src/host.ts'

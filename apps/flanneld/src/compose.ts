@@ -1,16 +1,11 @@
 /** From configuration to a running daemon: adapters are made, handed to the service, and closed in reverse. */
 import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import {
-  createNotifier,
-  createProcessMetrics,
-  type DaemonContext,
-  makeFolder,
-  systemClock,
-  systemRandom,
-} from '@cluster/daemon'
+import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions, runNetworks } from '@cluster/flannel'
+import { ensureDirectory } from '@cluster/fs'
 import { isClusterError, type Logger } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { FlanneldConfig, NetworkFile } from './config.ts'
 import { connectStore } from './connect-store.ts'
 import { controlHandler, healthHandler } from './control.ts'
@@ -128,7 +123,7 @@ async function openControl(
   const { serve } = await import('@cluster/http')
   const path = resolve(socketPathOf(networks))
   try {
-    makeFolder(dirname(path), 0o755)
+    ensureDirectory(dirname(path), 0o755)
     const listener = await serve(controlHandler(handled), { listen: { kind: 'unix', path, mode: 0o600 }, log })
     onClose('control socket', async () => {
       await listener.close(200)

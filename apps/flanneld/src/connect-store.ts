@@ -1,9 +1,9 @@
 /** From a configuration to the store: TLS files, password, endpoints. */
 import { readFile } from 'node:fs/promises'
-import { systemClock, systemRandom } from '@cluster/daemon'
 import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import { type ApiMemory, connectEtcd, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { StoreConfig } from './config.ts'
 import { FlanneldError } from './errors.ts'
 

@@ -1,9 +1,9 @@
 /** Finds the interface to other machines, and logs it in flannel's words (docs/rules/flannel.md §6). */
 
-import { systemClock } from '@cluster/daemon'
 import type { ExternalInterface, FindExternal } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
 import type { Logger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { formatIp4 } from '@cluster/subnet'
 import type { FlanneldConfig } from './config.ts'
 

@@ -1,7 +1,8 @@
 /** The kernel of this machine, with the packet filter that was asked for. */
-import { systemClock } from '@cluster/daemon'
+
 import { openKernel } from '@cluster/linux-net'
 import type { Kernel } from '@cluster/linux-net/state'
+import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig } from './config.ts'
 
 /** A port of its own for each network, since one knows one ownership. */

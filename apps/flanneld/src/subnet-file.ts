@@ -3,8 +3,8 @@
 import { constants } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
 import type { SubnetFile } from '@cluster/flannel'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { ApiMemory } from '@cluster/kv-client'
 import type { NetworkFile } from './config.ts'
 
@@ -24,8 +24,8 @@ export function apiMemoryOf([first]: readonly NetworkFile[]): ApiMemory | undefi
 
 /** The folder gets mode 0755 when it has to be made, the file 0644. */
 async function writeSubnetFile(path: string, text: string): Promise<void> {
-  makeFolder(dirname(path), 0o755)
-  await replaceFile(path, text, 0o644)
+  ensureDirectory(dirname(path), 0o755)
+  await writeFileAtomic(path, text, { mode: 0o644 })
 }
 
 /** What the file holds; `undefined` when it is not there. */

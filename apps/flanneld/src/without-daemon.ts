@@ -1,8 +1,8 @@
 /** What the commands read from the store and the kernel by themselves while no daemon runs. */
 import type { FlagValues } from '@cluster/cli'
-import { systemClock, systemRandom } from '@cluster/daemon/system'
 import type { ReadOverlayOptions } from '@cluster/flannel'
 import { isClusterError, type Random } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { parseVariables } from '@cluster/subnet'
 import { askDaemon } from './ask-daemon.ts'
 import type { Context } from './command.ts'

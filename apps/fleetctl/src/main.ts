@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
 import { type FlagValues, ioOf, readPassword, runCommandLine } from '@cluster/cli'
-import { systemClock } from '@cluster/daemon/system'
+import { systemClock } from '@cluster/prelude/system'
 import type { Context } from './context.ts'
 import type { LocalFiles } from './files/local-files.ts'
 import { fleetctl } from './fleetctl.ts'

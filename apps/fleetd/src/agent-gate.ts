@@ -1,9 +1,9 @@
 /** Holds clients of `store_listen` that show an agent's certificate to `agentRights` and their room, and has their refusals written down. */
 import { createAgentRoom, decideForAgent } from '@cluster/auth'
-import { systemClock } from '@cluster/daemon'
 import { type AuditEntry, createKeyspace } from '@cluster/fleet'
 import type { Gate } from '@cluster/kv-server'
 import { byteStringOf, textOf } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { formatIp4, parseAttributes } from '@cluster/subnet'
 import { overlayPrefix } from './config.ts'
 

@@ -2,15 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import {
-  createNotifier,
-  createProcessMetrics,
-  type DaemonContext,
-  DaemonError,
-  type Metrics,
-  systemClock,
-  systemRandom,
-} from '@cluster/daemon'
+import { createNotifier, createProcessMetrics, type DaemonContext, DaemonError, type Metrics } from '@cluster/daemon'
 import { findPublicIp, isRestarting } from '@cluster/daemon/system'
 import {
   checkListener,
@@ -36,6 +28,7 @@ import {
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { describeError, type Logger } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { endReturnedContainers, openDbusUnitManager, readBootId, readJournal } from '@cluster/systemd'
 import type { JournalEntry, UnitManager } from '@cluster/unit-manager'

@@ -1,11 +1,13 @@
 /** The store in this process (`store_dir`), with etcd's v2 API beside it where that is asked for. */
 import { join } from 'node:path'
-import { type DaemonContext, type Metrics, makeFolder, systemClock } from '@cluster/daemon'
+import type { DaemonContext, Metrics } from '@cluster/daemon'
 import { type AuditEntry, FleetError, type StoreMembers } from '@cluster/fleet'
+import { ensureDirectory } from '@cluster/fs'
 import { type BrowserAccess, createHttpClient, type ListenAddress, type TlsOptions } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { createAgentGate } from './agent-gate.ts'
 import { createStoreMembers } from './store-members.ts'
 import { membershipOf, rememberPeers, type StorePeers, withFleetRemedy } from './store-peers.ts'
@@ -66,7 +68,7 @@ export async function openEmbeddedStore({
   onClose,
 }: EmbeddedStoreSettings): Promise<OpenedStore> {
   try {
-    makeFolder(directory, 0o700)
+    ensureDirectory(directory, 0o700)
   } catch (cause) {
     throw new FleetError('fleet/local-record', `store_dir ${directory} cannot be made`, {
       hint: 'name a folder that this user may write to',

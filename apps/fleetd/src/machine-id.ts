@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto'
 import { link, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
 import { FleetError } from '@cluster/fleet'
+import { ensureDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { readMachineId } from '@cluster/systemd'
 import type { FleetdConfig } from './config.ts'
@@ -38,7 +38,7 @@ async function keepMachineId(directory: string): Promise<string> {
   const path = join(directory, 'machine-id')
   const own = `${path}.${randomBytes(4).toString('hex')}`
   try {
-    makeFolder(directory)
+    ensureDirectory(directory)
     await writeFile(own, `${randomBytes(16).toString('hex')}\n`, { mode: 0o644 })
     try {
       // Appears with its text, or not at all; never in place of another.

@@ -1,11 +1,12 @@
 /** The overlay inside fleetd: the service of flanneld over fleetd's own store. Loaded only where it is asked for. */
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { makeFolder, replaceFile, systemClock, systemRandom } from '@cluster/daemon'
 import { createFlannel, type FindExternal, type SubnetFile } from '@cluster/flannel'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openKernel, openUdpTunnel } from '@cluster/linux-net'
-import { describeError, excerpt, isClusterError, type Logger, type Meter } from '@cluster/prelude'
+import { backoffMs, describeError, excerpt, isClusterError, type Logger, type Meter } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { type FleetdConfig, overlayPrefix as prefix } from './config.ts'
 
 export type OverlayOptions = {
@@ -26,7 +27,7 @@ type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayI
 const subnetPath = '/run/flannel/subnet.env'
 
 /** At a boot the store of another machine comes a moment later; what lasts is looked at less often. */
-const retry = { firstMs: 500, longestMs: 10_000 }
+const retry = { initialMs: 500, maxMs: 10_000 }
 
 /**
  * Runs the overlay until the signal fires. Its failure, whatever it is, is said and tried again after a while: units go on
@@ -36,7 +37,7 @@ const retry = { firstMs: 500, longestMs: 10_000 }
 export async function runOverlay(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
   const { log } = options
   for (let failures = 0; !signal.aborted; failures++) {
-    const delayMs = Math.min(retry.longestMs, retry.firstMs * 2 ** Math.min(failures, 10))
+    const delayMs = backoffMs(retry, failures)
     try {
       await runOnce(config, options, signal)
     } catch (error) {
@@ -122,8 +123,8 @@ const subnetFile: SubnetFile = {
       throw error
     }),
   write: async (text) => {
-    makeFolder(dirname(subnetPath), 0o755)
-    await replaceFile(subnetPath, text, 0o644)
+    ensureDirectory(dirname(subnetPath), 0o755)
+    await writeFileAtomic(subnetPath, text, { mode: 0o644 })
   },
   remove: () => rm(subnetPath, { force: true }),
 }

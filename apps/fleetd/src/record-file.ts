@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
 import { FleetError, type RecordStore } from '@cluster/fleet'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 
 /** A record in `path`, replaced as a whole by each write. */
 export function createRecordFile(path: string): RecordStore {
@@ -18,8 +18,8 @@ export function createRecordFile(path: string): RecordStore {
     },
     async write(text) {
       try {
-        makeFolder(dirname(path))
-        await replaceFile(path, text, 0o600)
+        ensureDirectory(dirname(path))
+        await writeFileAtomic(path, text, { mode: 0o600 })
       } catch (cause) {
         throw failure(path, 'written', cause)
       }

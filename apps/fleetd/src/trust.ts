@@ -4,8 +4,9 @@
  */
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { DaemonError, replaceFile } from '@cluster/daemon'
+import { DaemonError } from '@cluster/daemon'
 import type { Keyspace } from '@cluster/fleet'
+import { writeFileAtomic } from '@cluster/fs'
 import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import {
   type ClusterAuthority,
@@ -182,16 +183,16 @@ async function writeTrust(files: MachineFiles, held: MachineTrust, next: Machine
   if (certificate !== held.certificate) {
     // Machines that join see the authority in it.
     const issuers = authorities.filter((one) => isIssuedBy(certificate, one))
-    await replaceFile(files.certFile, joinPem([certificate, ...issuers]), 0o644)
+    await writeFileAtomic(files.certFile, joinPem([certificate, ...issuers]), { mode: 0o644 })
     log.info('the certificate of this machine was renewed', { until: certificate.notAfter.toISOString() })
   }
   if (joinPem(revocationLists) !== joinPem(held.revocationLists)) {
-    await replaceFile(files.crlFile, joinPem(revocationLists), 0o644)
+    await writeFileAtomic(files.crlFile, joinPem(revocationLists), { mode: 0o644 })
     const certificates = revocationLists.reduce((sum, { revoked }) => sum + revoked.size, 0)
     log.info('the list of revoked certificates has changed', { certificates })
   }
   if (joinPem(authorities) !== joinPem(held.authorities)) {
-    await replaceFile(files.caFile, joinPem(authorities), 0o644)
+    await writeFileAtomic(files.caFile, joinPem(authorities), { mode: 0o644 })
     log.info('the authorities of the cluster have changed', { count: authorities.length })
   }
 }

@@ -1,7 +1,7 @@
 /** kvctl, and etcdctl when it is called by that name: the real surroundings, signals, the exit code. */
 import { basename } from 'node:path'
 import { ioOf, readPassword } from '@cluster/cli'
-import { systemClock, systemRandom } from '@cluster/daemon/system'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { ProgramName } from './command.ts'
 import { runKvctl } from './kvctl.ts'
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import type { Log, LogIdentity } from '@cluster/wal'
 import { failed } from './failure.ts'
@@ -19,7 +19,7 @@ export async function makeDirectory(to: string, fill: (aside: string) => Promise
   await refuseFilled(to)
   const aside = `${resolve(to)}.partial`
   try {
-    makeFolder(dirname(aside), 0o700)
+    ensureDirectory(dirname(aside), 0o700)
     await rm(aside, { recursive: true, force: true })
     await fill(aside)
     await rename(aside, to)

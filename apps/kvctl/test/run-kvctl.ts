@@ -1,7 +1,7 @@
 /** Runs kvctl in this process and gives what came of it. */
 import { memoryIo } from '@cluster/cli'
-import { systemClock } from '@cluster/daemon/system'
 import { seededRandom } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import type { ProgramName, Started, Surroundings } from '../src/command.ts'
 import { runKvctl } from '../src/kvctl.ts'
 

@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon'
+import { ensureDirectory } from '@cluster/fs'
 import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
 
 const monthMs = 30 * 86_400_000
@@ -32,7 +32,7 @@ export async function ownCertificate(
   const key = await createKey()
   const all = [...new Set([...names, 'localhost', '127.0.0.1'])]
   const certificate = issueCertificate(authority, { profile: 'peer', subject: 'kvd', key, names: all, lifetimeMs })
-  makeFolder(folder, 0o700)
+  ensureDirectory(folder, 0o700)
   writeFileSync(keyFile, renderKey(key), { mode: 0o600 })
   // With its authority, so that the file also serves clients as the one that they trust.
   writeFileSync(certFile, `${certificate.pem}${authority.certificate.pem}`)

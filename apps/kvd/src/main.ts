@@ -5,15 +5,15 @@ import {
   createLogger,
   createNotifier,
   createProcessMetrics,
-  makeFolder,
   nodeHost,
   type ProcessHost,
   runDaemon,
-  systemClock,
 } from '@cluster/daemon'
+import { ensureDirectory } from '@cluster/fs'
 import { fileDescriptorsMax } from '@cluster/http'
 import { hasLog, type Server } from '@cluster/kv-server'
 import { ClusterError, describeError, isClusterError, type Logger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { composeKvd } from './compose.ts'
 import { configOf, type KvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'
@@ -167,7 +167,7 @@ function refuseForeign(dataDirectory: string): void {
 /** The folders above the data directory, as etcd makes them. */
 function makeWayTo(dataDirectory: string): void {
   try {
-    makeFolder(dirname(dataDirectory), 0o700)
+    ensureDirectory(dirname(dataDirectory), 0o700)
   } catch (cause) {
     throw new ClusterError(
       'kvd/data-directory',

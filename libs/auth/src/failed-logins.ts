@@ -1,4 +1,5 @@
 /** Slows down whoever guesses: ten failures are free, then each doubles the wait, from a second to five minutes. */
+import { backoffMs } from '@cluster/prelude'
 
 /** A key is whatever failures are counted for, such as an address or a user. Times are of a monotonic clock. */
 export type FailedLogins = {
@@ -17,7 +18,7 @@ export function createFailedLogins(keysMax = 10_000): FailedLogins {
   const failures = new Map<string, { readonly count: number; readonly atMs: number }>()
   const untilMs = (key: string): number => {
     const { count = 0, atMs = 0 } = failures.get(key) ?? {}
-    return count < freeFailures ? 0 : atMs + Math.min(waitMsMax, 1000 * 2 ** (count - freeFailures))
+    return count < freeFailures ? 0 : atMs + backoffMs({ initialMs: 1000, maxMs: waitMsMax }, count - freeFailures)
   }
   return {
     waitMs: (keys, nowMs) => Math.max(0, ...keys.map((key) => untilMs(key) - nowMs)),

@@ -27,7 +27,6 @@ export {
 } from './options.ts'
 export { type DaemonContext, runDaemon } from './run.ts'
 export { Secret } from './secret.ts'
-export { systemClock, systemRandom } from './system.ts'
 
 // For daemons that take the place of one written in Go, with its flags and its log.
 
@@ -35,7 +34,5 @@ export { flagName } from './config-declaration.ts'
 export type { ConfigInput, ValuesAndSources } from './config-values.ts'
 export { type GoConfigRemark, readGoConfig } from './go-config.ts'
 export { oneLine, renderLogFields } from './log-line.ts'
-export { makeFolder } from './make-folder.ts'
 export { nodeHost, type ProcessHost } from './process-host.ts'
-export { replaceFile } from './replace-file.ts'
 export { exitCodeOf } from './run.ts'

@@ -1,4 +1,5 @@
-import { createLogger, durationOption, listOption, readConfig, runDaemon, systemClock } from '@cluster/daemon'
+import { createLogger, durationOption, listOption, readConfig, runDaemon } from '@cluster/daemon'
+import { systemClock } from '@cluster/prelude/system'
 
 const declaration = {
   name: 'beatd',

@@ -1,5 +1,5 @@
 /** Waits for what must be known first: the network's configuration, and the link to the other machines. */
-import type { Clock, Random } from '@cluster/prelude'
+import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4, parseNetworkConfig } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
 import type { FlannelEvents } from './events.ts'
@@ -47,7 +47,7 @@ export async function awaitConfig(
   return undefined
 }
 
-const backOff = { firstMs: 200, longestMs: 5000 }
+const backoff = { initialMs: 200, maxMs: 5000 }
 
 /**
  * The external interface, as soon as there is one: after a boot the default route may come later than we do.
@@ -86,8 +86,7 @@ export async function awaitExternal(
         )
       }
       if (failures === 0) events.externalMissing(cause)
-      const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20))
-      await clock.sleep(Math.min(leftMs, longestMs * (0.5 + random.next() / 2)), signal)
+      await clock.sleep(Math.min(leftMs, jitteredBackoffMs(backoff, failures, random)), signal)
     }
   }
   return undefined

@@ -159,7 +159,7 @@ export function createObservedCluster({
     }
     const dog = watchDog()
     try {
-      const options = { signal: both, clock, random, log, backOff: { firstMs: 100, longestMs: 1000 }, needsExpiry }
+      const options = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
       const updates =
         loadedUnits === undefined
           ? follow(kv, keyspace.prefix, options)

@@ -2,7 +2,7 @@
  * The loop of engine and agent: look, plan, act, wait for a reason to look again. An event only says that it is time to
  * look; what to do always follows from what is found. A failed round changes nothing and is tried again.
  */
-import type { Random, Trigger } from '@cluster/prelude'
+import { type Backoff, jitteredBackoffMs, type Random, type Trigger } from '@cluster/prelude'
 
 export type ReconcileLoopOptions = {
   readonly doorbell: Trigger
@@ -11,13 +11,13 @@ export type ReconcileLoopOptions = {
   /** A round failed; the loop goes on. */
   readonly onFailure: (error: unknown) => void
   /** First and longest wait after a failed round; each is jittered down to its half. */
-  readonly backOff?: { readonly firstMs: number; readonly longestMs: number } | undefined
+  readonly backoff?: Backoff | undefined
   readonly random: Random
 }
 
 /** Runs rounds until the signal fires; a round that is under way is finished first. Never rejects. */
 export async function runReconcileLoop(
-  { doorbell, round, onFailure, backOff = { firstMs: 250, longestMs: 5000 }, random }: ReconcileLoopOptions,
+  { doorbell, round, onFailure, backoff = { initialMs: 250, maxMs: 5000 }, random }: ReconcileLoopOptions,
   signal: AbortSignal,
 ): Promise<void> {
   let failures = 0
@@ -29,7 +29,7 @@ export async function runReconcileLoop(
     } catch (error) {
       if (signal.aborted) return
       onFailure(error)
-      waitMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20)) * (0.5 + random.next() / 2)
+      waitMs = jitteredBackoffMs(backoff, failures, random)
       failures += 1
     }
     await doorbell.wait(waitMs, signal)

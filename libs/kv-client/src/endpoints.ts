@@ -2,7 +2,7 @@
  * Which endpoint to ask next. The one that answered last is asked first; one that failed rests, longer each time, and
  * is asked in that time only when no other is left: nothing is ever refused for want of an endpoint.
  */
-import type { Clock, Random } from '@cluster/prelude'
+import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { KvClientError } from './errors.ts'
 
 /** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash. */
@@ -60,8 +60,7 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
     answeredAtMs: (endpoint) => answered.get(endpoint) ?? Number.NEGATIVE_INFINITY,
     failed: (endpoint) => {
       const failures = (resting.get(endpoint)?.failures ?? 0) + 1
-      const longestMs = Math.min(restLongestMs, restFirstMs * 2 ** Math.min(failures - 1, 20))
-      const restMs = longestMs * (0.5 + random.next() / 2)
+      const restMs = jitteredBackoffMs({ initialMs: restFirstMs, maxMs: restLongestMs }, failures - 1, random)
       resting.set(endpoint, { failures, untilMs: clock.monotonicMs() + restMs })
     },
   }

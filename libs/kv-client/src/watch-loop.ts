@@ -13,7 +13,7 @@
  */
 import { type FetchResponse, readText } from '@cluster/http'
 import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
-import type { Clock, Random } from '@cluster/prelude'
+import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import type { Endpoint } from './endpoints.ts'
 import { type Answer, decodeAnswer, eventOf, indexHeader } from './etcd2-codec.ts'
 import { type Connection, clusterIdOf, exchange, fetchFrom, invalidAnswer, toKvError } from './exchange.ts'
@@ -37,7 +37,7 @@ export type WatchOptions = {
 /** More than this between two turns of the caller, and it is told to read again. */
 const pendingMax = 100_000
 const failuresInRowMax = 5
-const backOff = { firstMs: 50, longestMs: 2000 }
+const backoff = { initialMs: 50, maxMs: 2000 }
 
 /**
  * Events below the prefix, keys as on the wire; returns when the signal fires.
@@ -102,13 +102,12 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
       continue
     }
     // A poll that lasted was a good one, whatever ended it.
-    if (clock.monotonicMs() - openedAtMs > backOff.longestMs) failuresInRow = 0
+    if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
     failuresInRow += 1
     connection.endpoints.failed(opened.endpoint)
     connection.log.debug('watch cut', { prefix, endpoint: opened.endpoint, reason: outcome.error.message, next })
     if (failuresInRow >= failuresInRowMax) throw outcome.error
-    const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** (failuresInRow - 1))
-    await clock.sleep(longestMs * (0.5 + random.next() / 2), signal)
+    await clock.sleep(jitteredBackoffMs(backoff, failuresInRow - 1, random), signal)
   }
 }
 

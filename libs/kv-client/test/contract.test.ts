@@ -1,5 +1,5 @@
-import { systemClock } from '@cluster/daemon/system'
 import { seededRandom } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { kvContract } from '@cluster/testing/contracts/kv'
 import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { describe } from 'vitest'

@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import { systemClock } from '@cluster/daemon/system'
 import {
   emptyResponse,
   type Handler,
@@ -14,6 +13,7 @@ import {
 } from '@cluster/http'
 import { type KvEvent, toRevision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connectEtcd2, type EtcdConnectOptions } from '../src/index.ts'

@@ -1,6 +1,6 @@
-import { systemClock } from '@cluster/daemon/system'
 import { type FollowUpdate, follow, type KvEvent, type Revision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { startEtcd, type TestEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { afterEach, describe, expect, it } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'

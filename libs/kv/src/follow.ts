@@ -2,7 +2,7 @@
  * The loop that everything which acts on the store runs on: read a prefix, watch it from there, read again when
  * history is gone, wait and say so while the store cannot be reached. Never hands out an empty view for want of data.
  */
-import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
+import { type Backoff, type Clock, jitteredBackoffMs, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { isKvError, type KvError } from './errors.ts'
 import type { Key, Kv, KvEntry, KvEvent, Revision, WatchOptions } from './kv.ts'
@@ -38,7 +38,7 @@ export type FollowOptions = WatchOptions & {
   readonly random?: Random | undefined
   readonly log?: Logger | undefined
   /** First and longest wait between two attempts while the store is away; each is jittered down to its half. */
-  readonly backOff?: { readonly firstMs: number; readonly longestMs: number }
+  readonly backoff?: Backoff
 }
 
 /**
@@ -55,7 +55,7 @@ export async function* follow(
     clock = systemClock,
     random = systemRandom,
     log = silentLogger,
-    backOff = { firstMs: 100, longestMs: 2000 },
+    backoff = { initialMs: 100, maxMs: 2000 },
     needsExpiry,
   }: FollowOptions = {},
 ): AsyncGenerator<FollowUpdate, void, undefined> {
@@ -104,11 +104,10 @@ export async function* follow(
     } finally {
       attempt.abort()
     }
-    if (watchingSinceMs !== undefined && clock.monotonicMs() - watchingSinceMs > backOff.longestMs) failures = 0
+    if (watchingSinceMs !== undefined && clock.monotonicMs() - watchingSinceMs > backoff.maxMs) failures = 0
     // The first re-read after lost history is at once; whatever goes wrong again without an event in between, waits.
     if (outageSinceMs !== undefined || failures > 0) {
-      const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20))
-      await clock.sleep(longestMs * (0.5 + random.next() / 2), signal)
+      await clock.sleep(jitteredBackoffMs(backoff, failures, random), signal)
     }
     failures += 1
   }

@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 export { assert, InvariantError, unreachable } from './assert.ts'
+export { type Backoff, backoffMs, jitteredBackoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
 export { type ByteString, byteStringOf, type Text, textOf, utf8SequenceLength } from './byte-string.ts'
 export { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from './cluster-error.ts'

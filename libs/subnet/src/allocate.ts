@@ -6,7 +6,7 @@
  * is given up before there is something better. The second list is there because two machines that create subnets of
  * different lengths at once do not meet at one key: the later of the two sees the other in it, and takes another subnet.
  */
-import type { Random } from '@cluster/prelude'
+import { backoffMs, type Random } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import type { AllocationErrorCode } from './errors.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
@@ -271,7 +271,7 @@ function again<Listed extends ListedLease>(
     const text = 'Max retries reached trying to acquire a subnet'
     return { ...next, step: failed('subnet/max-retries', text, `${reason}: try again later`) }
   }
-  const longestMs = Math.min(policy.pauseMsMax, policy.pauseMs * 2 ** Math.min(attempts - 1, 30))
+  const longestMs = backoffMs({ initialMs: policy.pauseMs, maxMs: policy.pauseMsMax }, attempts - 1)
   if (longestMs === 0) return { ...next, step: { kind: 'list' } }
   return { ...next, step: { kind: 'pause', delayMs: Math.floor(random.next() * longestMs), reason } }
 }

@@ -6,7 +6,7 @@
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, statSync, watch, writeSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import type { JournalEntry } from '@cluster/unit-manager'
 import { requireManageable, SystemdError } from '@cluster/unit-manager'
 
@@ -28,7 +28,7 @@ export type JournalWriter = { readonly write: (entry: JournalEntry) => void; rea
 export function openJournalWriter(directory: string, unit: string, sizeBytesMax = journalBytesMax): JournalWriter {
   const folder = journalDirectory(directory, unit)
   const current = join(folder, 'current')
-  makeFolder(folder, 0o700)
+  ensureDirectory(folder, 0o700)
   let descriptor = openSync(current, 'a', 0o600)
   let size = fstatSync(descriptor).size
   return {
@@ -123,7 +123,7 @@ export async function* readProcessJournal({
 
 /** Rings after something happened in the folder since the last `next`, or when the signal fires. */
 function watchFolder(folder: string, signal: AbortSignal | undefined) {
-  makeFolder(folder, 0o700)
+  ensureDirectory(folder, 0o700)
   let rung = false
   let wake = (): void => undefined
   const ring = (): void => {

@@ -8,8 +8,9 @@ import { closeSync, openSync, readFileSync, statSync, truncateSync } from 'node:
 import { connect as connectSocket, type Socket } from 'node:net'
 import { join, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { makeFolder, systemClock } from '@cluster/daemon/system'
-import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { ensureDirectory } from '@cluster/fs'
+import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import type { JobKind, JournalEntry, UnitManager } from '@cluster/unit-manager'
 import {
   createChangeHub,
@@ -127,7 +128,8 @@ export async function createProcessUnitManager({
   }
 
   async function reconnect(): Promise<void> {
-    for (let waitMs = 50; !closing.signal.aborted; waitMs = Math.min(waitMs * 2, 2000)) {
+    for (let retry = 0; !closing.signal.aborted; retry++) {
+      const waitMs = backoffMs({ initialMs: 50, maxMs: 2000 }, retry)
       try {
         await connect()
         if (closing.signal.aborted) return
@@ -226,7 +228,7 @@ function prepareDirectory(directory: string): void {
     })
   }
   try {
-    makeFolder(directory, 0o700)
+    ensureDirectory(directory, 0o700)
     const { uid, mode } = statSync(directory)
     if (uid === process.getuid?.() && (mode & 0o022) === 0) return
   } catch (cause) {
@@ -263,7 +265,8 @@ async function openConnection({
   const deadlineMs = clock.monotonicMs() + supervisorTimeoutMs
   let supervisor: ChildProcess | undefined
   let failure: string | undefined
-  for (let waitMs = 5; ; waitMs = Math.min(waitMs * 2, 100)) {
+  for (let retry = 0; ; retry++) {
+    const waitMs = backoffMs({ initialMs: 5, maxMs: 100 }, retry)
     const connection = await tryToConnect(directory, onChanged, onClosed)
     if (connection !== undefined) return connection
     if (signal.aborted) throw new SystemdError('systemd/unavailable', 'this unit manager was closed')

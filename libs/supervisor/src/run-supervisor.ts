@@ -6,7 +6,7 @@
 import { rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
@@ -28,7 +28,7 @@ const idleMs = 1000
  */
 export async function runProcessSupervisor(directory: string): Promise<void> {
   const log = stderrLogger
-  makeFolder(directory, 0o700)
+  ensureDirectory(directory, 0o700)
   const lock = takeLock(directory)
   if (lock === undefined) return
   const managers = new Set<Socket>()

@@ -1,6 +1,8 @@
 /** The last settings that a manager sent to its supervisor, for a supervisor that starts before there is a manager. */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { writeFileAtomicSync } from '@cluster/fs'
 import { defaultSettings, parseSettings, type SupervisorSettings } from './wire.ts'
 
 const settingsPath = (directory: string): string => join(directory, 'settings.json')
@@ -15,7 +17,5 @@ export function readSettings(directory: string): SupervisorSettings {
 }
 
 export function writeSettings(directory: string, settings: SupervisorSettings): void {
-  const path = settingsPath(directory)
-  writeFileSync(`${path}.writing`, JSON.stringify(settings), { mode: 0o600 })
-  renameSync(`${path}.writing`, path)
+  writeFileAtomicSync(settingsPath(directory), JSON.stringify(settings), { mode: 0o600 })
 }

@@ -5,8 +5,9 @@
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { makeFolder, systemClock } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { atMostOneOfText } from '@cluster/unit-file'
 import {
   createJobQueue,
@@ -131,7 +132,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   })
   forgetOtherEpoch(directory)
   // units may hold secrets, and nobody but us has to read them
-  makeFolder(join(directory, 'units'), 0o700)
+  ensureDirectory(join(directory, 'units'), 0o700)
   const files = await openUnitDirectory(join(directory, 'units'), log)
 
   function unitOf(name: string): Unit {

@@ -3,9 +3,9 @@
  * Files from another boot or another container are ignored.
  */
 
-import { readFileSync, readlinkSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { execKeys } from '@cluster/unit-manager'
 import { type ProcessIdentity, readProcess } from './service/process-table.ts'
 import {
@@ -67,7 +67,7 @@ export function forgetOtherEpoch(directory: string): void {
   if (before !== undefined) {
     for (const folder of ['run', 'units']) rmSync(join(directory, folder), { recursive: true, force: true })
   }
-  makeFolder(join(directory, 'run'), 0o700)
+  ensureDirectory(join(directory, 'run'), 0o700)
   writeFileSync(path, epoch, { mode: 0o600 })
 }
 
@@ -79,11 +79,10 @@ function processEpoch(): string {
 
 export function writeMemory(directory: string, unit: string, memory: UnitMemory): void {
   const folder = runDirectory(directory, unit)
-  makeFolder(folder, 0o700)
+  ensureDirectory(folder, 0o700)
   const path = join(folder, 'state.json')
   // no sync: it must outlive this process, not the machine
-  writeFileSync(`${path}.writing`, JSON.stringify(memory), { mode: 0o600 })
-  renameSync(`${path}.writing`, path)
+  writeFileAtomicSync(path, JSON.stringify(memory), { mode: 0o600 })
 }
 
 export const forgetUnit = (directory: string, unit: string): void =>

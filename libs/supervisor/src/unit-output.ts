@@ -11,7 +11,7 @@ import { Socket } from 'node:net'
 import { dirname } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
 import { lineBytesMax } from './process-journal.ts'
 
@@ -33,7 +33,7 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
   try {
     if (!(await isPipe(path))) {
       await rm(path, { force: true })
-      makeFolder(dirname(path), 0o700)
+      ensureDirectory(dirname(path), 0o700)
       await promisify(execFile)('mkfifo', [path])
       // the folder around it is private; a process of another user must be able to open its own /dev/stdout
       await chmod(path, 0o622)

@@ -2,8 +2,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { systemClock } from '@cluster/daemon/system'
 import { silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { build } from 'esbuild'
 import {
   createProcessUnitManager,

@@ -6,8 +6,8 @@
  */
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { systemClock } from '@cluster/daemon/system'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { atMostOneOfText } from '@cluster/unit-file'
 import {
   createChangeHub,

@@ -5,9 +5,9 @@
  * @see docs/decisions/020-at-most-one.md
  */
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOne } from '@cluster/unit-file'
 import { guardHeading, type Permit, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
@@ -42,9 +42,8 @@ export function createPermitGuards(folder: string, clock: Clock): PermitGuards {
   function write(file: string, text: string): string {
     const path = join(folder, file)
     try {
-      makeFolder(folder, 0o700)
-      writeFileSync(`${path}.new`, text, { mode: 0o644 })
-      renameSync(`${path}.new`, path)
+      ensureDirectory(folder, 0o700)
+      writeFileAtomicSync(path, text, { mode: 0o644 })
       return path
     } catch (cause) {
       throw new SystemdError('systemd/directory', `cannot write ${path}`, {

@@ -1,5 +1,5 @@
 /** The connection to systemd. If it is lost, it is made again, until somebody closes it. */
-import type { Clock, Logger } from '@cluster/prelude'
+import { backoffMs, type Clock, type Logger } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { type BusConnection, type BusSignal, connectBus } from './bus.ts'
 import {
@@ -104,7 +104,8 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
   }
 
   async function reconnect(): Promise<void> {
-    for (let waitMs = 50; !closing.signal.aborted; waitMs = Math.min(waitMs * 2, 2000)) {
+    for (let retry = 0; !closing.signal.aborted; retry++) {
+      const waitMs = backoffMs({ initialMs: 50, maxMs: 2000 }, retry)
       await clock.sleep(waitMs, closing.signal)
       if (closing.signal.aborted) return
       try {

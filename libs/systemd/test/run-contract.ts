@@ -5,8 +5,8 @@
  * bus address (default the system bus).
  */
 
-import { systemClock } from '@cluster/daemon/system'
 import { describeError, type Logger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { contractCases } from '@cluster/testing/contracts/unit-manager'
 import { openDbusUnitManager } from '../src/dbus-unit-manager.ts'
 import { dbusCases } from './dbus-cases.ts'

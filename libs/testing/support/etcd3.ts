@@ -2,10 +2,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { systemClock } from '@cluster/daemon/system'
 import type { TlsOptions } from '@cluster/http'
 import { connectEtcd3 } from '@cluster/kv-client'
 import { isClusterError, seededRandom } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { createEtcdMember, type EtcdMember } from './etcd.ts'
 import { freePort } from './free-port.ts'
 

@@ -3,9 +3,9 @@
  * agent manages; it is also all that the agent knows after a restart. Rules: docs/rules/fleet.md §6.2, traps 31 and 49.
  */
 import { constants, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { chmod, type FileHandle, lstat, open, readdir, rename, rm } from 'node:fs/promises'
+import { chmod, lstat, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory, isTemporaryName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
 import { type AtMostOne, hashStored, readAtMostOne, readOptions } from '@cluster/unit-file'
 import { withContainerGuard, withoutGuards } from './container-guard.ts'
@@ -35,9 +35,6 @@ export type UnitDirectory = {
   readonly remove: (name: string) => Promise<void>
 }
 
-/** Our temporary files; never units, since a unit's last part is a type. */
-const temporaryName = /^\.\d+\.writing$/
-
 /**
  * Opens the folder; makes it when it is not there. Only regular files count: where a link leads is somebody else's.
  *
@@ -45,7 +42,6 @@ const temporaryName = /^\.\d+\.writing$/
  */
 export async function openUnitDirectory(path: string, log: Logger): Promise<UnitDirectory> {
   const reported = new Set<string>()
-  let writes = 0
   // by state of the file, so that a list does not read and hash them all again
   const known = new Map<string, { stamp: string; unit: DirectoryUnit | undefined }>()
 
@@ -95,7 +91,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const names = await onDisk('read', path, async () => readdirSync(path))
     const candidates = new Set<string>()
     for (const name of names.sort()) {
-      if (temporaryName.test(name)) continue
+      if (isTemporaryName(name)) continue
       const problem = nameProblem(name)
       if (problem === undefined) candidates.add(name)
       else reportOnce(name, problem)
@@ -106,36 +102,9 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
 
   async function write(name: string, text: string): Promise<void> {
     const file = pathOf(name)
-    await onDisk('write', file, async () => {
-      const { handle, temporary } = await openTemporary()
-      try {
-        try {
-          await handle.writeFile(withContainerGuard(name, text))
-          await handle.chmod(0o644)
-          await handle.datasync()
-        } finally {
-          await handle.close()
-        }
-        await rename(temporary, file)
-      } catch (error) {
-        await rm(temporary, { force: true })
-        throw error
-      }
-    })
-  }
-
-  /** A new file under a name that nobody has: not NAME.writing, as a name may already be as long as a file name can be. */
-  async function openTemporary(): Promise<{ readonly handle: FileHandle; readonly temporary: string }> {
-    for (;;) {
-      writes += 1
-      const temporary = join(path, `.${writes}.writing`)
-      try {
-        // "x" follows no link
-        return { handle: await open(temporary, 'wx', 0o644), temporary }
-      } catch (error) {
-        if (errnoOf(error) !== 'EEXIST') throw error
-      }
-    }
+    await onDisk('write', file, () =>
+      writeFileAtomic(file, withContainerGuard(name, text), { mode: 0o644, fsync: true }),
+    )
   }
 
   async function read(name: string): Promise<string | undefined> {
@@ -172,11 +141,11 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   }
 
   await onDisk('make', path, async () => {
-    if (makeFolder(path, 0o755)) await chmod(path, 0o755)
+    if (ensureDirectory(path, 0o755)) await chmod(path, 0o755)
     requireOwn(path)
     // what a crash in the middle of a write left behind
     for (const entry of await readdir(path, { withFileTypes: true })) {
-      if (entry.isFile() && temporaryName.test(entry.name)) await rm(join(path, entry.name))
+      if (entry.isFile() && isTemporaryName(entry.name)) await rm(join(path, entry.name))
     }
   })
   return { path, pathOf, list, has, read, write, remove }

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { freePort } from '@cluster/testing/support/free-port'
 
 export type ServerProcess = AsyncDisposable & {
@@ -83,7 +83,7 @@ export async function startServer({
   const [program = '', ...first] = command
   const script = first.find((part) => part.endsWith('.cjs'))
   if (script !== undefined && !existsSync(script)) throw new Error(`${script} is not there: npm run build`)
-  makeFolder(folder)
+  ensureDirectory(folder)
   const port = await freePort()
   const { peerUrls, at } = cluster ?? { peerUrls: [`http://127.0.0.1:${await freePort()}`], at: 0 }
   const name = `n${at}`

@@ -139,7 +139,7 @@ const styleViolations = [
     "type Kind = 'a' | 'b'\nexport const f = (kind: Kind): number => {\n  switch (kind) {\n    case 'a':\n      return 1\n  }\n  return 2\n}\n",
   ],
   [
-    'makeFolder',
+    'ensureDirectory',
     'libs/http/src/planted.ts',
     "import { mkdirSync } from 'node:fs'\nexport const make = () => mkdirSync('/a/b', { recursive: true, mode: 0o700 })\n",
   ],

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { LabError } from './errors.ts'
 import { until } from './until.ts'
 
@@ -46,7 +46,7 @@ export const groupFolders = (host: CgroupHost, group: string): readonly string[]
 
 /** Makes a group in each hierarchy. Does nothing where it exists. */
 export function createGroup(host: CgroupHost, group: string): void {
-  for (const folder of groupFolders(host, group)) makeFolder(folder)
+  for (const folder of groupFolders(host, group)) ensureDirectory(folder)
 }
 
 /** The pids in a group and in all groups below it. Empty for a group that does not exist. */

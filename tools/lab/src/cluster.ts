@@ -4,7 +4,7 @@
 
 import { cpSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { engineBinds, engineWants } from './containers/engine.ts'
 import { LabError } from './errors.ts'
 import { bringUp, isUp, type Lab, ownerOf, takeDown } from './lab.ts'
@@ -192,7 +192,7 @@ function prepare(
   { programs, engine, joined }: ClusterOptions,
 ): readonly MachineState[] {
   const { folder } = copiesOf(names)
-  makeFolder(folder)
+  ensureDirectory(folder)
   // Copies, so that a build does not change what a running lab boots.
   for (const program of [programs.fleetd, programs.fleetctl, programs.kvd, programs.kvctl, programs.flanneld]) {
     // Parts of a program lie in files beside it.
@@ -207,7 +207,7 @@ function prepare(
     const conf = renderConfiguration(identity, settings(identity))
     const variables = joined === undefined ? machineEnvironment(identity) : joinedEnvironment(identity)
     const state = `${names.runtimeFolder}/${identity.name}/state`
-    makeFolder(state)
+    ensureDirectory(state)
     return {
       ...identity,
       engine,

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync, readlinkSync, rmdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { type CgroupHost, createGroup, foldersIn, groupFolders, isFrozen, processesOf, thawGroup } from './cgroups.ts'
 import { type CommandOptions, type CommandResult, runCommand } from './command.ts'
 import { containerArguments, containerEnvironment } from './containers/engine.ts'
@@ -37,7 +37,7 @@ export async function bootMachine(
   const group = machineGroup(names, machine.name)
   createGroup(host, group)
   const folder = `${names.runtimeFolder}/${machine.name}`
-  makeFolder(folder)
+  ensureDirectory(folder)
   const consoleFile = `${folder}/console.log`
   const log = openSync(consoleFile, 'w')
   // The shell moves itself into the group and then becomes nspawn: nothing of the machine is ever outside.
@@ -101,7 +101,7 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
 function diskArguments({ diskFolder }: MachineState): readonly string[] {
   if (diskFolder === undefined) return []
   return ['/etc', '/usr', '/var'].map((part) => {
-    makeFolder(`${diskFolder}${part}`)
+    ensureDirectory(`${diskFolder}${part}`)
     return `--overlay=+${part}:${diskFolder}${part}:${part}`
   })
 }
@@ -238,7 +238,7 @@ const tail = (file: string): string =>
 /** Writes a file that a machine will see through a bind. */
 export function writeBound(names: LabNames, machine: string, name: string, text: string, mode = 0o644): string {
   const file = `${names.runtimeFolder}/${machine}/${name}`
-  makeFolder(dirname(file))
+  ensureDirectory(dirname(file))
   writeFileSync(file, text, { mode })
   return file
 }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { runCommand, runOrThrow } from './command.ts'
 import { containerMaskedUnits, containerPackages } from './containers/engine.ts'
 import { LabError } from './errors.ts'
@@ -82,7 +82,7 @@ export async function ensureRoot(
   const cache = cacheFolder(environment)
   const root = `${cache}/${recipe.key}`
   if (existsSync(root)) return root
-  makeFolder(cache)
+  ensureDirectory(cache)
   await removeLeftovers(cache)
   const partial = `${cache}/.partial-${process.pid}-${recipe.key}`
   const startMs = performance.now()
@@ -133,7 +133,7 @@ async function unmountBelow(folder: string): Promise<void> {
 
 function furnish(root: string, { maskedUnits }: RootRecipe): void {
   for (const [name, text] of Object.entries(files)) {
-    makeFolder(dirname(`${root}/${name}`))
+    ensureDirectory(dirname(`${root}/${name}`))
     writeFileSync(`${root}/${name}`, text)
   }
   for (const unit of maskedUnits) {

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { LabError } from './errors.ts'
 import type { LabNames, MachineIdentity } from './names.ts'
 import { type StoreProgram, storeKinds } from './store-program.ts'
@@ -50,7 +50,7 @@ export function readState(names: LabNames): LabState | undefined {
 
 /** Writes the state whole or not at all. */
 export function writeState(names: LabNames, state: LabState): void {
-  makeFolder(names.runtimeFolder)
+  ensureDirectory(names.runtimeFolder)
   const partial = `${names.stateFile}.new`
   writeFileSync(partial, `${JSON.stringify(state, null, 2)}\n`)
   renameSync(partial, names.stateFile)

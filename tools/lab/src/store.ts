@@ -2,7 +2,7 @@
 
 import { rmSync, statfsSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { type CgroupHost, freezeGroup, isFrozen, killGroup, processesOf, thawGroup } from './cgroups.ts'
 import { runOrThrow } from './command.ts'
 import { startHostProgram } from './host-program.ts'
@@ -28,7 +28,7 @@ const diskSize = '1g'
  */
 export async function startStore(host: CgroupHost, names: LabNames, program: StoreProgram): Promise<void> {
   const folder = storeFolder(names)
-  makeFolder(folder)
+  ensureDirectory(folder)
   await mountDisk(names)
   const socket = storeSocket(folder)
   rmSync(socket, { force: true })
@@ -49,7 +49,7 @@ export async function startStore(host: CgroupHost, names: LabNames, program: Sto
  * for a slow store. It outlives the store's crashes, not the lab.
  */
 async function mountDisk(names: LabNames): Promise<void> {
-  makeFolder(names.storeDiskFolder)
+  ensureDirectory(names.storeDiskFolder)
   if (isMounted(names.storeDiskFolder)) return
   await runOrThrow('mount', ['-t', 'tmpfs', '-o', `size=${diskSize},mode=0700`, 'cluster-lab', names.storeDiskFolder])
 }

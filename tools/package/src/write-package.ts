@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import type { Contents } from './contents.ts'
 import { PackageError } from './errors.ts'
 
@@ -40,7 +40,7 @@ export function writePackage(
   try {
     for (const [path, file] of contents) {
       const place = join(tree, path)
-      makeFolder(dirname(place))
+      ensureDirectory(dirname(place))
       if (file.kind === 'link') symlinkSync(file.to, place)
       else {
         writeFileSync(place, file.content)
@@ -75,7 +75,7 @@ Description: systemd for a whole cluster
       chmodSync(join(tree, 'DEBIAN', name), 0o755)
     }
     normalize(tree, time)
-    makeFolder(folder)
+    ensureDirectory(folder)
     const deb = join(folder, `cluster_${version}_${architecture}.deb`)
     const packing = compression === 'small' ? ['-Zxz', '-z6'] : ['-Zzstd', '-z1']
     run('dpkg-deb', ['--root-owner-group', ...packing, '--build', tree, deb], time)

@@ -3,7 +3,7 @@
 import { chmod, lstat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { outputForm, printJson } from '@cluster/cli'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
   parseSubnetEnv,
   parseVariables,
@@ -62,8 +62,8 @@ export const nspawnOptions: Run = async (context, { flags }) => {
   for (const { path, text } of folder === '' ? [] : files) {
     const file = join(folder, path)
     // systemd-networkd is not root: whatever the umask is, it has to get there, and nobody else may write.
-    if (makeFolder(dirname(file), 0o755)) await chmod(dirname(file), 0o755)
-    await replaceFile(file, text, 0o644)
+    if (ensureDirectory(dirname(file), 0o755)) await chmod(dirname(file), 0o755)
+    await writeFileAtomic(file, text, { mode: 0o644 })
   }
   return 0
 }
@@ -77,9 +77,9 @@ async function give({ io }: Context, flags: Flags, text: string, json: () => unk
 
 /** A file is replaced; what else the name leads to, such as `/dev/stdout`, is written to. */
 async function writeTarget(path: string, text: string): Promise<void> {
-  makeFolder(dirname(path))
+  ensureDirectory(dirname(path))
   const there = await lstat(path).catch(() => undefined)
-  if (there === undefined || there.isFile()) await replaceFile(path, text, 0o644)
+  if (there === undefined || there.isFile()) await writeFileAtomic(path, text, { mode: 0o644 })
   else await writeFile(path, text)
 }
 

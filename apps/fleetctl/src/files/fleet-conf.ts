@@ -1,7 +1,7 @@
 /** The lines that fleetctl reads and writes in the configuration of fleetd. */
 import { readFile, stat } from 'node:fs/promises'
 import { parseConfigFile } from '@cluster/daemon/flags'
-import { replaceFile } from '@cluster/daemon/system'
+import { writeFileAtomic } from '@cluster/fs'
 import { SettingsError } from '../print/failure.ts'
 
 export type FleetConf = {
@@ -44,7 +44,7 @@ export async function openFleetConf(path: string): Promise<FleetConf> {
       const kept = before.filter((_, at) => !isOld(at))
       const mode = text === '' ? 0o640 : (await stat(path)).mode & 0o777
       // At the top: behind a section, nothing is read.
-      await replaceFile(path, `${lines.join('')}${text === '' ? '' : `\n${kept.join('\n')}`}`, mode)
+      await writeFileAtomic(path, `${lines.join('')}${text === '' ? '' : `\n${kept.join('\n')}`}`, { mode })
     },
   }
 }

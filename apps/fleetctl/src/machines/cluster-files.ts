@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { FlagValues } from '@cluster/cli'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
   type ClusterAuthority,
   createKey,
@@ -41,8 +41,8 @@ export async function requestFor(
   machine: string,
   { trust, keyFile }: ClusterFolders,
 ): Promise<{ readonly keyText: string; readonly request: string }> {
-  makeFolder(trust, 0o700)
-  if (!existsSync(keyFile)) await replaceFile(keyFile, renderKey(await createKey()), 0o600)
+  ensureDirectory(trust, 0o700)
+  if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
   const keyText = await readFile(keyFile, 'utf8')
   return { keyText, request: createRequest({ subject: machine, key: readKey(keyText) }).pem }
 }
@@ -51,10 +51,10 @@ export async function writeCertificates(
   { certFile, caFile, crlFile }: ClusterFolders,
   texts: { readonly certificate: string; readonly authorities: string; readonly revoked: string },
 ): Promise<void> {
-  await replaceFile(caFile, texts.authorities, 0o644)
-  await replaceFile(crlFile, texts.revoked, 0o644)
+  await writeFileAtomic(caFile, texts.authorities, { mode: 0o644 })
+  await writeFileAtomic(crlFile, texts.revoked, { mode: 0o644 })
   // Machines that join see the authority in it.
-  await replaceFile(certFile, texts.certificate + texts.authorities, 0o644)
+  await writeFileAtomic(certFile, texts.certificate + texts.authorities, { mode: 0o644 })
 }
 
 /**

@@ -2,10 +2,11 @@
  * From a token to a certificate, and to a place in the store. Nothing is sent before the other side has shown the authority
  * that the token names.
  */
-import { systemRandom } from '@cluster/daemon/system'
+
 import { createHttpClient, fetchServerCertificates, type HttpClient, readText, type TlsOptions } from '@cluster/http'
 import { createV2Api, type V2Api } from '@cluster/kv-client'
 import { type JoinToken, readCertificate } from '@cluster/pki'
+import { systemRandom } from '@cluster/prelude/system'
 import { SettingsError } from '../print/failure.ts'
 
 /** A store without a majority does not answer; a busy one needs seconds for a handshake and a write to its disk. */

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import { makeFolder, replaceFile } from '@cluster/daemon/system'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { ClusterError } from '@cluster/prelude'
 import { withContainerGuard, withoutGuards } from '@cluster/unit-manager'
 
@@ -116,10 +116,10 @@ export async function takeOver({ name, files, ...before }: OwnUnit, text: string
   )
   const link = join('/run/systemd/system', name)
   const keptAs = (path: string): string => join(keptFolder, path.slice(ownFolder.length + 1))
-  makeFolder(keptFolder, 0o700)
+  ensureDirectory(keptFolder, 0o700)
   for (const path of own) await copy(path, keptAs(path))
   try {
-    await replaceFile(join(directory, name), withContainerGuard(name, text), 0o644)
+    await writeFileAtomic(join(directory, name), withContainerGuard(name, text), { mode: 0o644 })
     await symlink(join(directory, name), link)
     for (const path of own) await rm(path, { force: true })
     await systemctl('daemon-reload')

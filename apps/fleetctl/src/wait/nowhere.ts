@@ -3,6 +3,7 @@
 import { paintFor } from '@cluster/cli'
 import type { UnitExplanation } from '@cluster/fleet-api'
 import { type UnitSource, whyOf } from '@cluster/fleet-ops'
+import { backoffMs } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { readPicture, statesOf } from '../machines/read-picture.ts'
 import { renderWhy } from '../print/why-report.ts'
@@ -20,12 +21,12 @@ export function askWhy(
   unit: string,
   firstMs: number,
 ): (elapsedMs: number) => Promise<UnitExplanation | 'unsupported' | undefined> {
-  let pauseMs = 200
+  let retry = 0
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
     const said = await fleet.why(unit, signal)
-    pauseMs = Math.min(askAgainMsMax, pauseMs * 2)
+    const pauseMs = backoffMs({ initialMs: 400, maxMs: askAgainMsMax }, retry++)
     nextMs = said === 'unsupported' ? Number.POSITIVE_INFINITY : elapsedMs + pauseMs
     return said === 'no-such-unit' ? undefined : said
   }

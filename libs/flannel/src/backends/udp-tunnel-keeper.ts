@@ -1,6 +1,6 @@
 /** Keeps the udp tunnel open: if it ends, opens it again with the same table. */
 import type { OpenUdpTunnel, UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
-import { type Clock, isClusterError, type Random } from '@cluster/prelude'
+import { type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { FlannelEvents } from '../events.ts'
 import type { Peer } from './backend.ts'
@@ -29,7 +29,7 @@ export type UdpTunnelKeeperOptions = {
   readonly events: FlannelEvents
 }
 
-const backOff = { firstMs: 200, longestMs: 10_000 }
+const backoff = { initialMs: 200, maxMs: 10_000 }
 
 /**
  * An open tunnel and what keeps it open.
@@ -58,8 +58,7 @@ export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Prom
   }
 
   async function reopen(signal: AbortSignal): Promise<void> {
-    const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20))
-    await clock.sleep(longestMs * (0.5 + random.next() / 2), signal)
+    await clock.sleep(jitteredBackoffMs(backoff, failures, random), signal)
     failures += 1
     try {
       if (!signal.aborted) tunnel = await open({ name: 'flannel%d', address, bind, isSenderChecked })
@@ -78,7 +77,7 @@ export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Prom
     })
     const error = await Promise.race([old.failed, stopped])
     tunnel = undefined
-    if (error !== undefined) events.tunnelEnded(error, { retryInMs: backOff.firstMs })
+    if (error !== undefined) events.tunnelEnded(error, { retryInMs: backoff.initialMs })
     await old[Symbol.asyncDispose]()
   }
 
@@ -103,7 +102,7 @@ export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Prom
         } else {
           const openedMs = clock.monotonicMs()
           await closed(tunnel, signal)
-          if (clock.monotonicMs() - openedMs > backOff.longestMs) failures = 0
+          if (clock.monotonicMs() - openedMs > backoff.maxMs) failures = 0
         }
       }
     },

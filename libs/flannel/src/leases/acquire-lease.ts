@@ -2,7 +2,7 @@
  * Gets a subnet: `@cluster/subnet` decides on each step, and this does it in the store, until the end or the deadline.
  */
 import { isKvError, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
-import type { Clock, Random } from '@cluster/prelude'
+import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import {
   type AllocationAnswer,
   type AllocationErrorCode,
@@ -60,7 +60,7 @@ const codeOf = {
   'subnet/no-answer': 'flannel/no-lease',
 } as const satisfies Record<AllocationErrorCode, FlannelErrorCode>
 
-const backOff = { firstMs: 250, longestMs: 5000 }
+const backoff = { initialMs: 250, maxMs: 5000 }
 
 /**
  * A lease for this machine; `undefined` when the signal fired.
@@ -106,8 +106,7 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
     } catch (error) {
       if (signal.aborted) return undefined
       if (!isKvError(error)) throw error
-      const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20))
-      const delayMs = longestMs * (0.5 + random.next() / 2)
+      const delayMs = jitteredBackoffMs(backoff, failures, random)
       failures += 1
       events.storeWriteFailed(error)
       await clock.sleep(delayMs, signal)

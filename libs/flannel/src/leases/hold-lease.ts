@@ -4,7 +4,7 @@
  * current value is read.
  */
 import { isKvError, type Kv, type KvEntry, type Precondition } from '@cluster/kv'
-import { type Clock, createTrigger, excerpt, isClusterError, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import {
   describeSubnet,
   encodeAttributes,
@@ -50,7 +50,7 @@ export type LeaseHolderOptions = {
 
 /** What leases without an owner say. */
 const unsetIp4 = toIp4(0)
-const backOff = { firstMs: 1000, longestMs: 60_000 }
+const backoff = { initialMs: 1000, maxMs: 60_000 }
 /** A scribbled-on lease is written back at most this often: two machines with one address would do nothing else. */
 const restoreApartMs = 60_000
 /** How often the clocks are compared, and how far they may drift apart before the store is asked what is left. */
@@ -217,8 +217,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
           } catch (error) {
             if (signal.aborted) break
             if (!isKvError(error) && !isClusterError(error, 'flannel/no-lease')) throw error
-            const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** Math.min(failures, 20))
-            const delayMs = longestMs * (0.5 + random.next() / 2)
+            const delayMs = jitteredBackoffMs(backoff, failures, random)
             failures += 1
             mayActAtMs = clock.monotonicMs() + delayMs
             events.leaseWriteFailed(error, { subnet })

@@ -2,17 +2,16 @@
  * After a failed task, a unit waits before the next try; other units do not (docs/rules/fleet.md trap 11). A new text
  * or target state is tried at once. Pure.
  */
-import type { Random } from '@cluster/prelude'
+import { jitteredBackoffMs, type Random } from '@cluster/prelude'
 
 export type Wait = { readonly wanted: string; readonly failures: number; readonly untilMs: number }
 
-const firstMs = 500
-const longestMs = 30_000
+const backoff = { initialMs: 500, maxMs: 30_000 }
 
 /** The wait after one more failure of what is wanted. */
 export function waitAfterFailure(before: Wait | undefined, wanted: string, nowMs: number, random: Random): Wait {
   const failures = (before?.wanted === wanted ? before.failures : 0) + 1
-  const waitMs = Math.min(longestMs, firstMs * 2 ** Math.min(failures - 1, 20)) * (0.5 + random.next() / 2)
+  const waitMs = jitteredBackoffMs(backoff, failures - 1, random)
   return { wanted, failures, untilMs: nowMs + waitMs }
 }
 

@@ -3,7 +3,7 @@
  * starts before the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 import type { KvEntry, Revision } from '@cluster/kv'
-import { type Clock, createTrigger, isClusterError, type Random } from '@cluster/prelude'
+import { type Clock, createTrigger, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -178,8 +178,8 @@ export function createPresence(options: PresenceOptions): Presence {
           if (failures === 0) events.beatFailed(error)
           failures += 1
           // As long as the key stands, a beat in time saves it; after that there is no hurry.
-          const longestMs = clock.monotonicMs() < currentUntilMs ? 500 : 2000
-          waitMs = Math.min(longestMs, 250 * 2 ** Math.min(failures, 10)) * (0.5 + random.next() / 2)
+          const maxMs = clock.monotonicMs() < currentUntilMs ? 500 : 2000
+          waitMs = jitteredBackoffMs({ initialMs: 250, maxMs }, failures, random)
         }
         await doorbell.wait(waitMs, signal)
       }

@@ -5,7 +5,7 @@
  */
 import { GrpcError } from '@cluster/grpc'
 import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
-import type { Clock, Logger, Random } from '@cluster/prelude'
+import { type Clock, jitteredBackoffMs, type Logger, type Random } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from '../endpoints.ts'
 import { judgeFailure } from './judge-failure.ts'
 import type { LeaseId, Leases } from './leases.ts'
@@ -32,7 +32,7 @@ export type WatchOptions = {
 }
 
 const failuresInRowMax = 5
-const backOff = { firstMs: 50, longestMs: 2000 }
+const backoff = { initialMs: 50, maxMs: 2000 }
 
 /**
  * Events in the batches that the server makes; returns when the signal fires.
@@ -72,12 +72,11 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       if (!(error instanceof KvError) || isFinal(error)) throw error
       endpoints.failed(endpoint)
       // A stream that lasted was a good one, whatever ended it.
-      if (clock.monotonicMs() - openedAtMs > backOff.longestMs) failuresInRow = 0
+      if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
       failuresInRow += 1
       log.debug('watch cut', { endpoint, reason: error.message, next })
       if (failuresInRow >= failuresInRowMax) throw error
-      const longestMs = Math.min(backOff.longestMs, backOff.firstMs * 2 ** (failuresInRow - 1))
-      await clock.sleep(longestMs * (0.5 + random.next() / 2), signal)
+      await clock.sleep(jitteredBackoffMs(backoff, failuresInRow - 1, random), signal)
     }
   }
 }

@@ -1,6 +1,8 @@
 /** What a proxy, or a member before its log, remembers of its cluster: small JSON files in the data directory. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { writeFileAtomicSync } from '@cluster/fs'
 import { KvServerError } from '../errors.ts'
 
 type Notes = {
@@ -34,8 +36,7 @@ export function writeNote<Name extends keyof Notes>(directory: string, name: Nam
   const path = join(directory, name)
   try {
     for (const folder of [directory, dirname(path)]) if (!existsSync(folder)) mkdirSync(folder, 0o700)
-    writeFileSync(`${path}.new`, JSON.stringify(note), { mode: 0o600, flush: true })
-    renameSync(`${path}.new`, path)
+    writeFileAtomicSync(path, JSON.stringify(note), { mode: 0o600, fsync: true })
   } catch (cause) {
     const hint = 'check the permissions of the data directory, and whether its disk is full'
     throw new KvServerError('kv-server/data-directory', `cannot write ${path}`, { hint, cause })

@@ -2,6 +2,7 @@
  * The processes of one service: does what service-machine.ts asks for, and reports the results. It makes no decisions
  * about the service.
  */
+import { backoffMs } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
 import type { ServiceDefinition } from '@cluster/unit-manager'
@@ -52,7 +53,7 @@ export type ServiceProcesses = {
 }
 
 /** How often is looked for the end of processes that are not children: waits grow from the first to the last. */
-const pollMs = { first: 10, last: 250 } as const
+const pollBackoff = { initialMs: 10, maxMs: 250 }
 
 export function createServiceProcesses(options: ServiceProcessesOptions): ServiceProcesses {
   const { nowMs, say } = options
@@ -66,7 +67,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   let isStepping = false
   let deadline: NodeJS.Timeout | undefined
   let poll: NodeJS.Timeout | undefined
-  let pollEveryMs: number = pollMs.first
+  let polls = 0
 
   function send(event: ServiceEvent): void {
     events.push(event)
@@ -172,12 +173,11 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   }
 
   function armPoll(before: ServiceState): void {
-    if (before.subState !== state.subState) pollEveryMs = pollMs.first
+    if (before.subState !== state.subState) polls = 0
     clearTimeout(poll)
     poll = undefined
     if (adopted.size === 0 && !waitsForProcesses(state.subState)) return
-    poll = setTimeout(look, pollEveryMs)
-    pollEveryMs = Math.min(pollEveryMs * 2, pollMs.last)
+    poll = setTimeout(look, backoffMs(pollBackoff, polls++))
   }
 
   function look(): void {

@@ -8,7 +8,7 @@ import {
   startCluster,
   startServer,
 } from '@cluster/conformance/server-process'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { freePort } from '@cluster/testing/support/free-port'
 import type { Target } from './load.ts'
@@ -71,7 +71,7 @@ async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): 
 async function secureListener(folder: string) {
   const [authority, key, port] = [await createAuthority({ subject: 'bench' }), await createKey(), await freePort()]
   const certificate = issueCertificate(authority, { profile: 'server', subject: 'bench', key, names: ['127.0.0.1'] })
-  makeFolder(folder)
+  ensureDirectory(folder)
   const [certFile, keyFile] = [join(folder, 'server.crt'), join(folder, 'server.key')]
   writeFileSync(certFile, certificate.pem)
   writeFileSync(keyFile, renderKey(key), { mode: 0o600 })

@@ -2,7 +2,7 @@
  * Claim: on three systemd machines with default settings, a unit is active 0.2 s after the request, and 5 s after the loss
  * of its machine. The times are systemd's own; the machines share the host's monotonic clock.
  */
-import { systemClock } from '@cluster/daemon/system'
+
 import {
   activeAfterMs,
   bringUpCluster,
@@ -16,6 +16,7 @@ import {
   unixRequest,
   waitForFleet,
 } from '@cluster/lab'
+import { systemClock } from '@cluster/prelude/system'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'

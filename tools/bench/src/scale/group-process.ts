@@ -1,6 +1,7 @@
 /** A group of machines in a process of its own. Each message says how many lose their power; the answer is a census. */
-import { systemClock } from '@cluster/daemon/system'
+
 import { connectEtcd2 } from '@cluster/kv-client'
+import { systemClock } from '@cluster/prelude/system'
 import { bootGroup } from './machines.ts'
 
 const [endpoint = '', plan = ''] = process.argv.slice(2)

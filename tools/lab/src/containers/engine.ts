@@ -2,7 +2,7 @@
  * Machines on which units run containers: with Debian's docker, or with podman answering to the name docker.
  * The root file system has both; what lies over it here decides which one a machine has.
  */
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { hostAddress, type LabNames, type MachineIdentity, storeUrl } from '../names.ts'
 import type { Bind, ContainerEngine } from '../state.ts'
 
@@ -55,7 +55,7 @@ export function engineBinds(
 ): readonly Bind[] {
   // On the host's disk: the machine's own root is an overlay, on which neither engine can lay another one.
   const storage = `${names.runtimeFolder}/${name}/containers`
-  makeFolder(storage)
+  ensureDirectory(storage)
   const bound = (to: string, text: string, mode?: number): Bind => ({
     from: write(`engine/${to.replaceAll('/', '_')}`, text, mode),
     to,

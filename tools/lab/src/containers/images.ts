@@ -5,7 +5,7 @@
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import { makeFolder } from '@cluster/daemon/system'
+import { ensureDirectory } from '@cluster/fs'
 import { runOrThrow } from '../command.ts'
 import { hostAddress } from '../names.ts'
 import { type ImageConfig, type Layer, storeImage, storeLayer } from './image.ts'
@@ -71,16 +71,16 @@ const images: Readonly<Record<string, Image>> = {
 
 /** Fills the folder that the registry serves. Takes about a second. */
 export async function makeImages(store: string, root: string): Promise<void> {
-  makeFolder(store)
+  ensureDirectory(store)
   const folder = mkdtempSync(`${tmpdir()}/cluster-lab-images-`)
   const layerOf = (name: string): Layer => storeLayer(store, `${folder}/${name}`)
   const copyFromRoot = (layer: string, path: string): void => {
-    makeFolder(dirname(`${folder}/${layer}${path}`))
+    ensureDirectory(dirname(`${folder}/${layer}${path}`))
     copyFileSync(`${root}${path}`, `${folder}/${layer}${path}`)
   }
   try {
     copyFromRoot('busybox', '/bin/busybox')
-    makeFolder(`${folder}/busybox/tmp`)
+    ensureDirectory(`${folder}/busybox/tmp`)
     const applets = await runOrThrow(`${root}/bin/busybox`, ['--list'])
     for (const applet of applets.trim().split('\n')) {
       if (applet !== 'busybox') symlinkSync('busybox', `${folder}/busybox/bin/${applet}`)
@@ -94,7 +94,7 @@ export async function makeImages(store: string, root: string): Promise<void> {
       if (program !== undefined) {
         const [path, script] = program
         const file = `${folder}/${encodeURIComponent(name)}/${path}`
-        makeFolder(dirname(file))
+        ensureDirectory(dirname(file))
         writeFileSync(file, `#!/bin/sh\n${script}\n`)
         chmodSync(file, 0o755)
         layers.push(layerOf(encodeURIComponent(name)))

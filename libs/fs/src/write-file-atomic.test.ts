@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { replaceFile } from './replace-file.ts'
+import { writeFileAtomic } from './write-file-atomic.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -21,8 +21,8 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
 it('replaces the text, and leaves nothing beside it', async () => {
   const path = join(folder, 'a.env')
-  await replaceFile(path, 'one\n', 0o644)
-  await replaceFile(path, 'two\n', 0o600)
+  await writeFileAtomic(path, 'one\n', { mode: 0o644 })
+  await writeFileAtomic(path, 'two\n', { mode: 0o600 })
   expect([readFileSync(path, 'utf8'), lstatSync(path).mode & 0o777, readdirSync(folder)]).toEqual([
     'two\n',
     0o600,
@@ -34,12 +34,12 @@ it('replaces a link, and leaves alone what it leads to', async () => {
   const [path, other] = [join(folder, 'a.env'), join(folder, 'other')]
   writeFileSync(other, 'theirs')
   symlinkSync(other, path)
-  await replaceFile(path, 'ours', 0o644)
+  await writeFileAtomic(path, 'ours', { mode: 0o644 })
   expect([readFileSync(path, 'utf8'), readFileSync(other, 'utf8')]).toEqual(['ours', 'theirs'])
 })
 
 it('leaves nothing behind when it fails', async () => {
   mkdirSync(join(folder, 'place/inside'), { recursive: true })
-  await expect(replaceFile(join(folder, 'place'), 'x', 0o644)).rejects.toThrow()
+  await expect(writeFileAtomic(join(folder, 'place'), 'x', { mode: 0o644 })).rejects.toThrow()
   expect(readdirSync(folder)).toEqual(['place'])
 })

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { makeFolder } from './make-folder.ts'
+import { ensureDirectory } from './ensure-directory.ts'
 
 let root = ''
 beforeEach(() => {
@@ -10,32 +10,32 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(root, { recursive: true }))
 
-describe('makeFolder', () => {
+describe('ensureDirectory', () => {
   it('makes what is missing on the way, with one mode, and says whether it did', () => {
-    expect(makeFolder(join(root, 'a/b/c'), 0o700)).toBe(true)
+    expect(ensureDirectory(join(root, 'a/b/c'), 0o700)).toBe(true)
     expect(['a', 'a/b', 'a/b/c'].map((path) => statSync(join(root, path)).mode & 0o777)).toEqual([0o700, 0o700, 0o700])
-    expect(makeFolder(join(root, 'a/b/c'))).toBe(false)
-    expect(makeFolder(join(root, 'a/b/../x/'))).toBe(true)
-    expect(makeFolder('/')).toBe(false)
+    expect(ensureDirectory(join(root, 'a/b/c'))).toBe(false)
+    expect(ensureDirectory(join(root, 'a/b/../x/'))).toBe(true)
+    expect(ensureDirectory('/')).toBe(false)
   })
 
   it('takes a link to a folder for one', () => {
     symlinkSync(root, join(root, 'link'))
-    expect(makeFolder(join(root, 'link'))).toBe(false)
-    expect(makeFolder(join(root, 'link/below'))).toBe(true)
+    expect(ensureDirectory(join(root, 'link'))).toBe(false)
+    expect(ensureDirectory(join(root, 'link/below'))).toBe(true)
   })
 
   it.each(['/proc/none', '/proc/none/a/b', '/sys/none/a', '/dev/null/a'])(
     'refuses %s with the reason, and at once',
-    (path) => expect(() => makeFolder(path)).toThrow(/^(ENOENT|EPERM|EACCES|EROFS|ENOTDIR): /),
+    (path) => expect(() => ensureDirectory(path)).toThrow(/^(ENOENT|EPERM|EACCES|EROFS|ENOTDIR): /),
   )
 
   it('refuses what stands in its way, by name', () => {
     writeFileSync(join(root, 'file'), '')
     symlinkSync(join(root, 'nowhere'), join(root, 'dangling'))
-    expect(() => makeFolder(join(root, 'file'))).toThrow('EEXIST')
-    expect(() => makeFolder(join(root, 'file/below'))).toThrow('ENOTDIR')
-    expect(() => makeFolder(join(root, 'dangling'))).toThrow('EEXIST')
-    expect(() => makeFolder(join(root, 'dangling/below'))).toThrow()
+    expect(() => ensureDirectory(join(root, 'file'))).toThrow('EEXIST')
+    expect(() => ensureDirectory(join(root, 'file/below'))).toThrow('ENOTDIR')
+    expect(() => ensureDirectory(join(root, 'dangling'))).toThrow('EEXIST')
+    expect(() => ensureDirectory(join(root, 'dangling/below'))).toThrow()
   })
 })

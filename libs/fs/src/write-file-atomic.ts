@@ -1,0 +1,79 @@
+/** Replaces a file by writing a temporary file in the same directory and renaming it. */
+import { randomBytes } from 'node:crypto'
+import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { open, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+
+export type AtomicWriteOptions = {
+  /** The exact mode of the file; the umask does not apply. */
+  readonly mode: number
+  /** Flush the data before the rename, so that a power cut leaves the old content or the new one. Default: false. */
+  readonly fsync?: boolean
+  /** Changes the owner of the temporary file. It runs before the mode is set, because chown clears the setuid bit. */
+  readonly chown?: (temporaryPath: string) => Promise<unknown>
+}
+
+/**
+ * The name is random, so that an attacker cannot plant a symbolic link there. It leaves out the target's name, which
+ * may already be as long as a file name can be.
+ */
+const temporaryPathFor = (path: string): string => join(dirname(path), `.${randomBytes(8).toString('hex')}.writing`)
+
+/** Whether a file name is that of a temporary file of `writeFileAtomic`. A crash can leave one behind. */
+export const isTemporaryName = (name: string): boolean => /^\.[0-9a-f]+\.writing$/.test(name)
+
+/**
+ * Writes a file so that readers see the old content or the new one, never a part. A symbolic link at `path` is
+ * replaced, not followed.
+ *
+ * @throws the system's error; the file is then unchanged
+ */
+export async function writeFileAtomic(
+  path: string,
+  data: string | Uint8Array,
+  { mode, fsync = false, chown }: AtomicWriteOptions,
+): Promise<void> {
+  const temporary = temporaryPathFor(path)
+  const file = await open(temporary, 'wx', 0o600)
+  try {
+    try {
+      await file.writeFile(data)
+      await chown?.(temporary)
+      await file.chmod(mode)
+      if (fsync) await file.sync()
+    } finally {
+      await file.close()
+    }
+    await rename(temporary, path)
+  } catch (error) {
+    await rm(temporary, { force: true }).catch(() => undefined)
+    throw error
+  }
+}
+
+/** `writeFileAtomic` for callers that cannot wait for the thread pool. */
+export function writeFileAtomicSync(
+  path: string,
+  data: string | Uint8Array,
+  { mode, fsync = false }: Omit<AtomicWriteOptions, 'chown'>,
+): void {
+  const temporary = temporaryPathFor(path)
+  const descriptor = openSync(temporary, 'wx', 0o600)
+  try {
+    try {
+      writeFileSync(descriptor, data)
+      fchmodSync(descriptor, mode)
+      if (fsync) fsyncSync(descriptor)
+    } finally {
+      closeSync(descriptor)
+    }
+    renameSync(temporary, path)
+  } catch (error) {
+    try {
+      rmSync(temporary, { force: true })
+    } catch {
+      // The caller needs the first error, not this one.
+    }
+    throw error
+  }
+}
