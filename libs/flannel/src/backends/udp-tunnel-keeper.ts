@@ -1,6 +1,6 @@
 /** Keeps the udp tunnel open: if it ends, opens it again with the same table. */
 import type { OpenUdpTunnel, UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
-import { type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
+import { backoffMs, type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { FlannelEvents } from '../events.ts'
 import type { Peer } from './backend.ts'
@@ -65,7 +65,7 @@ export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Prom
       tunnel?.setPeers(peers)
       onChange()
     } catch (error) {
-      events.tunnelEnded(error, { retryInMs: longestMs })
+      events.tunnelEnded(error, { retryInMs: backoffMs(backoff, failures - 1) })
     }
   }
 
