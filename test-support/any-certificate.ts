@@ -1,13 +1,52 @@
 /** Certificates that no authority should issue: every field can be wrong. */
 import { type KeyObject, sign } from 'node:crypto'
-import type { Authority, Certificate } from '@cluster/pki'
-import { parseAlternativeName } from '../libs/pki/src/alternative-names.ts'
+import type { Authority, Certificate, NameConstraints, Purpose } from '@cluster/pki'
+import {
+  type AlternativeName,
+  addressBytes,
+  generalNameTags,
+  parseAlternativeName,
+} from '../libs/pki/src/alternative-names.ts'
+import * as asn1 from '../libs/pki/src/asn1.ts'
 import { decodeCertificate } from '../libs/pki/src/certificate.ts'
-import { bitString, der, integer, objectId, octetString, sequence, tags, time, wrapper } from '../libs/pki/src/der.ts'
 import { encodeName } from '../libs/pki/src/distinguished-name.ts'
-import { encodeExtension } from '../libs/pki/src/extensions.ts'
-import { publicKeyDer, signatureField } from '../libs/pki/src/key.ts'
+import {
+  type CaConstraints,
+  extensionOids,
+  type KeyUsage,
+  keyUsageBits,
+  purposeOids,
+} from '../libs/pki/src/extensions.ts'
+import { publicKeyDer } from '../libs/pki/src/key.ts'
+import { encodeNameConstraints } from '../libs/pki/src/name-constraints.ts'
 import { dayMs } from '../libs/pki/src/profile.ts'
+
+const { tags, explicitTag } = asn1
+
+/** Any bytes under any tag, valid or not. */
+export function der(tag: number, ...contents: readonly Buffer[]): Buffer {
+  const bytes = asn1.encodeDer(asn1.octetString(Buffer.concat(contents)))
+  bytes[0] = tag
+  return bytes
+}
+export const sequence = (...contents: readonly Buffer[]): Buffer => der(tags.sequence, ...contents)
+export const integer = (value: number): Buffer => asn1.encodeDer(asn1.integer(value))
+export const objectId = (dotted: string): Buffer => asn1.encodeDer(asn1.objectId(dotted))
+export const derNull = der(tags.null)
+const derTrue = der(tags.boolean, Buffer.of(0xff))
+const bitString = (content: Buffer): Buffer => der(tags.bitString, Buffer.of(0), content)
+const time = (date: Date): Buffer =>
+  der(tags.utcTime, Buffer.from(`${date.toISOString().slice(2, 19).replace(/\D/g, '')}Z`))
+
+/** SHA-256 with the algorithm of an RSA or ECDSA key. */
+const signatureField = (key: KeyObject): Buffer =>
+  key.asymmetricKeyType === 'rsa'
+    ? sequence(objectId('1.2.840.113549.1.1.11'), derNull)
+    : sequence(objectId('1.2.840.10045.4.3.2'))
+
+/** Any body with a correct signature. */
+export const signDer = (body: Buffer, key: KeyObject): Buffer =>
+  sequence(body, signatureField(key), bitString(sign('sha256', body, key)))
 
 export type AnyCertificate = {
   readonly subject?: string
@@ -30,14 +69,14 @@ export function anyCertificateDer(options: AnyCertificate): Buffer {
   const [algorithm, hash] = options.algorithm ?? [signatureField(issuer.key), 'sha256']
   const day = (days: number): Buffer => time(new Date(now.getTime() + days * dayMs))
   const body = sequence(
-    der(wrapper(0), integer(2)),
+    der(explicitTag(0), integer(2)),
     serial,
     algorithm,
     issuer.certificate?.encoded.subject ?? encodeName(subject),
     sequence(day(from), day(until)),
     encodeName(subject),
     options.keyDer ?? publicKeyDer(key),
-    der(wrapper(3), sequence(...extensions)),
+    der(explicitTag(3), sequence(...extensions)),
   )
   return sequence(body, algorithm, bitString(sign(hash, body, issuer.key)))
 }
@@ -46,20 +85,41 @@ export const anyCertificate = (options: AnyCertificate): Certificate => decodeCe
 
 /** An extension with any number and content. */
 export const anyExtension = (identifier: string, value: Buffer, isCritical = false): Buffer =>
-  sequence(objectId(identifier), ...(isCritical ? [der(tags.boolean, Buffer.of(0xff))] : []), octetString(value))
+  sequence(objectId(identifier), ...(isCritical ? [derTrue] : []), der(tags.octetString, value))
+
+/** Well-formed extensions, in any combination. */
+export const extension = {
+  basicConstraints: (ca: CaConstraints | undefined): Buffer =>
+    anyExtension(extensionOids.basicConstraints, ca === undefined ? sequence() : sequence(derTrue), true),
+  keyUsage: (usages: readonly KeyUsage[]): Buffer => {
+    const bits = usages.map((usage) => keyUsageBits.indexOf(usage))
+    const byte = bits.reduce((sum, bit) => sum | (0x80 >> bit), 0)
+    return anyExtension(extensionOids.keyUsage, der(tags.bitString, Buffer.of(7 - Math.max(...bits), byte)), true)
+  },
+  extKeyUsage: (purposes: readonly Purpose[]): Buffer =>
+    anyExtension(extensionOids.extKeyUsage, sequence(...purposes.map((purpose) => objectId(purposeOids[purpose])))),
+  subjectAltName: (names: readonly AlternativeName[]): Buffer => {
+    const encode = ({ kind, value }: AlternativeName): Buffer =>
+      der(generalNameTags[kind === 'other' ? 'dns' : kind], addressBytes(value) ?? Buffer.from(value))
+    return anyExtension(extensionOids.subjectAltName, sequence(...names.map(encode)))
+  },
+  nameConstraints: (constraints: NameConstraints): Buffer =>
+    anyExtension(extensionOids.nameConstraints, asn1.encodeDer(encodeNameConstraints(constraints)), true),
+}
 
 /** A DNS name as it stands, without the checks that a decent authority makes. */
 export const anyDnsNames = (...names: readonly string[]): Buffer =>
   anyExtension('2.5.29.17', sequence(...names.map((name) => der(0x82, Buffer.from(name, 'latin1')))))
 
 /** Names as an authority writes them, also those that it may not. */
-export const anyNames = (...names: readonly string[]): Buffer => encodeExtension.names(names.map(parseAlternativeName))
+export const anyNames = (...names: readonly string[]): Buffer =>
+  extension.subjectAltName(names.map(parseAlternativeName))
 
 /** What a server's certificate has, for tables that change one thing. */
 export const serverExtensions = [
-  encodeExtension.authority(undefined),
-  encodeExtension.keyUsages(['digitalSignature']),
-  encodeExtension.purposes(['server']),
+  extension.basicConstraints(undefined),
+  extension.keyUsage(['digitalSignature']),
+  extension.extKeyUsage(['server']),
   anyDnsNames('web.example.org'),
 ]
 
@@ -76,7 +136,3 @@ export const negativeKey = sequence(
   sequence(objectId('1.2.840.10040.4.1'), sequence(integer(23), integer(11), integer(4))),
   bitString(der(tags.integer, Buffer.of(0x80))),
 )
-
-// For tests of other packages, which do not know how a certificate is written.
-export { integer as number } from '../libs/pki/src/der.ts'
-export { encodeExtension as extension } from '../libs/pki/src/extensions.ts'

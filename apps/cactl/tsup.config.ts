@@ -1,5 +1,8 @@
 import { defineConfig } from 'tsup'
-import { appFiles } from '../../tsup.program.config.ts'
+import { appFilesApart } from '../../tsup.program.config.ts'
 
-/** By the second name it does the same, for scripts that know it. */
-export default defineConfig(appFiles({ cactl: 'src/main.ts', 'etcd-ca': 'src/main.ts' }))
+/** The libraries that issue certificates and decrypt keys: most commands need neither. */
+const pki = ['x509-generators', 'password-encryption'].map((name) => `../../libs/pki/src/${name}.ts`)
+
+/** `etcd-ca` is the same program under the name that existing scripts use. */
+export default defineConfig(appFilesApart({ cactl: 'src/main.ts', 'etcd-ca': 'src/main.ts' }, pki))

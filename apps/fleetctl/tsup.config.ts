@@ -19,5 +19,7 @@ const rarelyNeeded = [
 ].map((name) => `src/${name}.ts`)
 /** TLS with all that reads certificates. */
 const secure = '../../libs/http/src/secure.ts'
+/** The libraries that issue certificates and decrypt keys. */
+const pki = ['x509-generators', 'password-encryption'].map((name) => `../../libs/pki/src/${name}.ts`)
 
-export default defineConfig(appFilesApart({ fleetctl: 'src/main.ts' }, [...commands, ...rarelyNeeded, secure]))
+export default defineConfig(appFilesApart({ fleetctl: 'src/main.ts' }, [...commands, ...rarelyNeeded, secure, ...pki]))

@@ -221,8 +221,8 @@ describe('files of others', () => {
     const answer = readCfsslAnswer((await cactl('export --output json --insecure web')).stdout)
     expect(answer.key).toContain('BEGIN PRIVATE KEY')
     expect(readCertificate(answer.cert).extensions).toMatchObject({
-      purposes: ['server'],
-      names: [{ kind: 'dns', value: 'web.example.org' }],
+      extKeyUsage: ['server'],
+      subjectAltName: [{ kind: 'dns', value: 'web.example.org' }],
     })
   })
 })

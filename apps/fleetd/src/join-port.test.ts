@@ -19,7 +19,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'join-port-'))
   const authority = await createClusterAuthority(join(folder, 'authority'))
   secret = readJoinToken(authority.createToken('https://10.0.0.11:2381', 60_000)).secret
-  request = createRequest({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] }).pem
+  request = (await createRequest({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] })).pem
   const readTrusted = async () => ({ authorities: 'the authority', revoked: 'the list' })
   const answer = createJoinPort({
     authority,
@@ -58,7 +58,10 @@ it('gives a certificate for the address that the machine has, whatever it asks f
     store,
     machine,
   ])
-  expect(certificate.extensions.names.map(({ value }) => value)).toEqual(['10.0.0.12', `cluster:agent:${machine}`])
+  expect(certificate.extensions.subjectAltName.map(({ value }) => value)).toEqual([
+    '10.0.0.12',
+    `cluster:agent:${machine}`,
+  ])
   expect(audited.at(-1)).toMatchObject({ user: `machine ${machine}`, address: '10.0.0.12', status: 200 })
 })
 

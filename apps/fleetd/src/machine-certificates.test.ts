@@ -19,7 +19,7 @@ it('leaves out machines that were shut out, also by an authority that is gone', 
   ]
   for (const [machine, by] of Object.entries({ own: authority, away: authority, revoked: authority, old: former })) {
     const { secret } = readJoinToken(by.createToken('https://10.0.0.1:2381', lifetimeMs))
-    const request = createRequest({ subject: machine, key: await createKey() }).pem
+    const request = (await createRequest({ subject: machine, key: await createKey() })).pem
     const { pem } = await by.admit({ secret, request, machine, names: ['10.0.0.1'], lifetimeMs })
     if (machine === 'own') writeFileSync(files.certFile, pem)
     else await kv.put(`${keyspace.trust}/machines/${machine}`, pem)

@@ -31,7 +31,13 @@ export async function ownCertificate(
   const authority = await createAuthority({ subject: 'kvd, made by itself' })
   const key = await createKey()
   const all = [...new Set([...names, 'localhost', '127.0.0.1'])]
-  const certificate = issueCertificate(authority, { profile: 'peer', subject: 'kvd', key, names: all, lifetimeMs })
+  const certificate = await issueCertificate(authority, {
+    profile: 'peer',
+    subject: 'kvd',
+    key,
+    names: all,
+    lifetimeMs,
+  })
   ensureDirectory(folder, 0o700)
   writeFileSync(keyFile, renderKey(key), { mode: 0o600 })
   // With its authority, so that the file also serves clients as the one that they trust.

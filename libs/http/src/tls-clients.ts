@@ -11,7 +11,7 @@ import type { RefusalLog } from './refusal-log.ts'
 import { chainFrom } from './server-certificates.ts'
 import type { TlsOptions } from './tls.ts'
 import { clientOf } from './tls-handshakes.ts'
-import { describeCertificate, issueAgain, type PeerRefusal, type PeerVerdict, refused, TlsInUse } from './tls-in-use.ts'
+import { describeCertificate, type PeerRefusal, type PeerVerdict, refused, TlsInUse } from './tls-in-use.ts'
 
 export type TlsClients = {
   /** For Node's server. */
@@ -35,7 +35,7 @@ type Holder = {
 
 /** What stays the same when a certificate is renewed. */
 const holderOf = ({ subject, extensions, publicKey }: Certificate): string =>
-  JSON.stringify([subject, extensions.names, publicKey.export({ type: 'spki', format: 'pem' })])
+  JSON.stringify([subject, extensions.subjectAltName, publicKey.export({ type: 'spki', format: 'pem' })])
 
 /** @throws HttpError `http/tls-file` when something in the options cannot be used */
 export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: Logger): TlsClients {
@@ -46,12 +46,13 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
   const holders = new Map<string, Holder>()
 
   const judge = (socket: TLSSocket, chain: readonly Uint8Array[]): PeerVerdict => {
-    const verdict = tls.judge(chain, { purpose: 'client' })
+    const opensslError = socket.authorized ? undefined : String(socket.authorizationError)
+    const verdict = tls.judge(chain, { purpose: 'client', opensslError })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
     const isAgent = roleOf(certificate)?.role === 'agent'
     // One that is trusted by itself need not say what it is for.
-    const isPeer = !isAgent && certificate.extensions.purposes?.includes('server') !== false
+    const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (given.onlyPeers === true && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
       return refused('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
@@ -60,9 +61,7 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
       const hint = 'show a certificate that was issued with the profile agent or peer'
       return refused('wrong-purpose', 'it is not one of a machine', hint, certificate)
     }
-    if (socket.authorized) return verdict
-    // Node has found something that we do not know.
-    return refused('malformed', `TLS says ${String(socket.authorizationError)}`, issueAgain, verdict.certificate)
+    return verdict
   }
   const refuse = (socket: TLSSocket, { kind, message, hint, certificate }: PeerRefusal): void => {
     const whose = certificate === undefined ? {} : describeCertificate(certificate)
@@ -82,7 +81,7 @@ export function createTlsClients(given: TlsOptions, refusals: RefusalLog, log: L
     const { certificate } = verdict
     const { fingerprint, subject } = certificate
     const commonName = commonNameOf(subject) ?? ''
-    const addresses = certificate.extensions.names.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
+    const addresses = certificate.extensions.subjectAltName.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
     rememberPeer(socket, { commonName, fingerprint256: fingerprint, role: roleOf(certificate), addresses })
     const name = holderOf(certificate)
     const holder: Holder = holders.get(name) ?? { shown: new Map(), sockets: new Set() }

@@ -17,6 +17,7 @@ import {
   readCertificates,
   readRevocationLists,
   renderName,
+  renderTrustStore,
 } from '@cluster/pki'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
 import { HttpError } from './errors.ts'
@@ -41,6 +42,8 @@ export type PeerQuestion = {
   readonly purpose: Purpose
   /** What was dialled. */
   readonly name?: string | undefined
+  /** OpenSSL's reason if it refused the chain. The verdict is then a refusal, and the checks here only explain it. */
+  readonly opensslError?: string | undefined
 }
 
 /** How often files are looked at. Less than a second, so that whoever asks each second never gets the old answer. */
@@ -88,7 +91,7 @@ export class TlsInUse {
    *
    * @param chain DER: its own certificate, then issuers as far as it sent them
    */
-  judge(chain: readonly Uint8Array[], { purpose, name }: PeerQuestion): PeerVerdict {
+  judge(chain: readonly Uint8Array[], { purpose, name, opensslError }: PeerQuestion): PeerVerdict {
     let shown: readonly Certificate[]
     try {
       shown = chain.map((one) => readCertificate(one))
@@ -109,9 +112,12 @@ export class TlsInUse {
     const isPinned = this.#authorities.some(({ fingerprint }) => fingerprint === certificate.fingerprint)
     const [worst] = findings
       .filter(({ severity, kind }) => severity === 'error' && !(isPinned && kind === 'wrong-purpose'))
+      // OpenSSL understands more critical extensions than `check`. If it accepted the chain, it has enforced them.
+      .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined)
       .toSorted(byImportance)
-    if (worst === undefined) return { kind: 'accepted', certificate }
-    return { kind: 'refused', refusal: { ...worst, certificate } }
+    if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }
+    if (opensslError !== undefined) return refused('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
+    return { kind: 'accepted', certificate }
   }
 
   #follow(files: TlsFiles): void {
@@ -141,7 +147,7 @@ export class TlsInUse {
     const context = {
       ...(key === undefined ? {} : { key }),
       ...(cert === undefined ? {} : { cert }),
-      ...(ca === undefined ? {} : { ca }),
+      ...(ca === undefined ? {} : { ca: renderTrustStore(authorities) }),
       ciphers,
       // A session that is taken up again brings its old certificate along, although it may have expired or been revoked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
@@ -154,7 +160,7 @@ export class TlsInUse {
   }
 }
 
-export const issueAgain = 'issue the certificate again, for example with cactl'
+const issueAgain = 'issue the certificate again, for example with cactl'
 
 export const refused = (
   kind: PeerRefusal['kind'],

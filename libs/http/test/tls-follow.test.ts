@@ -55,7 +55,7 @@ function write(name: string, text: string): string {
 async function issue(profile: ProfileName, subject: string) {
   const key = await createKey()
   const names = profile === 'server' || profile === 'peer' ? ['127.0.0.1'] : []
-  return { certificate: issueCertificate(authority, { profile, subject, key, names }), key: renderKey(key) }
+  return { certificate: await issueCertificate(authority, { profile, subject, key, names }), key: renderKey(key) }
 }
 
 async function place(profile: ProfileName, subject: string): Promise<TlsFiles> {
@@ -115,7 +115,7 @@ it('a listener and a client go on with new certificates, without a broken connec
 })
 
 it('a client that is revoked is out, also with a connection that it has; the others stay', async () => {
-  const crlFile = write('ca.crl', createRevocationList(authority).pem)
+  const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
   const { url } = await start({ ...(await place('server', 'server')), crlFile })
   const enter = async (subject: string) => {
     const { certificate, key } = await issue('client', subject)
@@ -133,7 +133,7 @@ it('a client that is revoked is out, also with a connection that it has; the oth
   }
   const [ann, bob] = [await enter('ann'), await enter('bob')]
   const closed = once(ann.socket, 'close')
-  write('ca.crl', createRevocationList(authority, { revoked: [[ann.certificate.serial, {}]] }).pem)
+  write('ca.crl', (await createRevocationList(authority, { revoked: [[ann.certificate.serial, {}]] })).pem)
   await closed
   expect(await bob.ask()).toBe('bob\n')
 })
@@ -170,13 +170,13 @@ it('a stream to a server that is revoked ends', async () => {
     answer: () => undefined,
   })
   toStop.push(() => server.close(0))
-  const crlFile = write('ca.crl', createRevocationList(authority).pem)
+  const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
   const tls = await followTlsFiles({ ...files, crlFile })
   const closed = new Promise<void>((resolve, reject) => {
     const asked = { url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 10_000, onClose: resolve }
-    openFrames(asked).then(({ kind }) => {
+    openFrames(asked).then(async ({ kind }) => {
       expect(kind).toBe('open')
-      write('ca.crl', createRevocationList(authority, { revoked: [[certificate.serial, {}]] }).pem)
+      write('ca.crl', (await createRevocationList(authority, { revoked: [[certificate.serial, {}]] })).pem)
     }, reject)
   })
   await closed
@@ -194,13 +194,16 @@ it('a watch at a server that is revoked ends with the next request of its client
     { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls },
   )
   toStop.push(() => server.close(0))
-  const crlFile = write('ca.crl', createRevocationList(authority).pem)
+  const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
   await using client = createHttpClient({ tls: await followTlsFiles({ ...(await place('client', 'ann')), crlFile }) })
   const ask = (path: string) =>
     client.fetch({ url: server.url + path, timeToHeadersMs: 120_000 }).catch((error) => error)
   const watch = ask('/watch')
   await expect.poll(() => isWatched).toBe(true)
-  write('ca.crl', createRevocationList(authority, { revoked: [[readCertificate(tls.cert ?? '').serial, {}]] }).pem)
+  write(
+    'ca.crl',
+    (await createRevocationList(authority, { revoked: [[readCertificate(tls.cert ?? '').serial, {}]] })).pem,
+  )
   await expect.poll(() => ask('/')).toHaveProperty('code', 'http/tls')
   expect(await watch).toHaveProperty('code', 'http/connection-reset')
 })
@@ -228,14 +231,14 @@ it('a stream outlives the certificates and the authority with which it was made'
     const onClose = () => closed.push(name)
     return openFrames({ url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose })
   }
-  const renew = (name: string): void => {
+  const renew = async (name: string): Promise<void> => {
     const before = readCertificate(readFileSync(join(folder, `${name}.crt`)))
-    write(`${name}.crt`, renewCertificate(next, before, { issuer: old.certificate }).pem)
+    write(`${name}.crt`, (await renewCertificate(next, before, { issuer: old.certificate })).pem)
   }
   const [stream] = [await open('renewed'), await open('forgotten')]
-  renew('renewed')
+  await renew('renewed')
   await expect.poll(() => greetings, patient).toBe(1)
-  renew('server')
+  await renew('server')
   const issuer = async () => readCertificate((await fetchServerCertificates(server.url))[0] ?? '').issuer
   await expect.poll(issuer, patient).toEqual(next.certificate.subject)
   write('ca.crt', next.certificate.pem)

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { unusualChains } from '../../../test-support/openssl-chains.ts'
 import {
   createHttpClient,
   fetchServerCertificates,
@@ -61,6 +62,14 @@ describe('a listener with TLS', () => {
     await expect(ask(listener.url, { tls: { ca: server.cert } })).rejects.toMatchObject({
       code: expect.stringMatching(/^http\/(tls|connection-reset)$/),
     })
+  })
+
+  it.each(unusualChains)('and its client accept each other with %s', async (_, make) => {
+    const tls = make()
+    const listener = await serve(() => textResponse(200, 'safe'), { listen, tls })
+    toStop.push(() => listener.close(0))
+    expect(await ask(listener.url, { tls })).toBe('safe\n')
+    await expect(ask(listener.url, { tls: { ...tls, ...visitor } })).rejects.toThrow()
   })
 
   it('does not answer those who speak plain HTTP', async () => {

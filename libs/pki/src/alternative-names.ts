@@ -3,7 +3,7 @@
  * compare these with the name that they dialled, and look at nothing else.
  */
 import { excerpt } from '@cluster/prelude'
-import { DerFields, type DerValue, der, replacement, sequence } from './der.ts'
+import { type Asn1, bytesOf, childrenOf, encodeDer, implicitTag, tagOf } from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 export type AlternativeName = {
@@ -12,7 +12,8 @@ export type AlternativeName = {
   readonly value: string
 }
 
-const tagOf = { email: 1, dns: 2, uri: 6, ip: 7 } as const
+/** The tags of the GeneralName choices. */
+export const generalNameTags = { email: implicitTag(1), dns: implicitTag(2), uri: implicitTag(6), ip: implicitTag(7) }
 
 /**
  * A name by its form, as cfssl does it: an address, something with `@`, a URI, else a DNS name.
@@ -31,23 +32,13 @@ export function parseAlternativeName(text: string): AlternativeName {
   })
 }
 
-export function encodeAlternativeNames(names: readonly AlternativeName[]): Buffer {
-  return sequence(
-    ...names.map(({ kind, value }) => {
-      if (kind === 'other') throw new PkiError('pki/invalid-name', `names like ${value} cannot be issued`)
-      const content = kind === 'ip' ? addressBytes(value) : Buffer.from(value, 'latin1')
-      return der(replacement(tagOf[kind]), content ?? Buffer.alloc(0))
-    }),
-  )
-}
-
-export const decodeAlternativeNames = (value: DerValue): readonly AlternativeName[] =>
-  new DerFields(value).rest().map(({ tag, content }) => {
-    const text = content.toString('latin1')
-    if (tag === replacement(tagOf.dns)) return { kind: 'dns', value: text }
-    if (tag === replacement(tagOf.email)) return { kind: 'email', value: text }
-    if (tag === replacement(tagOf.uri)) return { kind: 'uri', value: text }
-    if (tag === replacement(tagOf.ip) && [4, 16].includes(content.length))
+export const decodeAlternativeNames = (value: Asn1): readonly AlternativeName[] =>
+  childrenOf(value).map((name) => {
+    const tag = tagOf(name)
+    const content = name.constructed ? encodeDer(name) : bytesOf(name, tag)
+    const kind = (['dns', 'email', 'uri'] as const).find((one) => generalNameTags[one] === tag)
+    if (kind !== undefined) return { kind, value: content.toString('latin1') }
+    if (tag === generalNameTags.ip && [4, 16].includes(content.length))
       return { kind: 'ip', value: renderAddress(content) }
     return { kind: 'other', value: content.toString('hex') }
   })

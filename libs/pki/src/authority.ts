@@ -2,14 +2,14 @@
 import { type KeyObject, randomBytes } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
-import { der, integer, sequence, tags, time, wrapper } from './der.ts'
 import { commonNameOf, encodeName, type NameKind, renderName } from './distinguished-name.ts'
 import { PkiError } from './errors.ts'
-import { encodeExtension, type Purpose } from './extensions.ts'
-import { createKey, type KeyType, keyIdOf, publicKeyDer, signatureField, signDer, weaknessOf } from './key.ts'
+import type { Purpose } from './extensions.ts'
+import { createKey, type KeyType, keyIdOf, publicKeyDer, weaknessOf } from './key.ts'
 import { allowsName, type NameConstraints } from './name-constraints.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
 import { isRole, roleName } from './role.ts'
+import type { CertificateTemplate } from './x509-generators.ts'
 
 export type Authority = {
   readonly certificate: Certificate
@@ -69,9 +69,9 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
   const key = options.key ?? (await createKey(keyType))
   const name = encodeName(subject)
   const validity = { notBefore: new Date(now.getTime() - backdateMs), notAfter: new Date(now.getTime() + lifetimeMs) }
-  const id = keyIdOf(key)
-  const extensions = authorityExtensions(id, id, pathLength, nameConstraints)
-  return { certificate: build({ issuer: name, subject: name, holder: key, validity, extensions }, key), key, chain: [] }
+  const body = { ...caExtensions(pathLength, nameConstraints), subject: name, subjectKey: key }
+  const certificate = await sign({ ...body, ...validity, issuer: name, authorityKeyId: keyIdOf(key) }, key)
+  return { certificate, key, chain: [] }
 }
 
 /**
@@ -81,7 +81,7 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
  */
 export async function createIntermediate(parent: Authority, options: AuthorityOptions): Promise<Authority> {
   const { subject, keyType, lifetimeMs = 3 * 365 * dayMs, pathLength = 0, nameConstraints, now = new Date() } = options
-  const left = parent.certificate.extensions.authority?.pathLength ?? Number.POSITIVE_INFINITY
+  const left = parent.certificate.extensions.basicConstraints?.pathLength ?? Number.POSITIVE_INFINITY
   if (pathLength >= left)
     throw new PkiError(
       'pki/not-allowed',
@@ -91,9 +91,8 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
       },
     )
   const key = options.key ?? (await createKey(keyType))
-  const extensions = authorityExtensions(keyIdOf(key), authorityIdOf(parent), pathLength, nameConstraints)
-  const body = { subject: encodeName(subject), holder: key, extensions }
-  const certificate = issue(parent, body, lifetimeMs, now)
+  const body = { ...caExtensions(pathLength, nameConstraints), subject: encodeName(subject), subjectKey: key }
+  const certificate = await issue(parent, body, lifetimeMs, now)
   return { certificate, key, chain: [certificate, ...parent.chain] }
 }
 
@@ -102,7 +101,7 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
  *
  * @throws `pki/invalid-name`, `pki/weak-key`, `pki/not-allowed`
  */
-export function issueCertificate(authority: Authority, options: CertificateOptions): Certificate {
+export async function issueCertificate(authority: Authority, options: CertificateOptions): Promise<Certificate> {
   const { purposes, lifetimeMs }: Profile =
     typeof options.profile === 'string' ? profiles[options.profile] : options.profile
   const names = uniqueNames([...(options.names ?? []).map(parseAlternativeName), ...confirmedRole(options)])
@@ -111,7 +110,7 @@ export function issueCertificate(authority: Authority, options: CertificateOptio
       hint: 'give its DNS names and IP addresses; clients do not look at the common name',
     })
   const holder = { subject: encodeName(options.subject), key: options.key, names, purposes }
-  return issueTo(authority, holder, options.lifetimeMs ?? lifetimeMs, options.now)
+  return await issueTo(authority, holder, options.lifetimeMs ?? lifetimeMs, options.now)
 }
 
 /**
@@ -121,7 +120,7 @@ export function issueCertificate(authority: Authority, options: CertificateOptio
  * @param issuer who issued the old one, if that was another authority
  * @throws `pki/not-allowed` if `issuer` did not
  */
-export function renewCertificate(
+export async function renewCertificate(
   authority: Authority,
   old: Certificate,
   options: {
@@ -129,13 +128,13 @@ export function renewCertificate(
     readonly lifetimeMs?: number | undefined
     readonly now?: Date | undefined
   } = {},
-): Certificate {
+): Promise<Certificate> {
   const { issuer = authority.certificate, now } = options
-  if (!isIssuedBy(old, issuer) || old.extensions.authority !== undefined)
+  if (!isIssuedBy(old, issuer) || old.extensions.basicConstraints !== undefined)
     throw new PkiError('pki/not-allowed', `${renderName(issuer.subject)} did not issue this certificate`, {
       hint: 'renew it where it was issued, or make a new request',
     })
-  const { names, purposes = [] } = old.extensions
+  const { subjectAltName: names, extKeyUsage: purposes = [] } = old.extensions
   const holder = {
     subject: old.encoded.subject,
     key: old.publicKey,
@@ -143,7 +142,7 @@ export function renewCertificate(
     purposes: (['server', 'client'] as const).filter((purpose) => purposes.includes(purpose)),
   }
   const lifetimeMs = options.lifetimeMs ?? old.notAfter.getTime() - old.notBefore.getTime() - backdateMs
-  return issueTo(authority, holder, lifetimeMs, now)
+  return await issueTo(authority, holder, lifetimeMs, now)
 }
 
 type Holder = {
@@ -153,7 +152,7 @@ type Holder = {
   readonly purposes: readonly Purpose[]
 }
 
-function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now = new Date()): Certificate {
+function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now = new Date()): Promise<Certificate> {
   const { subject, key, names, purposes } = holder
   const { nameConstraints } = authority.certificate.extensions
   const outside = names.find((name) => nameConstraints !== undefined && !allowsName(nameConstraints, name))
@@ -161,19 +160,17 @@ function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now =
     throw new PkiError('pki/not-allowed', `this authority may not issue certificates for ${outside.value}`, {
       hint: `it may for ${nameConstraints?.permitted.join(', ') || 'everything but some names'}`,
     })
-  const namesExtension = subject.equals(encodeName('')) ? encodeExtension.criticalNames : encodeExtension.names
-  const extensions = [
-    encodeExtension.authority(undefined),
-    // RSA keys also take part in the old handshakes, where the client encrypts a secret with them.
-    encodeExtension.keyUsages(
-      key.asymmetricKeyType === 'rsa' ? ['digitalSignature', 'keyEncipherment'] : ['digitalSignature'],
-    ),
-    encodeExtension.purposes(purposes),
-    ...(names.length === 0 ? [] : [namesExtension(names)]),
-    encodeExtension.subjectKeyId(keyIdOf(key)),
-    encodeExtension.authorityKeyId(authorityIdOf(authority)),
-  ]
-  return issue(authority, { subject, holder: key, extensions }, lifetimeMs, now)
+  // In the RSA key exchange of TLS 1.2 and older, the client encrypts a secret with the server's key.
+  const keyUsage = [
+    'digitalSignature',
+    ...(key.asymmetricKeyType === 'rsa' ? (['keyEncipherment'] as const) : []),
+  ] as const
+  return issue(
+    authority,
+    { subject, subjectKey: key, keyUsage, extKeyUsage: purposes, subjectAltName: names },
+    lifetimeMs,
+    now,
+  )
 }
 
 /** The text for a server's certificate file: its own certificate, then the intermediates. */
@@ -195,39 +192,24 @@ function uniqueNames(names: readonly AlternativeName[]): readonly AlternativeNam
   return [...new Map(names.map((name) => [`${name.kind}:${name.value}`, name])).values()]
 }
 
-const authorityExtensions = (
-  id: string,
-  issuerId: string,
-  pathLength: number,
-  nameConstraints: NameConstraints | undefined,
-): readonly Buffer[] => [
-  encodeExtension.authority({ pathLength }),
-  encodeExtension.keyUsages(['certSign', 'crlSign']),
-  ...(nameConstraints === undefined ? [] : [encodeExtension.nameConstraints(nameConstraints)]),
-  encodeExtension.subjectKeyId(id),
-  encodeExtension.authorityKeyId(issuerId),
-]
+const caExtensions = (pathLength: number, nameConstraints: NameConstraints | undefined) =>
+  ({ basicConstraints: { pathLength }, keyUsage: ['certSign', 'crlSign'], nameConstraints }) as const
 
 /** The name of an authority's key in what it issues: other programs may have chosen another one than ours. */
 export const authorityIdOf = ({ certificate, key }: Authority): string =>
   certificate.extensions.subjectKeyId ?? keyIdOf(key)
 
-type Body = {
-  readonly issuer: Buffer
-  readonly subject: Buffer
-  readonly holder: KeyObject
-  readonly validity: { readonly notBefore: Date; readonly notAfter: Date }
-  readonly extensions: readonly Buffer[]
-}
+type Body = Omit<CertificateTemplate, 'subjectKeyId'>
 
 function issue(
-  { certificate: issuer, key }: Authority,
-  body: Pick<Body, 'subject' | 'holder' | 'extensions'>,
+  authority: Authority,
+  body: Omit<Body, 'issuer' | 'authorityKeyId' | 'notBefore' | 'notAfter'>,
   lifetimeMs: number,
   now: Date,
-): Certificate {
-  const { authority, keyUsages } = issuer.extensions
-  if (authority === undefined || keyUsages?.includes('certSign') === false)
+): Promise<Certificate> {
+  const { certificate: issuer, key } = authority
+  const { basicConstraints, keyUsage } = issuer.extensions
+  if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
     throw new PkiError('pki/not-allowed', 'this certificate may not issue others', {
       hint: 'sign with the certificate and key of an authority',
     })
@@ -237,29 +219,24 @@ function issue(
     })
   const notBefore = new Date(Math.max(now.getTime() - backdateMs, issuer.notBefore.getTime()))
   const notAfter = new Date(Math.min(now.getTime() + lifetimeMs, issuer.notAfter.getTime()))
-  return build({ ...body, issuer: issuer.encoded.subject, validity: { notBefore, notAfter } }, key)
+  return sign(
+    { ...body, issuer: issuer.encoded.subject, authorityKeyId: authorityIdOf(authority), notBefore, notAfter },
+    key,
+  )
 }
 
-function build({ issuer, subject, holder, validity, extensions }: Body, key: KeyObject): Certificate {
-  const weakness = weaknessOf(holder)
+async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
+  const weakness = weaknessOf(body.subjectKey)
   if (weakness !== undefined)
     throw new PkiError('pki/weak-key', weakness, { hint: 'make a new key; ECDSA P-256 suits everything' })
-  const body = sequence(
-    der(wrapper(0), integer(2)),
-    newSerial(),
-    signatureField(key),
-    issuer,
-    sequence(time(validity.notBefore), time(validity.notAfter)),
-    subject,
-    publicKeyDer(holder),
-    der(wrapper(3), sequence(...extensions)),
-  )
-  return decodeCertificate(signDer(body, key))
+  const { generateCertificate } = await import('./x509-generators.ts')
+  const template = { ...body, subjectKeyId: keyIdOf(body.subjectKey) }
+  return decodeCertificate(await generateCertificate(template, newSerial(), issuerKey))
 }
 
 /** 126 random bits: a restored depot does not repeat them, and nobody guesses the next one. */
-function newSerial(): Buffer {
+function newSerial(): string {
   const bytes = randomBytes(16)
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40
-  return der(tags.integer, bytes)
+  return bytes.toString('hex')
 }

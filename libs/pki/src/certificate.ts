@@ -1,26 +1,34 @@
-/** A certificate as values (RFC 5280 §4.1). */
-import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
-import { DerFields, type DerValue, integerOf, malformed, readDer, replacement, tags, timeOf, wrapper } from './der.ts'
+/**
+ * Reads certificates (RFC 5280 §4.1). OpenSSL parses each one first and verifies its signature. Names and extensions, which
+ * `X509Certificate` exposes only as display text or not at all, are then taken from the same bytes.
+ */
+import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { childrenOf, decodeDer, encodeDer, expectTag, explicitTag, findTag, tagOf, tags } from './asn1.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
+import { malformed } from './errors.ts'
 import { decodeExtensions, type Extensions } from './extensions.ts'
-import { isSignedBy, readSigned, type Signed } from './key.ts'
-import { blocksOf, renderPem } from './pem.ts'
+import { isCheapToVerify } from './key.ts'
+import { derBlocksOf, renderPem } from './pem.ts'
+import { decodeSignatureAlgorithm, type SignatureAlgorithm } from './signature.ts'
 
+/** A parsed X.509 certificate. Parsing does not validate it: see `check`. */
 export type Certificate = {
-  /** The text that servers and clients want in their files. */
   readonly pem: string
-  /** Hexadecimal, as OpenSSL prints it but in small letters. Unique for one issuer. */
+  /** The serial number in lower-case hexadecimal. Unique per issuer. */
   readonly serial: string
   readonly subject: DistinguishedName
   readonly issuer: DistinguishedName
   readonly notBefore: Date
   readonly notAfter: Date
   readonly publicKey: KeyObject
+  readonly signatureAlgorithm: SignatureAlgorithm
   readonly extensions: Extensions
   /** SHA-256 of the whole certificate, hexadecimal. */
   readonly fingerprint: string
-  /** The parts as they were written: names are compared by their bytes, and the signature covers these. */
-  readonly encoded: { readonly subject: Buffer; readonly issuer: Buffer; readonly signed: Signed }
+  /** The DER of both names: a certificate is matched to its issuer by these bytes. */
+  readonly encoded: { readonly subject: Buffer; readonly issuer: Buffer }
+  /** OpenSSL's object. Node 20 crashes in its `keyUsage` and `toLegacyObject()` on some hostile certificates. */
+  readonly x509: X509Certificate
 }
 
 /** The first certificate in PEM or DER. @throws `pki/malformed` */
@@ -32,51 +40,64 @@ export const readCertificate = (data: string | Uint8Array): Certificate => {
 
 /** All certificates of a chain or bundle, in the order of the file. @throws `pki/malformed` */
 export const readCertificates = (data: string | Uint8Array): readonly Certificate[] =>
-  blocksOf(data, 'CERTIFICATE').map(decodeCertificate)
+  derBlocksOf(data, 'CERTIFICATE').map(decodeCertificate)
 
 export function decodeCertificate(der: Buffer): Certificate {
-  const signed = readSigned(readDer(der))
-  const fields = new DerFields(signed.body)
-  const version = fields.optional(wrapper(0))
-  const serial = serialOf(fields.next(tags.integer))
-  const algorithm = fields.next(tags.sequence)
-  if (!algorithm.encoded.equals(signed.encodedAlgorithm)) throw malformed('it names two signature algorithms')
-  const issuer = fields.next(tags.sequence)
-  const validity = new DerFields(fields.next(tags.sequence))
-  const notBefore = timeOf(validity.next(tags.utcTime, tags.generalizedTime))
-  const notAfter = timeOf(validity.next(tags.utcTime, tags.generalizedTime))
-  const subject = fields.next(tags.sequence)
-  const key = fields.next(tags.sequence)
-  // Two identifiers that nobody has used since 1996.
-  fields.optional(replacement(1))
-  fields.optional(replacement(2))
-  const extensions = fields.optional(wrapper(3))
-  fields.end()
-  if (extensions !== undefined && version === undefined) throw malformed('extensions need version 3')
+  const pem = renderPem('CERTIFICATE', der)
+  // As PEM: given bytes, Node first searches them for a PEM block, which could be another certificate inside an extension.
+  const x509 = parseWithOpenssl(pem)
+  const publicKey = usableKey(() => x509.publicKey)
+  const [notBefore, notAfter] = [new Date(x509.validFrom), new Date(x509.validTo)]
+  if (Number.isNaN(+notBefore + +notAfter)) throw malformed('its validity period cannot be read')
+  if (x509.serialNumber.startsWith('-')) throw malformed('its serial number is negative')
+
+  const [tbs, algorithm] = childrenOf(decodeDer(der))
+  const fields = childrenOf(tbs)
+  const [, , issuer, , subject] = fields.filter((field) => tagOf(field) !== explicitTag(0))
+  const extensions = findTag(fields, explicitTag(3))
+  if (extensions !== undefined && findTag(fields, explicitTag(0)) === undefined)
+    throw malformed('extensions need version 3')
   return {
-    pem: renderPem('CERTIFICATE', der),
-    serial,
+    pem,
+    serial: renderSerial(BigInt(`0x${x509.serialNumber}`)),
     subject: decodeName(subject),
     issuer: decodeName(issuer),
     notBefore,
     notAfter,
-    publicKey: readPublicKey(key.encoded),
-    extensions: decodeExtensions(extensions && readDer(extensions.content)),
-    fingerprint: createHash('sha256').update(der).digest('hex'),
-    encoded: { subject: subject.encoded, issuer: issuer.encoded, signed },
+    publicKey,
+    signatureAlgorithm: decodeSignatureAlgorithm(algorithm),
+    extensions: decodeExtensions(extensions && childrenOf(extensions, explicitTag(3))[0]),
+    fingerprint: x509.fingerprint256.replaceAll(':', '').toLowerCase(),
+    encoded: {
+      subject: encodeDer(expectTag(subject, tags.sequence)),
+      issuer: encodeDer(expectTag(issuer, tags.sequence)),
+    },
+    x509,
   }
 }
 
-/** The number of a certificate: hexadecimal, whole bytes. */
-export function serialOf(value: DerValue): string {
-  const digits = integerOf(value).toString(16)
+function parseWithOpenssl(pem: string): X509Certificate {
+  try {
+    return new X509Certificate(pem)
+  } catch (cause) {
+    throw malformed('OpenSSL cannot parse the certificate', cause)
+  }
+}
+
+/** A serial number in hexadecimal, padded to whole bytes. */
+export function renderSerial(serial: bigint): string {
+  const digits = serial.toString(16)
   return digits.length % 2 === 0 ? digits : `0${digits}`
 }
 
-export function readPublicKey(der: Buffer): KeyObject {
+/** Reads a SubjectPublicKeyInfo. @throws `pki/malformed` */
+export const readPublicKey = (der: Buffer): KeyObject =>
+  usableKey(() => createPublicKey({ key: der, format: 'der', type: 'spki' }))
+
+function usableKey(read: () => KeyObject): KeyObject {
   try {
-    const key = createPublicKey({ key: der, format: 'der', type: 'spki' })
-    // Node reads the point at infinity as a key, and aborts the process when asked for its curve. Writing it only throws.
+    const key = read()
+    // Node accepts the point at infinity as a key, and aborts the process when asked for its curve. Exporting it only throws.
     key.export({ format: 'der', type: 'spki' })
     return key
   } catch (cause) {
@@ -84,9 +105,16 @@ export function readPublicKey(der: Buffer): KeyObject {
   }
 }
 
-/** Whether `issuer` made this certificate: the names match, and so does the signature. */
-export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
-  certificate.encoded.issuer.equals(issuer.encoded.subject) && isSignedBy(certificate.encoded.signed, issuer.publicKey)
+/** Whether the certificate's issuer field equals the subject of `issuer`. The signature is not verified. */
+export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): boolean =>
+  encoded.issuer.equals(issuer.encoded.subject)
 
-/** Whether it names itself as its issuer, as roots do. */
-export const isSelfIssued = ({ encoded }: Certificate): boolean => encoded.subject.equals(encoded.issuer)
+/** Whether `issuer` issued the certificate: the names match, the algorithm is accepted, and OpenSSL verifies the signature. */
+export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
+  hasIssuerName(certificate, issuer) &&
+  certificate.signatureAlgorithm.scheme !== undefined &&
+  isCheapToVerify(issuer.publicKey) &&
+  certificate.x509.verify(issuer.publicKey)
+
+/** Whether subject and issuer are equal, as in a root certificate. */
+export const isSelfIssued = (certificate: Certificate): boolean => hasIssuerName(certificate, certificate)

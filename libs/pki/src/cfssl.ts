@@ -2,9 +2,8 @@
 import { parseGoDuration } from '@cluster/go-text'
 import * as v from 'valibot'
 import type { Subject } from './authority.ts'
-import { malformed } from './der.ts'
 import { isNameKind, type NameKind } from './distinguished-name.ts'
-import { PkiError } from './errors.ts'
+import { malformed, PkiError } from './errors.ts'
 import type { KeyType } from './key.ts'
 import type { Profile } from './profile.ts'
 

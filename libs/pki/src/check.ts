@@ -4,13 +4,14 @@
  */
 import { excerpt } from '@cluster/prelude'
 import { coversName } from './alternative-names.ts'
-import { type Certificate, isSelfIssued } from './certificate.ts'
+import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
 import { renderName } from './distinguished-name.ts'
 import type { Purpose } from './extensions.ts'
-import { isAcceptedAlgorithm, isSignedBy, weaknessOf } from './key.ts'
+import { weaknessOf } from './key.ts'
 import { allowsName } from './name-constraints.ts'
 import { dayMs } from './profile.ts'
 import { isListOf, type RevocationList } from './revocation.ts'
+import { isTrustAnchor } from './trust-anchors.ts'
 
 export type FindingKind =
   | 'expired'
@@ -38,12 +39,12 @@ export type Finding = {
 export type CheckOptions = {
   /** The roots that are trusted. */
   readonly authorities: readonly Certificate[]
-  /** Others that may be needed on the way to a root. They are not trusted by themselves. */
+  /** Others that may be needed on the chain to a root. They are not trusted by themselves. */
   readonly intermediates?: readonly Certificate[] | undefined
   readonly purpose?: Purpose | undefined
   /** The DNS name or address that was dialled. */
   readonly name?: string | undefined
-  /** If given, there must be a current list of every authority on the way. */
+  /** If given, there must be a current list of every authority on the chain. */
   readonly revocationLists?: readonly RevocationList[] | undefined
   readonly now?: Date | undefined
 }
@@ -54,59 +55,61 @@ const signaturesMax = 64
 
 /** What speaks against a certificate, errors first. Empty: nothing. */
 export function check(certificate: Certificate, options: CheckOptions): readonly Finding[] {
-  const own = findingsOnHolder(certificate, options)
-  const ways = [...waysToRoot(certificate, options)].map((way) => findingsOnWay(way, options))
-  const [best = [unknownAuthority(certificate, options)]] = ways.toSorted(
+  const own = checkLeaf(certificate, options)
+  const chains = [...buildChains(certificate, options)].map((chain) => checkChain(chain, options))
+  const [best = [unknownAuthority(certificate, options)]] = chains.toSorted(
     (one, other) => errorsIn(one) - errorsIn(other),
   )
   return [...own, ...best].toSorted((one, other) => one.severity.localeCompare(other.severity))
 }
 
-/** The ways from a certificate to a trusted root; several if authorities have signed each other. */
-function* waysToRoot(
+/** The chains from a certificate to a trusted root; several if authorities have signed each other. */
+function* buildChains(
   certificate: Certificate,
   { authorities, intermediates = [] }: CheckOptions,
 ): Generator<readonly Certificate[]> {
   const candidates = new Map([...authorities, ...intermediates].map((one) => [one.fingerprint, one]))
-  const roots = new Set(authorities.filter(isSelfIssued).map(({ fingerprint }) => fingerprint))
+  const anchors = new Set(
+    authorities.filter((one) => isTrustAnchor(one, authorities)).map(({ fingerprint }) => fingerprint),
+  )
   let signaturesLeft = signaturesMax
-  function* extend(way: readonly Certificate[], last: Certificate): Generator<readonly Certificate[]> {
-    if (roots.has(last.fingerprint)) yield way
-    if (roots.has(last.fingerprint) || way.length === chainLengthMax) return
+  function* extend(chain: readonly Certificate[], last: Certificate): Generator<readonly Certificate[]> {
+    if (anchors.has(last.fingerprint)) yield chain
+    if (anchors.has(last.fingerprint) || chain.length === chainLengthMax) return
     for (const candidate of candidates.values()) {
-      if (!last.encoded.issuer.equals(candidate.encoded.subject)) continue
-      if (way.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
+      if (!hasIssuerName(last, candidate)) continue
+      if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
       if (signaturesLeft-- <= 0) return
       // An algorithm that is refused gets a finding of its own, which says more than "unknown authority".
-      if (isAcceptedAlgorithm(last.encoded.signed) && !isSignedBy(last.encoded.signed, candidate.publicKey)) continue
-      yield* extend([...way, candidate], candidate)
+      if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
+      yield* extend([...chain, candidate], candidate)
     }
   }
   yield* extend([certificate], certificate)
 }
 
-function findingsOnHolder(certificate: Certificate, options: CheckOptions): readonly Finding[] {
+function checkLeaf(certificate: Certificate, options: CheckOptions): readonly Finding[] {
   const { purpose, name, now = new Date() } = options
-  const { authority, keyUsages, purposes, names } = certificate.extensions
-  const findings = [...findingsOnCertificate(certificate, now)]
-  const who = holderOf(certificate)
-  if (purpose !== undefined && authority !== undefined)
+  const { basicConstraints, keyUsage, extKeyUsage, subjectAltName: names } = certificate.extensions
+  const findings = [...checkValidityAndKey(certificate, now)]
+  const subject = subjectOf(certificate)
+  if (purpose !== undefined && basicConstraints !== undefined)
     findings.push(
-      error('wrong-purpose', `${who} is an authority, not a ${purpose}`, `issue a certificate for the ${purpose}`),
+      error('wrong-purpose', `${subject} is an authority, not a ${purpose}`, `issue a certificate for the ${purpose}`),
     )
-  else if (purpose !== undefined && !purposes?.includes(purpose))
+  else if (purpose !== undefined && !extKeyUsage?.includes(purpose))
     findings.push(
       error(
         'wrong-purpose',
-        `${who} is not for a ${purpose}${purposes === undefined ? '' : `, only for: ${purposes.join(', ')}`}`,
+        `${subject} is not for a ${purpose}${extKeyUsage === undefined ? '' : `, only for: ${extKeyUsage.join(', ')}`}`,
         `issue one with the profile ${purpose}; members of a store, which are both, need the profile peer`,
       ),
     )
-  else if (purpose !== undefined && keyUsages?.includes('digitalSignature') === false)
+  else if (purpose !== undefined && keyUsage?.includes('digitalSignature') === false)
     findings.push(
       error(
         'wrong-purpose',
-        `the key of ${who} may not sign, which TLS needs`,
+        `the key of ${subject} may not sign, which TLS needs`,
         `issue one with the profile ${purpose}`,
       ),
     )
@@ -116,7 +119,7 @@ function findingsOnHolder(certificate: Certificate, options: CheckOptions): read
     findings.push(
       error(
         'wrong-name',
-        `${who} is not for ${excerpt(name)}: ${only}`,
+        `${subject} is not for ${excerpt(name)}: ${only}`,
         'dial one of its names, or issue one that has this name too',
       ),
     )
@@ -124,86 +127,93 @@ function findingsOnHolder(certificate: Certificate, options: CheckOptions): read
   return findings
 }
 
-/** `way`: the certificate, its issuer, and so on to the root. */
-function findingsOnWay(way: readonly Certificate[], options: CheckOptions): readonly Finding[] {
+/** `chain`: the certificate, its issuer, and so on to the root. */
+function checkChain(chain: readonly Certificate[], options: CheckOptions): readonly Finding[] {
   const { purpose, revocationLists, now = new Date() } = options
-  return way.slice(1).flatMap((issuer, index) => {
-    const below = way.slice(0, index + 1)
+  return chain.slice(1).flatMap((issuer, index) => {
+    const below = chain.slice(0, index + 1)
     const issued = below[index] ?? issuer
-    const { authority, keyUsages, purposes, nameConstraints } = issuer.extensions
-    const who = holderOf(issuer)
-    const findings = [...findingsOnCertificate(issuer, now)]
-    // The way here was found by names alone: without this, anybody could have made the certificate.
-    if (!isAcceptedAlgorithm(issued.encoded.signed))
+    const { basicConstraints, keyUsage, extKeyUsage, nameConstraints } = issuer.extensions
+    const subject = subjectOf(issuer)
+    const findings = [...checkValidityAndKey(issuer, now)]
+    // The chain here was found by names alone: without this, anybody could have made the certificate.
+    if (issued.signatureAlgorithm.scheme === undefined)
       findings.push(
         error(
           'weak-signature',
-          `${holderOf(issued)} is signed with ${issued.encoded.signed.algorithm}, which is broken or rare`,
+          `${subjectOf(issued)} is signed with ${issued.signatureAlgorithm.oid}, which is broken or rare`,
           'issue it again with SHA-256',
         ),
       )
-    if (authority === undefined || keyUsages?.includes('certSign') === false)
+    if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
       findings.push(
-        error('not-an-authority', `${who} may not issue certificates`, 'issue the certificate by an authority'),
+        error('not-an-authority', `${subject} may not issue certificates`, 'issue the certificate by an authority'),
       )
-    else if (below.slice(1).filter((one) => !isSelfIssued(one)).length > (authority.pathLength ?? chainLengthMax))
+    else if (
+      below.slice(1).filter((one) => !isSelfIssued(one)).length > (basicConstraints.pathLength ?? chainLengthMax)
+    )
       findings.push(
         error(
           'not-an-authority',
-          `${who} may not have ${index} levels of authorities below it`,
+          `${subject} may not have ${index} levels of authorities below it`,
           'issue the certificate by a higher authority',
         ),
       )
     if (
       purpose !== undefined &&
-      purposes !== undefined &&
-      !purposes.includes(purpose) &&
-      !purposes.includes(anyPurpose)
+      extKeyUsage !== undefined &&
+      !extKeyUsage.includes(purpose) &&
+      !extKeyUsage.includes(anyPurpose)
     )
       findings.push(
-        error('wrong-purpose', `${who} may not issue certificates for a ${purpose}`, 'issue it by another authority'),
+        error(
+          'wrong-purpose',
+          `${subject} may not issue certificates for a ${purpose}`,
+          'issue it by another authority',
+        ),
       )
     const outside = below
-      .flatMap(({ extensions }) => extensions.names)
+      .flatMap(({ extensions }) => extensions.subjectAltName)
       .find((name) => nameConstraints !== undefined && !allowsName(nameConstraints, name))
     if (outside !== undefined)
       findings.push(
         error(
           'name-not-allowed',
-          `${who} may not issue certificates for ${excerpt(outside.value)}`,
+          `${subject} may not issue certificates for ${excerpt(outside.value)}`,
           'issue it by another authority',
         ),
       )
-    if (revocationLists !== undefined) findings.push(...findingsOnRevocation(issued, issuer, revocationLists, now))
+    if (revocationLists !== undefined) findings.push(...checkRevocation(issued, issuer, revocationLists, now))
     return findings
   })
 }
 
-function* findingsOnCertificate(certificate: Certificate, now: Date): Generator<Finding> {
+function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Finding> {
   const { notBefore, notAfter, publicKey, extensions } = certificate
-  const who = holderOf(certificate)
+  const subject = subjectOf(certificate)
   const leftMs = notAfter.getTime() - now.getTime()
   const warnMs = Math.min((notAfter.getTime() - notBefore.getTime()) / 3, 30 * dayMs)
-  if (leftMs < 0) yield error('expired', `${who} expired on ${dateOf(notAfter)}`, 'renew it')
+  if (leftMs < 0) yield error('expired', `${subject} expired on ${dateOf(notAfter)}`, 'renew it')
   else if (leftMs < warnMs)
     yield {
       kind: 'expires-soon',
       severity: 'warning',
-      message: `${who} expires on ${dateOf(notAfter)}`,
+      message: `${subject} expires on ${dateOf(notAfter)}`,
       hint: 'renew it',
     }
   if (now < notBefore)
     yield error(
       'not-yet-valid',
-      `${who} is valid from ${dateOf(notBefore)}`,
+      `${subject} is valid from ${dateOf(notBefore)}`,
       `look at the clocks: here it is ${dateOf(now)}`,
     )
   const weakness = weaknessOf(publicKey)
-  if (weakness !== undefined) yield error('weak-key', `${who} has a weak key: ${weakness}`, 'issue one for a new key')
+  if (weakness !== undefined)
+    yield error('weak-key', `${subject} has a weak key: ${weakness}`, 'issue one for a new key')
   for (const identifier of extensions.unknownCritical)
     yield error(
       'unknown-rule',
-      `${who} has a rule that must be obeyed but is not known here: ${identifier}`,
+      `${subject} has a rule that must be obeyed but is not known here: ${identifier}`,
       'issue one without it',
     )
 }
@@ -211,13 +221,13 @@ function* findingsOnCertificate(certificate: Certificate, now: Date): Generator<
 /** A list that is late by a day is still believed, so that a night without the authority shuts nobody out. */
 const graceMs = dayMs
 
-function* findingsOnRevocation(
+function* checkRevocation(
   certificate: Certificate,
   issuer: Certificate,
   revocationLists: readonly RevocationList[],
   now: Date,
 ): Generator<Finding> {
-  const who = holderOf(certificate)
+  const subject = subjectOf(certificate)
   const lists = revocationLists.filter((list) => isListOf(list, issuer))
   const revocation = lists.map(({ revoked }) => revoked.get(certificate.serial)).find((found) => found !== undefined)
   const hint = 'make a new revocation list and copy it to here'
@@ -225,16 +235,16 @@ function* findingsOnRevocation(
   if (revocation !== undefined)
     yield error(
       'revoked',
-      `${who} was revoked on ${dateOf(revocation.at)} (${revocation.reason})`,
+      `${subject} was revoked on ${dateOf(revocation.at)} (${revocation.reason})`,
       'issue a new one for a new key',
     )
   else if (lists.length === 0)
-    yield error('revocation-unknown', `there is no revocation list of ${holderOf(issuer)}`, hint)
+    yield error('revocation-unknown', `there is no revocation list of ${subjectOf(issuer)}`, hint)
   else if (untilMs < now.getTime())
     yield {
       kind: 'revocation-unknown',
       severity: untilMs + graceMs < now.getTime() ? 'error' : 'warning',
-      message: `the revocation list of ${holderOf(issuer)} was valid until ${dateOf(new Date(untilMs))}`,
+      message: `the revocation list of ${subjectOf(issuer)} was valid until ${dateOf(new Date(untilMs))}`,
       hint,
     }
 }
@@ -248,7 +258,7 @@ function unknownAuthority(certificate: Certificate, { authorities }: CheckOption
       ? `was not issued by the ${issuer} that is trusted here, but by another one of that name`
       : `was issued by ${issuer}, which does not lead to a trusted authority`
   const hint = 'trust its authority, or issue it by one that is trusted; a server must send its intermediates too'
-  return error('unknown-authority', `${holderOf(certificate)} ${reason}`, hint)
+  return error('unknown-authority', `${subjectOf(certificate)} ${reason}`, hint)
 }
 
 const anyPurpose = '2.5.29.37.0'
@@ -261,7 +271,7 @@ const error = (kind: FindingKind, message: string, hint: string): Finding => ({
 })
 const errorsIn = (findings: readonly Finding[]): number =>
   findings.filter(({ severity }) => severity === 'error').length
-const holderOf = ({ subject }: Certificate): string => renderName(subject)
+const subjectOf = ({ subject }: Certificate): string => renderName(subject)
 const dateOf = (date: Date): string => date.toISOString().replace('.000', '')
 const listOf = (names: readonly string[]): string =>
   names.length > 5 ? `${names.slice(0, 5).join(', ')} and ${names.length - 5} more` : names.join(', ')

@@ -213,7 +213,7 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
         : refusal('the token is for another machine, or has been used', 'make a new one')
     }
     return await keep(
-      signRequest(state.signer, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
+      await signRequest(state.signer, asked, { profile: roleIn(secret), subject: machine, names, lifetimeMs, now }),
     )
   }
   let lastAdmission: Promise<unknown> = Promise.resolve()
@@ -247,7 +247,7 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
         (one) => one.serial !== old.serial && one.notAfter < now && keyIdOf(one.publicKey) === key,
       )
       const issuer = state.certificates.find((one) => namesIssuer(old, one))
-      const made = await keep(renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
+      const made = await keep(await renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
       await issued.remove(...past.map(({ serial }) => `${serial}.crt`))
       for (const { serial } of past) known.delete(`${serial}.crt`)
       return made
@@ -259,7 +259,7 @@ export async function openClusterAuthority(folder: string): Promise<ClusterAutho
       await shutOutKeys(all.filter(({ serial }) => before.some((list) => list.revoked.has(serial))))
       const shutOut = await readRevokedKeys()
       const refused = all.filter((one) => one.notAfter > now && shutOut.has(keyIdOf(one.publicKey)))
-      return state.all.map((authority) => listOf(authority, refused, before, now))
+      return await Promise.all(state.all.map((authority) => listOf(authority, refused, before, now)))
     },
     async learn(texts) {
       const serials = new Set((await readIssued()).map(({ serial }) => serial))
@@ -337,7 +337,10 @@ async function readAuthorities(files: DepotFiles, before?: Authorities): Promise
   const stamp = names.join()
   if (before?.stamp === stamp) return before
   const read = async (name: string): Promise<Authority> =>
-    authorityOf(readCertificate(await files.read(`${name}.crt`)), readKey(await files.read(`${name}.key`, 'secret')))
+    authorityOf(
+      readCertificate(await files.read(`${name}.crt`)),
+      await readKey(await files.read(`${name}.key`, 'secret')),
+    )
   const [generation = 1, following] = generationsIn(names)
   const oldest = await read(nameOf(generation))
   const next = following === undefined ? undefined : await read(nameOf(following))
@@ -353,7 +356,7 @@ async function createGeneration(files: DepotFiles, generation: number): Promise<
   // The key first: there is an authority as soon as its certificate is there. A crash may have left the key alone.
   if (!(await files.list()).includes(`${name}.key`))
     await files.create(`${name}.key`, renderKey(await createKey()), 'secret')
-  const key = readKey(await files.read(`${name}.key`, 'secret'))
+  const key = await readKey(await files.read(`${name}.key`, 'secret'))
   const subject = `cluster ${randomBytes(4).toString('hex')}`
   await files.create(`${name}.crt`, (await createAuthority({ subject, key, pathLength: 0 })).certificate.pem)
 }
@@ -365,17 +368,17 @@ const generationsIn = (names: readonly string[]): readonly number[] =>
     .map((name) => Number(/\d+/.exec(name) ?? 1))
     .sort((one, other) => one - other)
 
-function listOf(
+async function listOf(
   authority: Authority,
   refused: readonly Certificate[],
   lists: readonly RevocationList[],
   now: Date,
-): RevocationList {
+): Promise<RevocationList> {
   const { certificate } = authority
   const before = lists.find((list) => isListOf(list, certificate))
   const news = refused.filter((one) => namesIssuer(one, certificate) && before?.revoked.has(one.serial) !== true)
   if (before !== undefined && news.length === 0) return before
-  return createRevocationList(authority, {
+  return await createRevocationList(authority, {
     revoked: [...(before?.revoked ?? []), ...news.map(({ serial }) => [serial, {}] as const)],
     // Machines hear of a new list at once. An old one must not stop the cluster when the authority is gone.
     lifetimeMs: certificate.notAfter.getTime() - now.getTime(),

@@ -202,7 +202,7 @@ export class Depot {
     for (;;) {
       const journal = await this.#journal()
       const revoked = revokedIn(journal, now)
-      const lists = signers.map((authority) => createRevocationList(authority, { revoked, now }))
+      const lists = await Promise.all(signers.map((authority) => createRevocationList(authority, { revoked, now })))
       await this.#files.overwrite('ca.crl', lists.map(({ pem }) => pem).join(''))
       // Somebody else may have revoked one meanwhile and published before us: his would be missing.
       if ((await this.#journal()).length === journal.length) return lists
@@ -237,7 +237,7 @@ export class Depot {
     for (const { name, certificate, revocation } of await this.list()) {
       if (certificate === undefined || revocation !== undefined) continue
       if (!isIssuedBy(certificate, old.certificate)) continue
-      const renewed = renewCertificate(authority, certificate, { issuer: old.certificate, now })
+      const renewed = await renewCertificate(authority, certificate, { issuer: old.certificate, now })
       await this.replaceCertificate(name, renewed)
       signed.push(name)
     }
@@ -271,7 +271,7 @@ export class Depot {
   }
 
   async #openAuthority(file: string, passphrase?: Passphrase): Promise<Authority> {
-    const key = readKey(await this.#files.read(`${file}.key`, 'secret'), passphrase)
+    const key = await readKey(await this.#files.read(`${file}.key`, 'secret'), passphrase)
     const chain = readCertificates(await this.#files.read(`${file}.crt`))
     const [certificate = readCertificate('')] = chain
     return authorityOf(

@@ -1,6 +1,17 @@
 /** Whom a certificate names: `O=example, CN=core-01` (RFC 5280 §4.1.2.4). */
 import { excerpt } from '@cluster/prelude'
-import { DerFields, type DerValue, der, objectId, objectIdOf, sequence, tags, textOfString } from './der.ts'
+import {
+  type Asn1,
+  childrenOf,
+  constructed,
+  encodeDer,
+  objectId,
+  objectIdOf,
+  primitive,
+  sequence,
+  stringOf,
+  tags,
+} from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 const identifiers = {
@@ -33,17 +44,18 @@ const lengthMax = 64
  */
 export function encodeName(name: string | readonly (readonly [kind: NameKind, value: string])[]): Buffer {
   const parts = typeof name !== 'string' ? name : name === '' ? [] : [['CN', name] as const]
-  return sequence(
-    ...parts.map(([kind, value]) => der(tags.set, sequence(objectId(identifiers[kind]), textOf(kind, value)))),
+  const rdns = parts.map(([kind, value]) =>
+    constructed(tags.set, sequence(objectId(identifiers[kind]), textOf(kind, value))),
   )
+  return encodeDer(sequence(...rdns))
 }
 
-export const decodeName = (value: DerValue): DistinguishedName =>
-  new DerFields(value).rest().flatMap((set) =>
-    new DerFields(set, tags.set).rest().map((pair) => {
-      const fields = new DerFields(pair)
-      const identifier = objectIdOf(fields.next(tags.objectId))
-      return [kindOf.get(identifier) ?? identifier, textOfString(fields.next())] as const
+export const decodeName = (value: Asn1 | undefined): DistinguishedName =>
+  childrenOf(value).flatMap((rdn) =>
+    childrenOf(rdn, tags.set).map((attribute) => {
+      const [type, text] = childrenOf(attribute)
+      const oid = objectIdOf(type)
+      return [kindOf.get(oid) ?? oid, stringOf(text)] as const
     }),
   )
 
@@ -57,13 +69,13 @@ export function commonNameOf(name: DistinguishedName): string | undefined {
   return names.length === 1 ? names[0]?.[1] : undefined
 }
 
-function textOf(kind: NameKind, value: string): Buffer {
+function textOf(kind: NameKind, value: string): Asn1 {
   if (value === '' || value.length > lengthMax || /[\x00-\x1f\x7f]/.test(value))
     throw new PkiError('pki/invalid-name', `${kind}=${excerpt(value)} cannot stand in a certificate`, {
       hint: `use 1 to ${lengthMax} characters, none of them a control character`,
     })
   // A country is two letters in the standard; etcd-ca wrote "USA", and programs read it.
   return kind === 'C' && /^[A-Za-z ]+$/.test(value)
-    ? der(tags.printableString, Buffer.from(value))
-    : der(tags.utf8String, Buffer.from(value))
+    ? primitive(tags.printableString, Buffer.from(value))
+    : primitive(tags.utf8String, Buffer.from(value))
 }

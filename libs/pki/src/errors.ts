@@ -25,3 +25,6 @@ export type PkiErrorCode =
 export class PkiError extends ClusterError<PkiErrorCode> {
   override readonly name = 'PkiError'
 }
+
+export const malformed = (reason: string, cause?: unknown): PkiError =>
+  new PkiError('pki/malformed', reason, { hint: 'make the file again, or ask whoever made it', cause })

@@ -55,6 +55,7 @@ export {
   readRevocationLists,
 } from './revocation.ts'
 export { type MachineRole, type Role, roleOf } from './role.ts'
+export { renderTrustStore } from './trust-anchors.ts'
 
 // For programs of ours that show certificates to people, or log who came.
 

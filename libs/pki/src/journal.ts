@@ -4,7 +4,7 @@
  */
 import { open, readFile } from 'node:fs/promises'
 import * as v from 'valibot'
-import { malformed } from './der.ts'
+import { malformed } from './errors.ts'
 import { isRevocationReason, type RevocationReason } from './revocation.ts'
 
 const serial = v.pipe(v.string(), v.hexadecimal())

@@ -2,8 +2,18 @@
  * For which names an authority may issue certificates at all (RFC 5280 §4.2.1.10). An authority that is limited to
  * `example.org` and `10.0.0.0/8` cannot make a certificate for a bank, whoever steals its key.
  */
-import { type AlternativeName, addressBytes } from './alternative-names.ts'
-import { DerFields, type DerValue, der, replacement, sequence, wrapper } from './der.ts'
+import { type AlternativeName, addressBytes, generalNameTags } from './alternative-names.ts'
+import {
+  type Asn1,
+  bytesOf,
+  childrenOf,
+  constructed,
+  explicitTag,
+  findTag,
+  primitive,
+  sequence,
+  tagOf,
+} from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 /** DNS names, each with everything below it, and ranges of addresses: `example.org`, `10.0.0.0/8`, `fd00::/8`. */
@@ -13,18 +23,15 @@ export type NameConstraints = {
   readonly excluded: readonly string[]
 }
 
-const dnsTag = replacement(2)
-const addressTag = replacement(7)
-
-export function encodeNameConstraints({ permitted, excluded }: NameConstraints): Buffer {
-  const subtrees = (number: number, names: readonly string[]): readonly Buffer[] =>
-    names.length === 0 ? [] : [der(wrapper(number), ...names.map((name) => sequence(encodeSubtree(name))))]
+export function encodeNameConstraints({ permitted, excluded }: NameConstraints): Asn1 {
+  const subtrees = (number: number, names: readonly string[]): readonly Asn1[] =>
+    names.length === 0 ? [] : [constructed(explicitTag(number), ...names.map((name) => sequence(encodeSubtree(name))))]
   return sequence(...subtrees(0, permitted), ...subtrees(1, excluded))
 }
 
-function encodeSubtree(name: string): Buffer {
+function encodeSubtree(name: string): Asn1 {
   if (/^[a-z0-9.-]*$/i.test(name) && addressBytes(name) === undefined)
-    return der(dnsTag, Buffer.from(name.toLowerCase()))
+    return primitive(generalNameTags.dns, Buffer.from(name.toLowerCase()))
   const [text = '', digits = ''] = name.split('/')
   const address = addressBytes(text)
   const prefix = Number(digits)
@@ -33,30 +40,29 @@ function encodeSubtree(name: string): Buffer {
       hint: 'give limits like example.org, 10.0.0.0/8 or fd00::/8',
     })
   const mask = Buffer.from(address.map((_, index) => 0xff00 >> Math.min(Math.max(prefix - index * 8, 0), 8)))
-  return der(addressTag, Buffer.from(address.map((byte, index) => byte & (mask[index] ?? 0))), mask)
+  return primitive(generalNameTags.ip, Buffer.concat([address.map((byte, index) => byte & (mask[index] ?? 0)), mask]))
 }
 
 /** Undefined if there are limits of a kind that TLS does not use: then nobody here can say what they allow. */
-export function decodeNameConstraints(value: DerValue): NameConstraints | undefined {
-  const fields = new DerFields(value)
+export function decodeNameConstraints(value: Asn1): NameConstraints | undefined {
   const subtrees = (number: number): readonly (string | undefined)[] => {
-    const list = fields.optional(wrapper(number))
-    return list === undefined ? [] : new DerFields(list, wrapper(number)).rest().map(decodeSubtree)
+    const list = findTag(childrenOf(value), explicitTag(number))
+    return list === undefined ? [] : childrenOf(list, explicitTag(number)).map(decodeSubtree)
   }
   const [permitted, excluded] = [subtrees(0), subtrees(1)]
-  fields.end()
   const isKnown = (limit: string | undefined): limit is string => limit !== undefined
   return permitted.every(isKnown) && excluded.every(isKnown) ? { permitted, excluded } : undefined
 }
 
-function decodeSubtree(value: DerValue): string | undefined {
-  const fields = new DerFields(value)
-  const { tag, content } = fields.next()
-  fields.end()
+function decodeSubtree(value: Asn1): string | undefined {
+  const [base, ...distances] = childrenOf(value)
+  if (base === undefined || distances.length > 0) return undefined
+  const tag = tagOf(base)
+  const content = bytesOf(base, tag)
   const name = content.toString('latin1')
-  if (tag === dnsTag) return /^[\w.-]*$/.test(name) ? name : undefined
+  if (tag === generalNameTags.dns) return /^[\w.-]*$/.test(name) ? name : undefined
   const half = content.length / 2
-  if (tag !== addressTag || ![4, 16].includes(half)) return undefined
+  if (tag !== generalNameTags.ip || ![4, 16].includes(half)) return undefined
   const bits = [...content.subarray(half)].map((byte) => byte.toString(2).padStart(8, '0')).join('')
   // A mask with gaps.
   if (!/^1*0*$/.test(bits)) return undefined

@@ -1,5 +1,5 @@
 /** PEM: DER as text between two lines that say what it is (RFC 7468). */
-import { malformed } from './der.ts'
+import { malformed } from './errors.ts'
 
 /** More than any chain or list of a cluster needs. */
 const sizeBytesMax = 16 * 1024 * 1024
@@ -26,7 +26,7 @@ export function parsePem(text: string, ...labels: readonly string[]): readonly B
 }
 
 /** What a file holds that may be PEM or plain DER. */
-export function blocksOf(data: string | Uint8Array, ...labels: readonly string[]): readonly Buffer[] {
+export function derBlocksOf(data: string | Uint8Array, ...labels: readonly string[]): readonly Buffer[] {
   // Every DER value that X.509 puts into a file is a sequence.
   if (typeof data !== 'string' && data[0] === 0x30) return [Buffer.from(data)]
   const blocks = parsePem(Buffer.from(data).toString('latin1'), ...labels)

@@ -1,13 +1,26 @@
 /**
- * PKCS#12 (RFC 7292): one file with a private key and its certificates, as browsers and operating systems import it. The library that
- * others use for it knows RSA keys only.
+ * PKCS#12 (RFC 7292): one file with a private key and its certificates, as browsers and operating systems import it. It is
+ * assembled from node-forge's parts, because `forge.pkcs12.toPkcs12Asn1` takes only RSA keys.
  */
-import { createHash, createHmac, type KeyObject, randomBytes } from 'node:crypto'
+import { createHmac, type KeyObject, randomBytes } from 'node:crypto'
+import {
+  type Asn1,
+  bmpString,
+  constructed,
+  encodeDer,
+  explicitTag,
+  implicitTag,
+  integer,
+  nullValue,
+  objectId,
+  octetString,
+  primitive,
+  sequence,
+  tags,
+} from './asn1.ts'
 import type { Certificate } from './certificate.ts'
-import { der, derNull, integer, objectId, octetString, replacement, sequence, tags, wrapper } from './der.ts'
 import { PkiError } from './errors.ts'
-import { encryptKey, encryptWith } from './key.ts'
-import { parsePem } from './pem.ts'
+import { encryptKey, encryptPbes2 } from './key.ts'
 
 const data = '1.2.840.113549.1.7.1'
 const encryptedData = '1.2.840.113549.1.7.6'
@@ -26,51 +39,47 @@ export type Pkcs12Options = {
 }
 
 /** @throws `pki/wrong-passphrase` if it is empty: programs do not agree on what that means */
-export function encodePkcs12({ key, certificates, name, passphrase }: Pkcs12Options): Buffer {
+export async function encodePkcs12({ key, certificates, name, passphrase }: Pkcs12Options): Promise<Buffer> {
   if (passphrase === '')
     throw new PkiError('pki/wrong-passphrase', 'a PKCS#12 file needs a passphrase', {
       hint: 'choose one; it is asked for at the import',
     })
   const [holder] = certificates
-  const attributes = der(
+  const attributes = constructed(
     tags.set,
-    attribute('1.2.840.113549.1.9.20', der(tags.bmpString, Buffer.from(name, 'utf16le').swap16())),
+    attribute('1.2.840.113549.1.9.20', bmpString(name)),
     // By this the reader finds the certificate that belongs to the key.
     attribute('1.2.840.113549.1.9.21', octetString(Buffer.from(holder?.fingerprint ?? '', 'hex'))),
   )
   const certificateBags = certificates.map((certificate) => {
-    const [bytes = Buffer.alloc(0)] = parsePem(certificate.pem, 'CERTIFICATE')
-    const content = sequence(objectId('1.2.840.113549.1.9.22.1'), der(wrapper(0), octetString(bytes)))
+    const content = sequence(
+      objectId('1.2.840.113549.1.9.22.1'),
+      constructed(explicitTag(0), octetString(certificate.x509.raw)),
+    )
     return bag('1.2.840.113549.1.12.10.1.3', content, certificate === holder ? [attributes] : [])
   })
   const keyBag = bag('1.2.840.113549.1.12.10.1.2', encryptKey(key, passphrase), [attributes])
   const content = sequence(encryptedContent(sequence(...certificateBags), passphrase), plainContent(sequence(keyBag)))
   const salt = randomBytes(16)
-  const sum = createHmac('sha256', macKey(passphrase, salt)).update(content).digest()
-  const sha256 = sequence(objectId('2.16.840.1.101.3.4.2.1'), derNull)
+  const { derivePkcs12MacKey } = await import('./password-encryption.ts')
+  const macKey = derivePkcs12MacKey(passphrase, salt, macIterations)
+  const sum = createHmac('sha256', macKey).update(encodeDer(content)).digest()
+  const sha256 = sequence(objectId('2.16.840.1.101.3.4.2.1'), nullValue())
   const mac = sequence(sequence(sha256, octetString(sum)), octetString(salt), integer(macIterations))
-  return sequence(integer(3), plainContent(content), mac)
+  return encodeDer(sequence(integer(3), plainContent(content), mac))
 }
 
-const attribute = (identifier: string, value: Buffer): Buffer => sequence(objectId(identifier), der(tags.set, value))
+const attribute = (identifier: string, value: Asn1): Asn1 =>
+  sequence(objectId(identifier), constructed(tags.set, value))
 
-const bag = (identifier: string, content: Buffer, attributes: readonly Buffer[]): Buffer =>
-  sequence(objectId(identifier), der(wrapper(0), content), ...attributes)
+const bag = (identifier: string, content: Asn1, attributes: readonly Asn1[]): Asn1 =>
+  sequence(objectId(identifier), constructed(explicitTag(0), content), ...attributes)
 
-const plainContent = (content: Buffer): Buffer => sequence(objectId(data), der(wrapper(0), octetString(content)))
+const plainContent = (content: Asn1): Asn1 =>
+  sequence(objectId(data), constructed(explicitTag(0), octetString(encodeDer(content))))
 
-function encryptedContent(content: Buffer, passphrase: string): Buffer {
-  const { scheme, encrypted } = encryptWith(passphrase, content)
-  const info = sequence(objectId(data), scheme, der(replacement(0), encrypted))
-  return sequence(objectId(encryptedData), der(wrapper(0), sequence(integer(0), info)))
-}
-
-/** The derivation of RFC 7292, appendix B.2, for a key as long as one SHA-256: then one round of its outer loop is all. */
-function macKey(passphrase: string, salt: Buffer): Buffer {
-  const blockBytes = 64
-  const filled = (bytes: Buffer): Buffer => Buffer.alloc(Math.ceil(bytes.length / blockBytes) * blockBytes, bytes)
-  const text = Buffer.from(`${passphrase}\0`, 'utf16le').swap16()
-  let key = Buffer.concat([Buffer.alloc(blockBytes, 3), filled(salt), filled(text)])
-  for (let round = 0; round < macIterations; round++) key = createHash('sha256').update(key).digest()
-  return key
+function encryptedContent(content: Asn1, passphrase: string): Asn1 {
+  const { scheme, encrypted } = encryptPbes2(passphrase, encodeDer(content))
+  const info = sequence(objectId(data), scheme, primitive(implicitTag(0), encrypted))
+  return sequence(objectId(encryptedData), constructed(explicitTag(0), sequence(integer(0), info)))
 }

@@ -4,27 +4,15 @@
  */
 import type { KeyObject } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
+import { type Asn1, childrenOf, decodeDer, encodeDer, expectTag, explicitTag, objectIdOf, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
 import { type Certificate, readPublicKey } from './certificate.ts'
-import {
-  DerFields,
-  type DerValue,
-  der,
-  integer,
-  malformed,
-  objectId,
-  objectIdOf,
-  readDer,
-  sequence,
-  tags,
-  wrapper,
-} from './der.ts'
 import { type DistinguishedName, decodeName, encodeName, isNameKind } from './distinguished-name.ts'
-import { PkiError } from './errors.ts'
-import { decodeExtensions, encodeExtension } from './extensions.ts'
-import { isAcceptedAlgorithm, isSignedBy, publicKeyDer, readSigned, signDer } from './key.ts'
-import { blocksOf, renderPem } from './pem.ts'
+import { malformed, PkiError } from './errors.ts'
+import { decodeExtensions } from './extensions.ts'
+import { derBlocksOf, renderPem } from './pem.ts'
 import { profiles } from './profile.ts'
+import { decodeSigned, isSignedBy } from './signature.ts'
 
 export type CertificateRequest = {
   readonly pem: string
@@ -38,7 +26,7 @@ export type CertificateRequest = {
 const extensionRequest = '1.2.840.113549.1.9.14'
 
 /** @throws `pki/invalid-name` */
-export function createRequest({
+export async function createRequest({
   subject,
   key,
   names = [],
@@ -46,18 +34,14 @@ export function createRequest({
   readonly subject: Subject
   readonly key: KeyObject
   readonly names?: readonly string[] | undefined
-}): CertificateRequest {
-  const extensions = names.length === 0 ? [] : [encodeExtension.names(names.map(parseAlternativeName))]
-  const attributes = extensions.map((extension) =>
-    sequence(objectId(extensionRequest), der(tags.set, sequence(extension))),
-  )
-  const body = sequence(integer(0), encodeName(subject), publicKeyDer(key), der(wrapper(0), ...attributes))
-  return decodeRequest(signDer(body, key))
+}): Promise<CertificateRequest> {
+  const { generateRequest } = await import('./x509-generators.ts')
+  return decodeRequest(await generateRequest(encodeName(subject), key, names.map(parseAlternativeName)))
 }
 
 /** @throws `pki/malformed`; `pki/bad-signature` if the sender has not the private key */
 export function readRequest(data: string | Uint8Array): CertificateRequest {
-  const [first] = blocksOf(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
+  const [first] = derBlocksOf(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
   if (first === undefined) throw malformed('there is no certificate request in it')
   return decodeRequest(first)
 }
@@ -66,11 +50,11 @@ export function readRequest(data: string | Uint8Array): CertificateRequest {
  * The certificate that a request asks for. Only the key is taken from it, and, unless given, the subject and for servers the DNS
  * names and addresses. It never makes an authority.
  */
-export function signRequest(
+export async function signRequest(
   authority: Authority,
   request: CertificateRequest,
   options: Omit<CertificateOptions, 'key' | 'subject'> & { readonly subject?: Subject | undefined },
-): Certificate {
+): Promise<Certificate> {
   if (request.wantsAuthority)
     throw new PkiError(
       'pki/not-allowed',
@@ -81,7 +65,7 @@ export function signRequest(
     )
   const { purposes } = typeof options.profile === 'string' ? profiles[options.profile] : options.profile
   const asked = request.names.filter(({ kind }) => kind === 'dns' || kind === 'ip').map(({ value }) => value)
-  return issueCertificate(authority, {
+  return await issueCertificate(authority, {
     ...options,
     key: request.publicKey,
     subject:
@@ -91,17 +75,19 @@ export function signRequest(
 }
 
 function decodeRequest(bytes: Buffer): CertificateRequest {
-  const signed = readSigned(readDer(bytes))
-  const fields = new DerFields(signed.body)
-  fields.next(tags.integer)
-  const subject = decodeName(fields.next(tags.sequence))
-  const publicKey = readPublicKey(fields.next(tags.sequence).encoded)
-  const extensions = decodeExtensions(extensionsIn(fields.optional(wrapper(0))))
-  fields.end()
-  if (!isAcceptedAlgorithm(signed))
-    throw new PkiError('pki/bad-signature', `the request is signed with ${signed.algorithm}, which is broken or rare`, {
-      hint: 'make a new request with SHA-256',
-    })
+  const { fields, signed } = decodeSigned(decodeDer(bytes))
+  const [, name, keyInfo, attributes] = fields
+  const subject = decodeName(name)
+  const publicKey = readPublicKey(encodeDer(expectTag(keyInfo, tags.sequence)))
+  const extensions = decodeExtensions(attributes && requestedExtensions(attributes))
+  if (signed.algorithm.scheme === undefined)
+    throw new PkiError(
+      'pki/bad-signature',
+      `the request is signed with ${signed.algorithm.oid}, which is broken or rare`,
+      {
+        hint: 'make a new request with SHA-256',
+      },
+    )
   if (!isSignedBy(signed, publicKey))
     throw new PkiError('pki/bad-signature', 'the request is not signed by the key in it', {
       hint: 'make a new request where the private key is',
@@ -110,16 +96,15 @@ function decodeRequest(bytes: Buffer): CertificateRequest {
     pem: renderPem('CERTIFICATE REQUEST', bytes),
     subject,
     publicKey,
-    names: extensions.names,
-    wantsAuthority: extensions.authority !== undefined,
+    names: extensions.subjectAltName,
+    wantsAuthority: extensions.basicConstraints !== undefined,
   }
 }
 
-function extensionsIn(attributes: DerValue | undefined): DerValue | undefined {
-  for (const attribute of attributes === undefined ? [] : new DerFields(attributes, wrapper(0)).rest()) {
-    const fields = new DerFields(attribute)
-    if (objectIdOf(fields.next(tags.objectId)) !== extensionRequest) continue
-    return new DerFields(fields.next(tags.set), tags.set).next(tags.sequence)
+function requestedExtensions(attributes: Asn1): Asn1 | undefined {
+  for (const attribute of childrenOf(attributes, explicitTag(0))) {
+    const [type, values] = childrenOf(attribute)
+    if (objectIdOf(type) === extensionRequest) return childrenOf(values, tags.set)[0]
   }
   return undefined
 }

@@ -1,25 +1,26 @@
 /** Revocation lists: which certificates are no longer valid although they have not expired (RFC 5280 §5). */
-import { type Authority, authorityIdOf } from './authority.ts'
-import { type Certificate, serialOf } from './certificate.ts'
+
 import {
-  DerFields,
-  type DerValue,
-  der,
-  integer,
-  malformed,
-  readDer,
-  sequence,
+  type Asn1,
+  childrenOf,
+  decodeDer,
+  encodeDer,
+  expectTag,
+  explicitTag,
+  findTag,
+  integerOf,
+  tagOf,
   tags,
-  time,
   timeOf,
-  wrapper,
-} from './der.ts'
+} from './asn1.ts'
+import { type Authority, authorityIdOf } from './authority.ts'
+import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
-import { PkiError } from './errors.ts'
-import { decodeExtensions, encodeExtension } from './extensions.ts'
-import { isSignedBy, readSigned, type Signed, signatureField, signDer } from './key.ts'
-import { blocksOf, renderPem } from './pem.ts'
+import { malformed, PkiError } from './errors.ts'
+import { decodeExtensions } from './extensions.ts'
+import { derBlocksOf, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
+import { decodeSigned, isSignedBy, type Signed } from './signature.ts'
 
 const reasonCodes = {
   unspecified: 0,
@@ -65,7 +66,10 @@ export type RevocationListOptions = {
  *
  * @throws `pki/not-allowed` if the authority may not sign lists
  */
-export function createRevocationList(authority: Authority, options: RevocationListOptions = {}): RevocationList {
+export async function createRevocationList(
+  authority: Authority,
+  options: RevocationListOptions = {},
+): Promise<RevocationList> {
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
   if (!maySignLists(authority.certificate))
     throw new PkiError(
@@ -75,80 +79,63 @@ export function createRevocationList(authority: Authority, options: RevocationLi
         hint: 'replace it by a new one, as all authorities that etcd-ca made',
       },
     )
-  const entries = [...new Map(revoked)].map(([serial, { at = now, reason = 'unspecified' }]) =>
-    encodeEntry(serial, { at, reason }),
-  )
-  const body = sequence(
-    integer(1),
-    signatureField(authority.key),
-    authority.certificate.encoded.subject,
-    time(now),
-    time(new Date(now.getTime() + lifetimeMs)),
-    ...(entries.length === 0 ? [] : [sequence(...entries)]),
-    der(
-      wrapper(0),
-      sequence(
-        encodeExtension.authorityKeyId(authorityIdOf(authority)),
-        // The time as the number: it grows without being written down anywhere.
-        encodeExtension.crlNumber(BigInt(now.getTime())),
-      ),
-    ),
-  )
-  return decodeList(signDer(body, authority.key))
+  const template = {
+    issuer: authority.certificate.encoded.subject,
+    authorityKeyId: authorityIdOf(authority),
+    // A timestamp as the CRL number increases without a counter on disk.
+    crlNumber: BigInt(now.getTime()),
+    thisUpdate: now,
+    nextUpdate: new Date(now.getTime() + lifetimeMs),
+    entries: [...new Map(revoked)].map(([serial, { at = now, reason = 'unspecified' }]) => ({
+      serial,
+      at,
+      reasonCode: reasonCodes[reason],
+    })),
+  }
+  const { generateCrl } = await import('./x509-generators.ts')
+  return decodeList(await generateCrl(template, authority.key))
 }
 
 /** All lists in PEM or DER. Their signatures are not checked yet: `check` does it. @throws `pki/malformed` */
 export const readRevocationLists = (data: string | Uint8Array): readonly RevocationList[] =>
-  blocksOf(data, 'X509 CRL').map(decodeList)
+  derBlocksOf(data, 'X509 CRL').map(decodeList)
 
 /** Authorities that do not say what their key is for may do everything. */
-export const maySignLists = ({ extensions }: Certificate): boolean =>
-  extensions.keyUsages?.includes('crlSign') !== false
+export const maySignLists = ({ extensions }: Certificate): boolean => extensions.keyUsage?.includes('crlSign') !== false
 
 /** Whether a list speaks for the certificates of this issuer. */
 export const isListOf = ({ encoded }: RevocationList, issuer: Certificate): boolean =>
   encoded.issuer.equals(issuer.encoded.subject) && maySignLists(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
 
-function encodeEntry(serial: string, { at, reason }: Revocation): Buffer {
-  const code = reasonCodes[reason]
-  // The standard wants no code where there is no reason.
-  const extensions = code === 0 ? [] : [sequence(encodeExtension.reason(code))]
-  return sequence(integer(BigInt(`0x${serial}`)), time(at), ...extensions)
-}
-
 function decodeList(bytes: Buffer): RevocationList {
-  const signed = readSigned(readDer(bytes))
-  const fields = new DerFields(signed.body)
-  fields.optional(tags.integer)
-  fields.next(tags.sequence)
-  const issuer = fields.next(tags.sequence)
-  const thisUpdate = timeOf(fields.next(tags.utcTime, tags.generalizedTime))
-  const nextUpdate = fields.optional(tags.utcTime, tags.generalizedTime)
+  const { fields, signed } = decodeSigned(decodeDer(bytes))
+  // The version, an INTEGER, is optional.
+  const [, issuer, thisUpdate, ...optional] = fields.filter((field) => tagOf(field) !== tags.integer)
+  const nextUpdate = findTag(optional, tags.utcTime, tags.generalizedTime)
   if (nextUpdate === undefined) throw malformed('the list does not say until when it is valid')
-  const entries = fields.optional(tags.sequence)
-  const extensions = fields.optional(wrapper(0))
-  fields.end()
-  const { crlNumber = 0n, unknownCritical } = decodeExtensions(extensions && readDer(extensions.content))
+  const [entries, extensions] = [findTag(optional, tags.sequence), findTag(optional, explicitTag(0))]
+  const { crlNumber = 0n, unknownCritical } = decodeExtensions(extensions && childrenOf(extensions, explicitTag(0))[0])
   // Lists that hold only changes, or only some kinds of certificates, say so in such an extension.
   if (unknownCritical.length > 0) throw malformed('it is not a complete list')
   return {
     pem: renderPem('X509 CRL', bytes),
     issuer: decodeName(issuer),
     number: crlNumber,
-    thisUpdate,
+    thisUpdate: timeOf(thisUpdate),
     nextUpdate: timeOf(nextUpdate),
-    revoked: new Map(entries === undefined ? [] : new DerFields(entries).rest().map(decodeEntry)),
-    encoded: { issuer: issuer.encoded, signed },
+    revoked: new Map(entries === undefined ? [] : childrenOf(entries).map(decodeEntry)),
+    encoded: { issuer: encodeDer(expectTag(issuer, tags.sequence)), signed },
   }
 }
 
-function decodeEntry(entry: DerValue): readonly [string, Revocation] {
-  const fields = new DerFields(entry)
-  const serial = serialOf(fields.next(tags.integer))
-  const at = timeOf(fields.next(tags.utcTime, tags.generalizedTime))
-  const { reason: code } = decodeExtensions(fields.optional(tags.sequence))
-  const reason = Object.entries(reasonCodes).find(([, number]) => number === code)?.[0]
-  return [serial, { at, reason: isRevocationReason(reason) ? reason : 'unspecified' }]
+function decodeEntry(entry: Asn1): readonly [string, Revocation] {
+  const [serial, date, extensions] = childrenOf(entry)
+  const { reasonCode } = decodeExtensions(extensions)
+  const reason = Object.entries(reasonCodes).find(([, code]) => code === reasonCode)?.[0]
+  return [
+    renderSerial(integerOf(serial)),
+    { at: timeOf(date), reason: isRevocationReason(reason) ? reason : 'unspecified' },
+  ]
 }
 
 export const isRevocationReason = (text: string | undefined): text is RevocationReason =>

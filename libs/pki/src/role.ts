@@ -26,7 +26,7 @@ export const claimsRole = ({ kind, value }: AlternativeName): boolean => kind ==
 
 /** The role in a certificate and who has it. Check the certificate before you believe it. */
 export function roleOf({ extensions }: Certificate): { readonly role: Role; readonly holder: string } | undefined {
-  const [claim, ...others] = extensions.names.filter(claimsRole)
+  const [claim, ...others] = extensions.subjectAltName.filter(claimsRole)
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
   // Two roles in one certificate: nothing of ours issues that.
   if (others.length > 0 || !isRole(role)) return undefined

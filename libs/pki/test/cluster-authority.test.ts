@@ -36,7 +36,7 @@ const secretFor = async (machine: string, date = now): Promise<string> =>
   readJoinToken(authority.createToken(url, dayMs, date, 'agent', await authority.placeOf(machine))).secret
 async function requestOf(machine: string) {
   const key = await createKey()
-  return { machine, request: createRequest({ subject: 'whatever', key, names: ['bank.example'] }).pem }
+  return { machine, request: (await createRequest({ subject: 'whatever', key, names: ['bank.example'] })).pem }
 }
 const join1 = (asked: { machine: string; request: string }, secret = readJoinToken(tokenAt()).secret, date = now) =>
   authority.admit({ ...asked, secret, names: ['10.0.0.12'], lifetimeMs: 30 * dayMs, now: date })
@@ -49,7 +49,7 @@ describe('a cluster authority', () => {
   it('gives a machine with a token a certificate for itself, and for no name that it asks for', async () => {
     const made = await join1(await requestOf('m1'))
     expect(roleOf(made)).toEqual({ role: 'agent', holder: 'm1' })
-    expect(made.extensions.names.map(({ value }) => value)).toEqual(['10.0.0.12', 'cluster:agent:m1'])
+    expect(made.extensions.subjectAltName.map(({ value }) => value)).toEqual(['10.0.0.12', 'cluster:agent:m1'])
     const options = {
       authorities: [authority.certificate],
       now,

@@ -43,10 +43,10 @@ describe('files', () => {
     const authority = await createAuthority({ subject: 'root' })
     await depot.createAuthority(authority)
     const key = await createKey()
-    await depot.createRequest('core-01', createRequest({ subject: 'core-01', key, names: ['10.0.0.1'] }), key)
+    await depot.createRequest('core-01', await createRequest({ subject: 'core-01', key, names: ['10.0.0.1'] }), key)
     await depot.createCertificate(
       'core-01',
-      signRequest(authority, await depot.readRequest('core-01'), { profile: 'peer' }),
+      await signRequest(authority, await depot.readRequest('core-01'), { profile: 'peer' }),
     )
     await depot.publishRevocationLists()
     const files = readdirSync(folder).map(

@@ -28,12 +28,17 @@ import {
   anyCertificateDer,
   anyDnsNames,
   anyExtension,
+  der,
+  derNull,
+  extension,
+  integer,
+  objectId,
+  sequence,
   serverExtensions,
   sha1,
+  signDer,
 } from '../../../test-support/any-certificate.ts'
-import { der, derNull, integer, objectId, sequence, tags } from '../src/der.ts'
-import { encodeExtension } from '../src/extensions.ts'
-import { signDer } from '../src/key.ts'
+import { tags } from '../src/asn1.ts'
 import { dayMs } from '../src/profile.ts'
 
 const now = new Date(Math.floor(Date.now() / 1000) * 1000)
@@ -63,10 +68,7 @@ const below = (extensions: readonly Buffer[], change: Partial<AnyCertificate> = 
   const certificate = anyCertificate({ subject: 'odd', key, issuer: root, extensions, now, ...change })
   return { leaf: leafOf({ issuer: { certificate, key }, subject: 'leaf' }), options: { intermediates: [certificate] } }
 }
-const authorityRights = (): readonly Buffer[] => [
-  encodeExtension.authority({}),
-  encodeExtension.keyUsages(['certSign']),
-]
+const authorityRights = (): readonly Buffer[] => [extension.basicConstraints({}), extension.keyUsage(['certSign'])]
 const rsaWith = (modulusLength: number, publicExponent = 65537): KeyObject =>
   generateKeyPairSync('rsa', { modulusLength, publicExponent }).privateKey
 
@@ -104,7 +106,7 @@ describe('a certificate that is fine', () => {
       () =>
         below([
           ...authorityRights(),
-          encodeExtension.nameConstraints({ permitted: ['example.org'], excluded: ['a.example.org'] }),
+          extension.nameConstraints({ permitted: ['example.org'], excluded: ['a.example.org'] }),
         ]),
     ],
   ])('%s', (_, make) => {
@@ -151,28 +153,20 @@ describe('a certificate is refused', () => {
     ],
     ['with a zero byte in its name', ['wrong-name'], () => ({ leaf: named('web.example.org\0.evil.org') })],
     ['of a server, as a client', ['wrong-purpose'], () => ({ leaf: leafOf(), options: { purpose: 'client' } })],
-    [
-      'of a client, as a server',
-      ['wrong-purpose'],
-      () => ({ leaf: leafWith(2, encodeExtension.purposes(['client'])) }),
-    ],
+    ['of a client, as a server', ['wrong-purpose'], () => ({ leaf: leafWith(2, extension.extKeyUsage(['client'])) })],
     ['without a purpose', ['wrong-purpose'], () => ({ leaf: leafWith(2) })],
     [
       'for any purpose',
       ['wrong-purpose'],
       () => ({ leaf: leafWith(2, anyExtension('2.5.29.37', sequence(objectId('2.5.29.37.0')))) }),
     ],
-    [
-      'whose key may not sign',
-      ['wrong-purpose'],
-      () => ({ leaf: leafWith(1, encodeExtension.keyUsages(['keyAgreement'])) }),
-    ],
-    ['of an authority, as a server', ['wrong-purpose'], () => ({ leaf: leafWith(0, encodeExtension.authority({})) })],
+    ['whose key may not sign', ['wrong-purpose'], () => ({ leaf: leafWith(1, extension.keyUsage(['keyAgreement'])) })],
+    ['of an authority, as a server', ['wrong-purpose'], () => ({ leaf: leafWith(0, extension.basicConstraints({})) })],
     ['of a server that issues others', ['not-an-authority'], () => below(serverExtensions)],
     [
       'of an authority that may not sign',
       ['not-an-authority'],
-      () => below([encodeExtension.authority({}), encodeExtension.keyUsages(['crlSign'])]),
+      () => below([extension.basicConstraints({}), extension.keyUsage(['crlSign'])]),
     ],
     ['of an authority that says nothing of itself', ['not-an-authority'], () => below([])],
     [
@@ -186,19 +180,17 @@ describe('a certificate is refused', () => {
     [
       'of an authority for clients only',
       ['wrong-purpose'],
-      () => below([...authorityRights(), encodeExtension.purposes(['client'])]),
+      () => below([...authorityRights(), extension.extKeyUsage(['client'])]),
     ],
     [
       'outside the names of its authority',
       ['name-not-allowed'],
-      () =>
-        below([...authorityRights(), encodeExtension.nameConstraints({ permitted: ['example.net'], excluded: [] })]),
+      () => below([...authorityRights(), extension.nameConstraints({ permitted: ['example.net'], excluded: [] })]),
     ],
     [
       'for a name that its authority may not use',
       ['name-not-allowed'],
-      () =>
-        below([...authorityRights(), encodeExtension.nameConstraints({ permitted: [], excluded: ['example.org'] })]),
+      () => below([...authorityRights(), extension.nameConstraints({ permitted: [], excluded: ['example.org'] })]),
     ],
     [
       'with a critical extension that nobody knows',
@@ -234,7 +226,7 @@ describe('a certificate is refused', () => {
       ['name-not-allowed'],
       () => {
         const nameConstraints = { permitted: [], excluded: ['secret.example.org'] }
-        const { options } = below([...authorityRights(), encodeExtension.nameConstraints(nameConstraints)])
+        const { options } = below([...authorityRights(), extension.nameConstraints(nameConstraints)])
         const [certificate = root.certificate] = options?.intermediates ?? []
         const extensions = serverExtensions.toSpliced(3, 1, anyDnsNames('*.example.org'))
         return { leaf: leafOf({ issuer: { certificate, key }, extensions }), options }
@@ -313,42 +305,44 @@ describe('revocation', () => {
   const later = (days: number): Date => new Date(now.getTime() + days * dayMs)
   const rootList = (): ReturnType<typeof createRevocationList> => createRevocationList(root, { now })
 
-  it.each<[string, readonly string[], () => Case]>([
+  it.each<[string, readonly string[], () => Promise<Case>]>([
     [
       'of another certificate does not matter',
       [],
-      () => {
-        const lists = [rootList(), createRevocationList(middle, { revoked: [['abcd', {}]], now })]
+      async () => {
+        const lists = [await rootList(), await createRevocationList(middle, { revoked: [['abcd', {}]], now })]
         return { leaf: leafOf(), options: { revocationLists: lists } }
       },
     ],
     [
       'of the certificate',
       ['revoked'],
-      () => {
-        const lists = [rootList(), createRevocationList(middle, { revoked: [['07', {}]], now })]
+      async () => {
+        const lists = [await rootList(), await createRevocationList(middle, { revoked: [['07', {}]], now })]
         return { leaf: leafOf(), options: { revocationLists: lists } }
       },
     ],
     [
       'stays in the next list',
       ['revoked'],
-      () => {
-        const previous = createRevocationList(middle, { revoked: [['07', {}]], now })
+      async () => {
+        const previous = await createRevocationList(middle, { revoked: [['07', {}]], now })
         return {
           leaf: leafOf(),
-          options: { revocationLists: [rootList(), createRevocationList(middle, { revoked: previous.revoked, now })] },
+          options: {
+            revocationLists: [await rootList(), await createRevocationList(middle, { revoked: previous.revoked, now })],
+          },
         }
       },
     ],
     [
       'of its authority',
       ['revoked'],
-      () => {
+      async () => {
         const { serial } = middle.certificate
         const lists = [
-          createRevocationList(root, { revoked: [[serial, {}]], now }),
-          createRevocationList(middle, { now }),
+          await createRevocationList(root, { revoked: [[serial, {}]], now }),
+          await createRevocationList(middle, { now }),
         ]
         return { leaf: leafOf(), options: { revocationLists: lists } }
       },
@@ -356,10 +350,10 @@ describe('revocation', () => {
     [
       'of the same number by another authority does not matter',
       [],
-      () => {
+      async () => {
         const lists = [
-          createRevocationList(root, { revoked: [['07', {}]], now }),
-          createRevocationList(middle, { now }),
+          await createRevocationList(root, { revoked: [['07', {}]], now }),
+          await createRevocationList(middle, { now }),
         ]
         return { leaf: leafOf(), options: { revocationLists: lists } }
       },
@@ -367,23 +361,23 @@ describe('revocation', () => {
     [
       'is unknown without a list',
       ['revocation-unknown'],
-      () => ({ leaf: leafOf(), options: { revocationLists: [rootList()] } }),
+      async () => ({ leaf: leafOf(), options: { revocationLists: [await rootList()] } }),
     ],
     [
       'is unknown if somebody else signed the list',
       ['revocation-unknown'],
-      () => {
-        const forged = createRevocationList({ ...middle, key }, { now })
-        return { leaf: leafOf(), options: { revocationLists: [rootList(), forged] } }
+      async () => {
+        const forged = await createRevocationList({ ...middle, key }, { now })
+        return { leaf: leafOf(), options: { revocationLists: [await rootList(), forged] } }
       },
     ],
     [
       'is believed for a day after the end of the list',
       ['(revocation-unknown)'],
-      () => {
+      async () => {
         const lists = [
-          createRevocationList(root, { now, lifetimeMs: 30 * dayMs }),
-          createRevocationList(middle, { now }),
+          await createRevocationList(root, { now, lifetimeMs: 30 * dayMs }),
+          await createRevocationList(middle, { now }),
         ]
         return { leaf: leafOf({ until: 60 }), options: { revocationLists: lists, now: later(7.5) } }
       },
@@ -391,15 +385,15 @@ describe('revocation', () => {
     [
       'is unknown after that',
       ['revocation-unknown'],
-      () => {
+      async () => {
         const lists = [
-          createRevocationList(root, { now, lifetimeMs: 30 * dayMs }),
-          createRevocationList(middle, { now }),
+          await createRevocationList(root, { now, lifetimeMs: 30 * dayMs }),
+          await createRevocationList(middle, { now }),
         ]
         return { leaf: leafOf({ until: 60 }), options: { revocationLists: lists, now: later(8.5) } }
       },
     ],
-  ])('%s', (_, kinds, make) => expect(checked(make())).toEqual(kinds))
+  ])('%s', async (_, kinds, make) => expect(checked(await make())).toEqual(kinds))
 })
 
 describe('bytes that are no certificate', () => {
@@ -434,8 +428,14 @@ describe('bytes that are no certificate', () => {
     expect(() => readCertificate(text)).toThrow(/there is no BEGIN CERTIFICATE/)
   })
 
-  it('no bit can be changed without a finding', () => {
-    const leaf = issueCertificate(middle, { profile: 'server', subject: 'web', key, names: ['web.example.org'], now })
+  it('no bit can be changed without a finding', async () => {
+    const leaf = await issueCertificate(middle, {
+      profile: 'server',
+      subject: 'web',
+      key,
+      names: ['web.example.org'],
+      now,
+    })
     const bytes = Buffer.from(leaf.pem.replace(/-.*-/g, ''), 'base64')
     const passed = Array.from(bytes.keys()).filter((at) => {
       const changed = Buffer.from(bytes)
@@ -452,12 +452,20 @@ describe('bytes that are no certificate', () => {
 })
 
 describe('whatever is read', () => {
-  it.each<[string, () => string, (data: Buffer) => unknown]>([
-    ['a request', () => createRequest({ subject: 'web', key, names: ['web.example.org'] }).pem, readRequest],
-    ['a revocation list', () => createRevocationList(root, { revoked: [['07', {}]] }).pem, readRevocationLists],
-    ['an authority', () => root.certificate.pem, readCertificate],
-  ])('fails with one kind of error: %s', (_, make, read) => {
-    const bytes = Buffer.from(make().replace(/-.*-/g, ''), 'base64')
+  it.each<[string, () => Promise<string>, (data: Buffer) => unknown]>([
+    [
+      'a request',
+      async () => (await createRequest({ subject: 'web', key, names: ['web.example.org'] })).pem,
+      readRequest,
+    ],
+    [
+      'a revocation list',
+      async () => (await createRevocationList(root, { revoked: [['07', {}]] })).pem,
+      readRevocationLists,
+    ],
+    ['an authority', async () => root.certificate.pem, readCertificate],
+  ])('fails with one kind of error: %s', async (_, make, read) => {
+    const bytes = Buffer.from((await make()).replace(/-.*-/g, ''), 'base64')
     const change = fc.record({ at: fc.nat(bytes.length - 1), byte: fc.nat(255), length: fc.nat(bytes.length) })
     fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 3 }), (changes) => {

@@ -25,6 +25,7 @@ import {
 } from '@cluster/pki'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { anyCertificate, anyNames } from '../../../test-support/any-certificate.ts'
+import { unusualChains } from '../../../test-support/openssl-chains.ts'
 
 let folder: string
 beforeAll(() => {
@@ -68,7 +69,7 @@ describe('OpenSSL accepts what is issued here', () => {
       ],
     })
     const isServer = profile === 'server' || profile === 'peer'
-    const certificate = issueCertificate(middle, {
+    const certificate = await issueCertificate(middle, {
       profile,
       subject: 'core-01',
       key: await createKey(keyType),
@@ -92,8 +93,10 @@ describe('OpenSSL accepts what is issued here', () => {
   it('a revocation list, and refuses the certificate in it', async () => {
     const root = await createAuthority({ subject: 'example root' })
     const key = await createKey()
-    const [good, bad] = ['good', 'bad'].map((subject) => issueCertificate(root, { profile: 'client', subject, key }))
-    const list = createRevocationList(root, { revoked: [[bad?.serial ?? '', { reason: 'keyCompromise' }]] })
+    const [good, bad] = await Promise.all(
+      ['good', 'bad'].map((subject) => issueCertificate(root, { profile: 'client', subject, key })),
+    )
+    const list = await createRevocationList(root, { revoked: [[bad?.serial ?? '', { reason: 'keyCompromise' }]] })
     const trusted = [
       '-CAfile',
       file('ca.crt', root.certificate.pem),
@@ -112,17 +115,17 @@ describe('OpenSSL accepts what is issued here', () => {
     const key = await createKey()
     const ca = file('ca.crt', root.certificate.pem)
     const options = { profile: 'server', subject: 'web', key, names: ['web.example.org', '10.1.2.3'] } as const
-    expect(verdict('-CAfile', ca, file('leaf.crt', issueCertificate(root, options).pem))).toContain('OK')
+    expect(verdict('-CAfile', ca, file('leaf.crt', (await issueCertificate(root, options)).pem))).toContain('OK')
     for (const name of ['11.1.2.3', 'a.secret.example.org', 'example.net']) {
       const issue = () => issueCertificate(root, { ...options, names: [name] })
-      expect(issue).toThrowError(expect.objectContaining({ code: 'pki/not-allowed' }))
+      await expect(issue).rejects.toThrowError(expect.objectContaining({ code: 'pki/not-allowed' }))
       const forced = anyCertificate({ key, issuer: root, extensions: [anyNames(name)], now: new Date() })
       expect(verdict('-CAfile', ca, file('leaf.crt', forced.pem))).toContain('subtree violation')
     }
   })
 
   it('a request', async () => {
-    const request = createRequest({ subject: 'core-01', key: await createKey(), names: ['core-01', '10.0.0.1'] })
+    const request = await createRequest({ subject: 'core-01', key: await createKey(), names: ['core-01', '10.0.0.1'] })
     const path = file('core-01.csr', request.pem)
     expect(openssl('req', '-in', path, '-noout', '-verify', '-text')).toContain('DNS:core-01, IP Address:10.0.0.1')
   })
@@ -130,13 +133,13 @@ describe('OpenSSL accepts what is issued here', () => {
   it.each<KeyType>(['ecdsa-p256', 'rsa-2048'])('a PKCS#12 file with an %s key', async (keyType) => {
     const root = await createAuthority({ subject: 'example root' })
     const key = await createKey(keyType)
-    const certificate = issueCertificate(root, { profile: 'operator', subject: 'ann', key })
+    const certificate = await issueCertificate(root, { profile: 'operator', subject: 'ann', key })
     const certificates = [certificate, root.certificate]
     const path = join(folder, 'ann.p12')
-    writeFileSync(path, encodePkcs12({ key, certificates, name: 'Ann bei Müller', passphrase: 'pässword' }))
+    writeFileSync(path, await encodePkcs12({ key, certificates, name: 'Ann bei Müller', passphrase: 'pässword' }))
     const read = openssl('pkcs12', '-in', path, '-passin', 'pass:pässword', '-nodes')
     expect(readCertificates(read).map(({ serial }) => serial)).toEqual(certificates.map(({ serial }) => serial))
-    expect(renderKey(readKey(read))).toBe(renderKey(key))
+    expect(renderKey(await readKey(read))).toBe(renderKey(key))
     expect(read).toContain('friendlyName: Ann bei M')
     expect(() => openssl('pkcs12', '-in', path, '-passin', 'pass:password', '-nodes')).toThrowError('invalid password')
   })
@@ -150,9 +153,37 @@ describe('OpenSSL accepts what is issued here', () => {
   })
 })
 
+describe('what OpenSSL accepts is accepted here', () => {
+  it.each(unusualChains)('%s', (_, make) => {
+    const { ca, cert, crl } = make()
+    const [caFile, certFile] = [file('unusual-ca.crt', ca), file('unusual.crt', cert)]
+    expect(verdict('-partial_chain', '-CAfile', caFile, certFile)).toBe(`${certFile}: OK\n`)
+    const trusted = { authorities: readCertificates(ca), revocationLists: readRevocationLists(crl) }
+    expect(check(readCertificate(cert), { ...trusted, purpose: 'server', name: '127.0.0.1' })).toEqual([])
+  })
+
+  it('a request signed with RSA-PSS, unless its hash is SHA-1', () => {
+    const pss = 'req -new -newkey rsa:2048 -nodes -keyout pss.key -subj /CN=web -sigopt rsa_padding_mode:pss'.split(' ')
+    expect(readRequest(openssl(...pss, '-sha384')).subject).toEqual([['CN', 'web']])
+    expect(() => readRequest(openssl(...pss, '-sha1'))).toThrowError(
+      expect.objectContaining({ code: 'pki/bad-signature' }),
+    )
+  })
+
+  it('but an intermediate is no trust anchor while its root is trusted too, so the root can revoke it', async () => {
+    const root = await createAuthority({ subject: 'example root' })
+    const middle = await createIntermediate(root, { subject: 'example issuing' })
+    const leaf = await issueCertificate(middle, { profile: 'client', subject: 'ann', key: await createKey() })
+    const revoked = [[middle.certificate.serial, {}]] as const
+    const revocationLists = [await createRevocationList(root, { revoked }), await createRevocationList(middle)]
+    const findings = check(leaf, { authorities: [middle.certificate, root.certificate], revocationLists })
+    expect(findings).toMatchObject([{ kind: 'revoked' }])
+  })
+})
+
 describe('what OpenSSL made is read here', () => {
   let authority: Authority
-  beforeAll(() => {
+  beforeAll(async () => {
     openssl(
       'req',
       '-x509',
@@ -173,10 +204,10 @@ describe('what OpenSSL made is read here', () => {
       'their.crt',
     )
     const certificate = readCertificate(openssl('x509', '-in', 'their.crt'))
-    authority = { certificate, key: readKey(openssl('pkey', '-in', 'their.key')), chain: [] }
+    authority = { certificate, key: await readKey(openssl('pkey', '-in', 'their.key')), chain: [] }
   })
 
-  it('its authority signs its requests, and both sides are content', () => {
+  it('its authority signs its requests, and both sides are content', async () => {
     openssl(
       'req',
       '-new',
@@ -192,10 +223,12 @@ describe('what OpenSSL made is read here', () => {
       '-out',
       'web.csr',
     )
-    const certificate = signRequest(authority, readRequest(openssl('req', '-in', 'web.csr')), { profile: 'server' })
+    const certificate = await signRequest(authority, readRequest(openssl('req', '-in', 'web.csr')), {
+      profile: 'server',
+    })
     const path = file('web.crt', certificate.pem)
     expect(verdict('-CAfile', join(folder, 'their.crt'), '-verify_hostname', 'web.example.org', path)).toContain('OK')
-    expect(certificate.extensions.names).toEqual([
+    expect(certificate.extensions.subjectAltName).toEqual([
       { kind: 'dns', value: 'web.example.org' },
       { kind: 'ip', value: '10.0.0.1' },
     ])
@@ -207,14 +240,18 @@ describe('what OpenSSL made is read here', () => {
     ['PKCS#1 with DEK-Info', ['rsa', '-aes256', '-traditional']],
     ['SEC 1 with DEK-Info', ['ec', '-des3']],
     ['PKCS#8', ['pkey', '-aes256']],
-  ])('a key in %s, with its passphrase', (_, [program = '', ...cipher]) => {
+  ])('a key in %s, with its passphrase', async (_, [program = '', ...cipher]) => {
     const algorithm =
       program === 'rsa' ? ['-algorithm', 'RSA'] : ['-algorithm', 'EC', '-pkeyopt', 'ec_paramgen_curve:P-256']
     openssl('genpkey', ...algorithm, '-out', 'plain.key')
     const encrypted = openssl(program, '-in', 'plain.key', ...cipher, '-passout', 'pass:secret')
-    expect(renderKey(readKey(encrypted, 'secret'))).toBe(openssl('pkey', '-in', 'plain.key'))
-    expect(() => readKey(encrypted, 'wrong')).toThrowError(expect.objectContaining({ code: 'pki/wrong-passphrase' }))
-    expect(() => readKey(encrypted)).toThrowError(expect.objectContaining({ code: 'pki/wrong-passphrase' }))
+    expect(renderKey(await readKey(encrypted, 'secret'))).toBe(openssl('pkey', '-in', 'plain.key'))
+    await expect(() => readKey(encrypted, 'wrong')).rejects.toThrowError(
+      expect.objectContaining({ code: 'pki/wrong-passphrase' }),
+    )
+    await expect(() => readKey(encrypted)).rejects.toThrowError(
+      expect.objectContaining({ code: 'pki/wrong-passphrase' }),
+    )
   })
 
   it('its revocation list', () => {

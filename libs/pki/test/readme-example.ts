@@ -4,7 +4,7 @@ const authority = await createAuthority({ subject: 'example root' })
 
 // For the server: its key stays with it, the certificate is for the names that clients dial.
 const key = await createKey()
-const certificate = issueCertificate(authority, {
+const certificate = await issueCertificate(authority, {
   profile: 'server',
   subject: 'core-01',
   key,

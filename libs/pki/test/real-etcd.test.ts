@@ -23,7 +23,7 @@ if (reason !== undefined) console.warn(`left out: a real etcd with our certifica
 
 async function pairFor(authority: Authority, profile: ProfileName, keyType?: KeyType) {
   const key = await createKey(keyType)
-  const certificate = issueCertificate(authority, {
+  const certificate = await issueCertificate(authority, {
     profile,
     subject: profile,
     key,

@@ -25,9 +25,9 @@ import {
   anyNames,
   endlessPurpose,
   extension,
+  integer,
   md5,
   negativeKey,
-  number,
   sha1,
 } from '../../../test-support/any-certificate.ts'
 
@@ -38,16 +38,16 @@ const p224Key = generateKeyPairSync('ec', { namedCurve: 'secp224r1' }).privateKe
 const root = await createAuthority({ subject: 'example root' })
 const middle = await createIntermediate(root, { subject: 'example issuing' })
 const namesake = await createAuthority({ subject: 'example root' })
-const lists = [root, middle].map((issuer) => createRevocationList(issuer, { revoked: [['0d', {}]] }))
+const lists = await Promise.all([root, middle].map((issuer) => createRevocationList(issuer, { revoked: [['0d', {}]] })))
 /** What each of our sides trusts. */
 export const trusted = { ca: root.certificate.pem, crl: lists.map(({ pem }) => pem).join('') }
 
 type Shown = { readonly chain: readonly Certificate[]; readonly key?: KeyObject | undefined }
 
 const rights = (purpose: Purpose): readonly Buffer[] => [
-  extension.authority(undefined),
-  extension.keyUsages(['digitalSignature']),
-  extension.purposes([purpose]),
+  extension.basicConstraints(undefined),
+  extension.keyUsage(['digitalSignature']),
+  extension.extKeyUsage([purpose]),
   anyNames('127.0.0.1', 'localhost'),
 ]
 const leaf = (purpose: Purpose, change: Partial<AnyCertificate> = {}): Shown => ({
@@ -67,7 +67,7 @@ const below = (
   const issuer = { certificate, key: change.key ?? key }
   return { chain: [...leaf(purpose, { issuer, ...ofLeaf }).chain.slice(0, 1), certificate] }
 }
-const authorityRights = (): readonly Buffer[] => [extension.authority({}), extension.keyUsages(['certSign'])]
+const authorityRights = (): readonly Buffer[] => [extension.basicConstraints({}), extension.keyUsage(['certSign'])]
 export const pair = ({ chain, key: own = key }: Shown) => ({
   cert: chain.map(({ pem }) => pem).join(''),
   key: renderKey(own),
@@ -78,7 +78,7 @@ const other = (purpose: Purpose): Purpose => (purpose === 'server' ? 'client' : 
 export const ours = {
   server: pair(leaf('server')),
   client: pair(leaf('client')),
-  peer: pair(leafWith('server', 2, extension.purposes(['server', 'client']))),
+  peer: pair(leafWith('server', 2, extension.extKeyUsage(['server', 'client']))),
 }
 
 /** A leaf below so many authorities, the first of which the root has issued. */
@@ -167,13 +167,13 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     'of an authority that may not sign',
     /not acceptable/,
     /invalid CA|certificate signing|purpose/i,
-    (side) => below(side, [extension.authority({}), extension.keyUsages(['crlSign'])]),
+    (side) => below(side, [extension.basicConstraints({}), extension.keyUsage(['crlSign'])]),
   ],
   [
     'of a revoked authority',
     'revoked client certificate',
     /was revoked/,
-    (side) => below(side, authorityRights(), { serial: number(13) }),
+    (side) => below(side, authorityRights(), { serial: integer(13) }),
   ],
   ['for the other side', 'certificate that is not for clients', /purpose|is not for a/i, (side) => leaf(other(side))],
   ['without a purpose', 'certificate that is not for clients', /is not for a/, (side) => leafWith(side, 2)],
@@ -187,7 +187,7 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     'of an authority',
     /not for clients/,
     /is an authority|purpose/,
-    (side) => leafWith(side, 0, extension.authority({})),
+    (side) => leafWith(side, 0, extension.basicConstraints({})),
   ],
   ['issued by a server', /not acceptable/, /invalid CA|certificate signing/i, (side) => below(side, rights('server'))],
   [
@@ -228,7 +228,7 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     /secp224r1/,
     (side) => below(side, authorityRights(), { key: p224Key }),
   ],
-  ['revoked', 'revoked client certificate', /was revoked/, (side) => leaf(side, { serial: number(13) })],
+  ['revoked', 'revoked client certificate', /was revoked/, (side) => leaf(side, { serial: integer(13) })],
   [
     'of an authority without a revocation list',
     'no current revocation list',

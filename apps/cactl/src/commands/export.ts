@@ -32,7 +32,7 @@ export const exportFiles: RunCommand = async (context, { flags, args }) => {
 async function keyOf({ depot, passphrases }: Context, name: string | undefined, isInsecure: boolean): Promise<string> {
   const pem = name === undefined ? await depot.readAuthorityKeyFile() : await depot.readKeyFile(name)
   if (!isInsecure) return pem
-  return await passphrases.open(`${name ?? 'CA'} key`, async (passphrase) => renderKey(readKey(pem, passphrase)))
+  return await passphrases.open(`${name ?? 'CA'} key`, async (passphrase) => renderKey(await readKey(pem, passphrase)))
 }
 
 async function exportForBrowser({ io, depot, passphrases }: Context, name: string, file: string): Promise<number> {
@@ -40,7 +40,7 @@ async function exportForBrowser({ io, depot, passphrases }: Context, name: strin
   const pem = await depot.readKeyFile(name)
   const key = await passphrases.open(`${name} key`, async (passphrase) => readKey(pem, passphrase))
   io.stderr.write('The passphrase of the new file is asked for when it is imported.\n')
-  const bytes = encodePkcs12({ key, certificates, name, passphrase: await passphrases.choose() })
+  const bytes = await encodePkcs12({ key, certificates, name, passphrase: await passphrases.choose() })
   await writeFile(file, bytes, { mode: 0o600, flag: 'wx' })
   io.stdout.write(`Created ${file}\n`)
   return 0

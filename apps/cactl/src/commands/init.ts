@@ -38,7 +38,7 @@ async function takeOver({ passphrases }: Context, cert: string, key: string): Pr
       hint: 'an authority is a certificate and its private key: give both',
     })
   const [certificate, ...above] = readCertificates(await readFile(cert))
-  if (certificate?.extensions.authority === undefined)
+  if (certificate?.extensions.basicConstraints === undefined)
     throw new PkiError('pki/not-allowed', `${cert} is not the certificate of an authority`)
   const pem = await readFile(key)
   const opened = await passphrases.open(key, async (passphrase) => readKey(pem, passphrase))

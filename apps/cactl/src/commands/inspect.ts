@@ -19,8 +19,8 @@ const factsOf = (certificate: Certificate) => {
   return {
     subject: renderName(subject),
     issuer: renderName(issuer),
-    names: extensions.names.map(({ value }) => value),
-    purposes: extensions.authority === undefined ? (extensions.purposes ?? []) : ['authority'],
+    names: extensions.subjectAltName.map(({ value }) => value),
+    purposes: extensions.basicConstraints === undefined ? (extensions.extKeyUsage ?? []) : ['authority'],
     role: role && `${role.role} ${role.holder}`,
     from: notBefore.toISOString(),
     until: notAfter.toISOString(),

@@ -12,7 +12,7 @@ export const newCert: RunCommand = async ({ io, depot, passphrases }, { flags, a
   const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
   const given = [...listIn(flags, 'ip'), ...listIn(flags, 'domain'), ...(asked?.names ?? [])]
   const key = await createKey(asked?.keyType ?? keyTypeIn(flags))
-  const request = createRequest({
+  const request = await createRequest({
     subject: asked?.subject ?? subjectIn(flags, name),
     key,
     names: given.length > 0 ? given : ['127.0.0.1'],

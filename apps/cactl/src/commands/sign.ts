@@ -25,7 +25,7 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
   const subject = file === '' ? undefined : name
   const { profile, lifetimeMs } = await profileIn(flags)
   const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
-  const certificate = signRequest(authority, request, {
+  const certificate = await signRequest(authority, request, {
     profile,
     subject,
     lifetimeMs: lifetimeIn(flags) ?? lifetimeMs,
@@ -34,7 +34,7 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
   await depot.createCertificate(name, certificate)
   io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
   // Whoever sent the file has chosen them: with one too many he could pretend to be another server.
-  const names = certificate.extensions.names.map(({ value }) => value)
+  const names = certificate.extensions.subjectAltName.map(({ value }) => value)
   if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
   return 0
 }

@@ -62,4 +62,4 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
 
 const isMeant = ({ machine, certificate }: MachineCertificate, wanted: string): boolean =>
   machine.startsWith(wanted) ||
-  certificate.extensions.names.some(({ kind, value }) => kind === 'ip' && value === wanted)
+  certificate.extensions.subjectAltName.some(({ kind, value }) => kind === 'ip' && value === wanted)

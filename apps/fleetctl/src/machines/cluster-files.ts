@@ -44,7 +44,7 @@ export async function requestFor(
   ensureDirectory(trust, 0o700)
   if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
   const keyText = await readFile(keyFile, 'utf8')
-  return { keyText, request: createRequest({ subject: machine, key: readKey(keyText) }).pem }
+  return { keyText, request: (await createRequest({ subject: machine, key: await readKey(keyText) })).pem }
 }
 
 export async function writeCertificates(

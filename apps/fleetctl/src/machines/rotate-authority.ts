@@ -36,4 +36,6 @@ export async function rotateAuthority({ io, clock, signal }: Context, flags: Fla
 }
 
 const linesOf = (machines: readonly MachineCertificate[]): string =>
-  machines.map(({ machine, certificate }) => `  ${machine} ${certificate.extensions.names[0]?.value}\n`).join('')
+  machines
+    .map(({ machine, certificate }) => `  ${machine} ${certificate.extensions.subjectAltName[0]?.value}\n`)
+    .join('')

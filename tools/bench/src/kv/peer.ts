@@ -70,7 +70,12 @@ async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): 
 /** A second port of the server, with a certificate of its own. */
 async function secureListener(folder: string) {
   const [authority, key, port] = [await createAuthority({ subject: 'bench' }), await createKey(), await freePort()]
-  const certificate = issueCertificate(authority, { profile: 'server', subject: 'bench', key, names: ['127.0.0.1'] })
+  const certificate = await issueCertificate(authority, {
+    profile: 'server',
+    subject: 'bench',
+    key,
+    names: ['127.0.0.1'],
+  })
   ensureDirectory(folder)
   const [certFile, keyFile] = [join(folder, 'server.crt'), join(folder, 'server.key')]
   writeFileSync(certFile, certificate.pem)
