@@ -114,7 +114,9 @@ export async function generateCrl(template: CrlTemplate, issuerKey: KeyObject): 
     entries: template.entries.map(({ serial, at, reasonCode }) => ({
       serialNumber: serial,
       revocationDate: wholeSeconds(at),
-      reason: reasonCode,
+      // For an entry without extensions the library writes an empty list, which RFC 5280 §5.1 forbids. The reason
+      // "unspecified" should not be written (§5.3.1), so such an entry carries an invalidity date.
+      ...(reasonCode === 0 ? { invalidity: wholeSeconds(at) } : { reason: reasonCode }),
     })),
     extensions: [
       new x509.AuthorityKeyIdentifierExtension(template.authorityKeyId),
