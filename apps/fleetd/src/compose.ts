@@ -30,7 +30,7 @@ import { connectEtcd } from '@cluster/kv-client'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
-import { endReturnedContainers, openDbusUnitManager, readBootId, readJournal } from '@cluster/systemd'
+import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
 import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
@@ -228,7 +228,7 @@ export async function composeFleetd(
       : startOverlay(config, process.programFolder, { ...store, isAgent }, metrics, log, signal)
   const trusted = trust?.run(kv, createKeyspace(config.etcdKeyPrefix), signal)
   if (config.unitManager !== 'process') {
-    endReturnedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
+    stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
       log.warn('containers that came back without their units cannot be ended', {
         error: describeError(error).join(': '),
       }),

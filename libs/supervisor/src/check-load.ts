@@ -3,7 +3,7 @@
  * remedy.
  */
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
-import { type LoadableUnit, SystemdError, typeOf } from '@cluster/unit-manager'
+import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
 import { accountProblemOf } from './service/accounts.ts'
 import { judgeSupport } from './supported-options.ts'
 
@@ -27,7 +27,7 @@ export function checkLoad(name: string, file: LoadableUnit, specifiers: Specifie
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
   const { refusals, warnings } = judgeSupport(name, file.text, accountProblemOf(name, specifiers))
   // what systemd itself would not load is taken, and says so when it is looked at: as there
-  if (refusals.length > 0 && (isRunnable || typeOf(name) !== 'service')) {
+  if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
     throw refused(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')
   }
   return warnings

@@ -1,6 +1,6 @@
 /** The description of a unit (`Description=`), for people who look at its state. */
 import { join } from 'node:path'
-import { requireManageable } from '@cluster/unit-manager'
+import { requireManageableName } from '@cluster/unit-manager'
 import { readSpecifiers } from './host-specifiers.ts'
 import { readUnits } from './read-units.ts'
 import { readSettings } from './settings-file.ts'
@@ -13,7 +13,7 @@ import { readSettings } from './settings-file.ts'
  * @throws SystemdError `systemd/invalid-name`
  */
 export function readProcessDescription(directory: string, unit: string): string | undefined {
-  requireManageable(unit)
+  requireManageableName(unit)
   try {
     const units = readUnits(join(directory, 'units'), [unit], readSpecifiers(readSettings(directory), directory))
     return units.get(unit)?.description

@@ -8,7 +8,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { JournalEntry } from '@cluster/unit-manager'
-import { requireManageable, SystemdError } from '@cluster/unit-manager'
+import { requireManageableName, SystemdError } from '@cluster/unit-manager'
 
 /** Size at which `current` becomes `previous`: a unit keeps at least this much of its log and at most twice as much. */
 export const journalBytesMax = 1024 * 1024
@@ -91,7 +91,7 @@ export async function* readProcessJournal({
   signal,
   sinceMs,
 }: ProcessJournalQuery): AsyncGenerator<JournalEntry> {
-  requireManageable(unit)
+  requireManageableName(unit)
   const folder = journalDirectory(directory, unit)
   const isNew = ({ timeMs }: JournalEntry): boolean => sinceMs === undefined || timeMs >= sinceMs
   const bell = follow ? watchFolder(folder, signal) : undefined

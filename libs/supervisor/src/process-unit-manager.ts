@@ -14,8 +14,8 @@ import { systemClock } from '@cluster/prelude/system'
 import type { JobKind, JournalEntry, UnitManager } from '@cluster/unit-manager'
 import {
   createChangeHub,
-  lastLinesOf,
-  requireManageable,
+  logTailOf,
+  requireManageableName,
   SystemdError,
   type SystemdErrorCode,
 } from '@cluster/unit-manager'
@@ -151,7 +151,7 @@ export async function createProcessUnitManager({
   }
 
   async function order(method: JobKind | 'reload-unit', name: string): Promise<void> {
-    requireManageable(name)
+    requireManageableName(name)
     await ask({ method, name })
   }
 
@@ -159,12 +159,12 @@ export async function createProcessUnitManager({
   return {
     list: async () => new Map((await ask({ method: 'list' })).units ?? []),
     load: async (name, unit) => {
-      requireManageable(name)
+      requireManageableName(name)
       const { warnings = [] } = await ask({ method: 'load', name, unit })
       for (const warning of warnings) log.warn('option of a unit has no effect', { unit: name, warning })
     },
     unload: async (name) => {
-      requireManageable(name)
+      requireManageableName(name)
       await ask({ method: 'unload', name, timeoutMs: stopTimeoutMs })
     },
     reload: async () => void (await ask({ method: 'reload' })),
@@ -172,7 +172,7 @@ export async function createProcessUnitManager({
     restart: (name) => order('restart', name),
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
-    permit: async (name, { stopAtMs, killAtMs }) => {
+    setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
       // In this order, a pause between the two readings shortens the permit.
       const offsetMs = bootMs() - clock.monotonicMs()
       await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
@@ -182,7 +182,7 @@ export async function createProcessUnitManager({
       for await (const entry of readProcessJournal({ directory, unit: name })) {
         if (entry.invocationId === invocationId && entry.program !== supervisorName) said.push(entry)
       }
-      return lastLinesOf(said)
+      return logTailOf(said)
     },
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {

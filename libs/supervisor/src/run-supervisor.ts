@@ -112,7 +112,7 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
         supervisor.reloadUnit(body.name)
         return {}
       case 'permit':
-        supervisor.permit(body.name, body.permit)
+        supervisor.setFencingDeadline(body.name, body.permit)
         return {}
       case 'end':
         await supervisor.stopAll(body.timeoutMs)

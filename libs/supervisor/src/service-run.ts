@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type { Logger } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file'
-import { asksToEnd, hasEnded, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
+import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
 import { activeStateOf, initialServiceState, type ServiceState } from './service/service-machine.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
 import { runDirectory } from './unit-memory.ts'
@@ -80,7 +80,7 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
     states: () => ({ activeState: activeState(), subState: state().subState }),
     details() {
       const { result, mainPid, invocationId, stopAsked, mainExit } = state()
-      const isByOthers = stopAsked || (mainExit?.kind === 'killed' && asksToEnd(mainExit.signal))
+      const isByOthers = stopAsked || (mainExit?.kind === 'killed' && isTerminationSignal(mainExit.signal))
       const wasStopped = hasEnded(activeState()) && isByOthers ? true : undefined
       return { result, mainPid, invocationId, exit: exitOf(state()), wasStopped }
     },

@@ -10,21 +10,21 @@ import type { Logger, Random } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { atMostOneOfText } from '@cluster/unit-file'
 import {
+  createFencer,
   createJobQueue,
-  createPermitKeeper,
+  type FencingDeadline,
   hasEnded,
   type JobKind,
   type LoadableUnit,
   openUnitDirectory,
-  type Permit,
-  requireManageable,
+  requireManageableName,
   type StateChange,
   SystemdError,
   triggerNotLoaded,
-  typeOf,
   type UnitDefinition,
   type UnitGraph,
   type UnitRuntime,
+  unitTypeOf,
 } from '@cluster/unit-manager'
 import { readBaseEnvironment } from './base-environment.ts'
 import { checkLoad, refused } from './check-load.ts'
@@ -60,7 +60,7 @@ export type Supervisor = {
   /** Queues a job; `list` says how it ended. */
   readonly ask: (name: string, kind: JobKind) => void
   /** Its times are those of `bootMs`. */
-  readonly permit: (name: string, permit: Permit) => void
+  readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
   /** Changes the values of specifiers from the next reload on, and the environment of processes from their next start on. */
@@ -115,7 +115,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       announce([name])
     },
   })
-  const permits = createPermitKeeper({
+  const fencer = createFencer({
     clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
     hasEnded: (name) => hasEnded(activeStateOf(name)),
     stop: (name) => {
@@ -166,13 +166,13 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   function createRun(context: RunContext): Unit['run'] {
     const { name } = context
-    switch (typeOf(name)) {
+    switch (unitTypeOf(name)) {
       case 'service':
         return createServiceRun({
           ...context,
           directory,
           baseEnvironment: () => baseEnvironment,
-          onRestart: () => jobs.comesBack(name),
+          onRestart: () => jobs.autoRestart(name),
           managerLog: log,
         })
       case 'timer':
@@ -207,10 +207,11 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       ...run.states(),
       ...run.details(),
       hash: readHash ?? fileHash,
-      problem: (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.whyOf(name),
-      job: jobs.lastAsked(name),
+      problem:
+        (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.failureReasonOf(name),
+      job: jobs.lastRequested(name),
       unmetCondition: unmet,
-      atMostOne: permits.stateOf(name),
+      atMostOne: fencer.stateOf(name),
     }
   }
 
@@ -249,7 +250,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     const { name } = unit
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
-    if (!permits.admit(name)) return void jobs.finish(name, 'dependency')
+    if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = unmetCondition(definition.conditions)
     const broken = unmetCondition(definition.asserts)
     unit.unmetCondition = unmet ?? broken
@@ -293,19 +294,19 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   }
 
   async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
-    requireManageable(name)
+    requireManageableName(name)
     const warnings = checkLoad(name, file, readSpecifiers(settings, directory))
     await files.write(name, file.text)
     const unit = unitOf(name)
     unit.fileHash = file.hash
     unit.fileProblem = undefined
-    permits.define(name, atMostOneOfText(name, file.text))
+    fencer.define(name, atMostOneOfText(name, file.text))
     announce([name])
     return warnings
   }
 
   async function unload(name: string, timeoutMs: number): Promise<void> {
-    requireManageable(name)
+    requireManageableName(name)
     const unit = units.get(name)
     if (unit === undefined) return
     jobs.ask(name, 'stop')
@@ -334,7 +335,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       const unit = unitOf(name)
       unit.fileHash = hash
       unit.fileProblem = problem
-      if (problem === undefined) permits.define(name, atMostOne)
+      if (problem === undefined) fencer.define(name, atMostOne)
     }
     const names = found.map(({ name }) => name)
     const read = readUnits(files.path, names, readSpecifiers(settings, directory))
@@ -356,7 +357,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   const graphNow = (): UnitGraph => graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
 
   function close({ name, run, log: unitLog }: Unit): void {
-    permits.define(name, undefined)
+    fencer.define(name, undefined)
     run.close()
     unitLog.close()
   }
@@ -376,7 +377,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       unit.enteredInactiveMs = memory.enteredInactiveMs
       await unit.run.adopt(memory)
       // Its permit was lost with the last supervisor, and may have ended.
-      permits.permit(unit.name, { stopAtMs: 0, killAtMs: 0 })
+      fencer.setDeadline(unit.name, { stopAtMs: 0, killAtMs: 0 })
     }
     for (const { run } of units.values()) if ('resume' in run) run.resume()
   }
@@ -388,16 +389,16 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     unload,
     reload,
     ask: (name, kind) => {
-      requireManageable(name)
+      requireManageableName(name)
       if (kind !== 'stop') {
         const { run } = requireStartable(name)
         if ('resetFailed' in run) run.resetFailed()
       }
       if (units.has(name)) jobs.ask(name, kind)
     },
-    permit: permits.permit,
+    setFencingDeadline: fencer.setDeadline,
     reloadUnit: (name) => {
-      requireManageable(name)
+      requireManageableName(name)
       const { read, run } = requireStartable(name)
       const definition = read?.definition
       if (definition?.kind !== 'service' || definition.service.commands.ExecReload.length === 0) {

@@ -3,7 +3,7 @@
  * less than it asks for.
  */
 import { knownOption, parseBoolean, parseTimeSpan, readSections, unitTypes } from '@cluster/unit-file'
-import { typeOf } from '@cluster/unit-manager'
+import { unitTypeOf } from '@cluster/unit-manager'
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
 
@@ -132,7 +132,7 @@ export function judgeSupport(
   text: string,
   userProblem: (key: 'User' | 'Group', value: string) => string | undefined,
 ): SupportVerdict {
-  const type = typeOf(name)
+  const type = unitTypeOf(name)
   if (!managedTypes.has(type)) {
     return {
       refusals: [`units of type ${type} need systemd; here are ${[...managedTypes].join(', ')}`],

@@ -1,5 +1,5 @@
 /** The messages between a manager and its supervisor: one JSON object per line over a Unix socket. */
-import type { JobKind, LoadableUnit, Permit, UnitRuntime } from '@cluster/unit-manager'
+import type { FencingDeadline, JobKind, LoadableUnit, UnitRuntime } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { HostIdentity } from './host-specifiers.ts'
 
@@ -24,7 +24,7 @@ export type RequestBody =
   | { readonly method: 'reload' }
   | { readonly method: JobKind | 'reload-unit'; readonly name: string }
   /** Its times are those of `bootMs`. */
-  | { readonly method: 'permit'; readonly name: string; readonly permit: Permit }
+  | { readonly method: 'permit'; readonly name: string; readonly permit: FencingDeadline }
   /** Stop everything, then end. */
   | { readonly method: 'end'; readonly timeoutMs: number }
 

@@ -2,7 +2,7 @@
 import { SystemdError } from '@cluster/unit-manager'
 
 /** Error names of the bus that say "nobody there", not "no". */
-const nobodyThere: ReadonlySet<string> = new Set([
+const unavailableErrors: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.ServiceUnknown',
   'org.freedesktop.DBus.Error.NameHasNoOwner',
   // the bus says so when the other side goes away before it answers: systemd re-executes itself
@@ -12,12 +12,12 @@ const nobodyThere: ReadonlySet<string> = new Set([
   'org.freedesktop.systemd1.ShuttingDown',
 ])
 
-const tooSlow: ReadonlySet<string> = new Set([
+const timeoutErrors: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.Timeout',
   'org.freedesktop.DBus.Error.TimedOut',
 ])
 
-const notAllowed: ReadonlySet<string> = new Set([
+const accessErrors: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.AccessDenied',
   'org.freedesktop.DBus.Error.AuthFailed',
   'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
@@ -32,15 +32,15 @@ export const noSuchUnit = 'org.freedesktop.systemd1.NoSuchUnit'
  * @param what what was asked, such as `start of a.service`
  */
 export function errorOfReply(what: string, { name, text }: { name: string; text: string }): SystemdError {
-  if (nobodyThere.has(name)) {
+  if (unavailableErrors.has(name)) {
     return new SystemdError('systemd/unavailable', `${what}: systemd does not answer on the bus: ${text}`, {
       hint: 'check that systemd runs as init of this machine and that dbus.service is active',
     })
   }
-  if (tooSlow.has(name)) {
+  if (timeoutErrors.has(name)) {
     return new SystemdError('systemd/timeout', `${what}: ${text}`, { hint: 'see systemctl list-jobs for what it does' })
   }
-  if (notAllowed.has(name)) {
+  if (accessErrors.has(name)) {
     return new SystemdError('systemd/refused', `${what}: systemd does not let us: ${text}`, {
       hint: 'run as root, or allow this user in polkit to manage units and unit files',
     })
@@ -51,7 +51,7 @@ export function errorOfReply(what: string, { name, text }: { name: string; text:
 }
 
 /** The refusal of a name that somebody has masked, in systemd's words. */
-export const maskedName = (what: string, name: string, path: string): SystemdError =>
+export const maskedError = (what: string, name: string, path: string): SystemdError =>
   new SystemdError('systemd/refused', `${what}: Unit ${name} is masked.`, {
     hint: `${path} does that; run "systemctl unmask ${name}" on the machine`,
   })

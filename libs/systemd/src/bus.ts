@@ -17,7 +17,7 @@ export type BusCall = {
   /** Default: the connection's. */
   readonly timeoutMs?: number | undefined
   /** Error names that are an answer here, not a failure: the call then gives undefined. */
-  readonly fineErrors?: readonly string[] | undefined
+  readonly ignoredErrors?: readonly string[] | undefined
 }
 
 export type BusSignal = {
@@ -29,7 +29,7 @@ export type BusSignal = {
 
 export type BusConnection = {
   /**
-   * The body of the reply; undefined for one of `fineErrors`.
+   * The body of the reply; undefined for one of `ignoredErrors`.
    *
    * @throws SystemdError `systemd/unavailable`, `systemd/timeout`, `systemd/refused`
    */
@@ -92,7 +92,7 @@ export async function connectBus({
   }
 
   /** The promise, unless it is late or the connection ends first. */
-  function bounded<T>(work: Promise<T>, ms: number, late: () => SystemdError): Promise<T> {
+  function withTimeout<T>(work: Promise<T>, ms: number, late: () => SystemdError): Promise<T> {
     return new Promise((resolve, reject) => {
       const done = new AbortController()
       const settle = (act: () => void): void => {
@@ -120,7 +120,7 @@ export async function connectBus({
 
   try {
     const hello = new Promise<void>((resolve) => bus.on('connect', resolve))
-    await bounded(hello, timeoutMs, () => noBus(address, new Error(`no hello within ${timeoutMs} ms`)))
+    await withTimeout(hello, timeoutMs, () => noBus(address, new Error(`no hello within ${timeoutMs} ms`)))
   } catch (error) {
     close(lostBus(address, 'never connected'))
     throw error
@@ -143,7 +143,7 @@ export async function connectBus({
   }
 
   async function callNow(request: BusCall): Promise<readonly unknown[] | undefined> {
-    const { what, body, fineErrors, timeoutMs: callTimeoutMs = timeoutMs, ...target } = request
+    const { what, body, ignoredErrors, timeoutMs: callTimeoutMs = timeoutMs, ...target } = request
     if (state !== 'open') throw lostBus(address, 'not connected')
     const message = new Message({
       ...target,
@@ -152,14 +152,14 @@ export async function connectBus({
       ...(body !== undefined && { body: [...body] }),
     })
     try {
-      const reply = await bounded(bus.call(message), callTimeoutMs, () => noAnswer(what, callTimeoutMs))
+      const reply = await withTimeout(bus.call(message), callTimeoutMs, () => noAnswer(what, callTimeoutMs))
       return reply?.body ?? []
     } catch (error) {
       if (isClusterError(error)) throw error
       if (!(error instanceof DBusError)) {
         throw new SystemdError('systemd/unavailable', `${what}: the call cannot be sent`, { cause: error })
       }
-      if (fineErrors?.includes(error.type) === true) return undefined
+      if (ignoredErrors?.includes(error.type) === true) return undefined
       throw errorOfReply(what, { name: error.type, text: error.text })
     }
   }

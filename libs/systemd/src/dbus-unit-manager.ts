@@ -14,7 +14,7 @@ import {
   type JobKind,
   type JournalEntry,
   type LoadableUnit,
-  lastLinesOf,
+  logTailOf,
   nameTaken,
   openUnitDirectory,
   SystemdError,
@@ -22,14 +22,14 @@ import {
   type UnitRuntime,
 } from '@cluster/unit-manager'
 import { noSuchUnit } from './bus-errors.ts'
+import { createFencingGuards, withFencingGuard } from './fencing.ts'
+import { isImplicitSlice } from './host-unit-files.ts'
 import { installAliases, installSection } from './install-section.ts'
 import { readJournal } from './journal.ts'
-import { isMadeOnDemand } from './machine-names.ts'
-import { createNameOwners } from './name-owners.ts'
-import { createPermitGuards, withPermitGuard } from './permit-guard.ts'
+import { createNameConflicts } from './name-conflicts.ts'
 import { createImagePuller } from './pull-images.ts'
 import { stopAndWait } from './stop-and-wait.ts'
-import { createSystemdLink } from './systemd-link.ts'
+import { createSystemdClient } from './systemd-client.ts'
 import { createUnitLinks } from './unit-links.ts'
 import { createUnitWatch } from './unit-watch.ts'
 
@@ -62,7 +62,7 @@ export async function openDbusUnitManager({
   callTimeoutMs = 25_000,
 }: DbusUnitManagerOptions = {}): Promise<UnitManager> {
   const directory = await openUnitDirectory(unitsDirectory, log)
-  const guards = createPermitGuards(resolve(unitsDirectory, '..', 'permits'), clock)
+  const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock)
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
   const hub = createChangeHub()
   const pullImages = createImagePuller(log)
@@ -74,7 +74,7 @@ export async function openDbusUnitManager({
    */
   let isStale = true
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
-  const link = createSystemdLink({
+  const systemd = createSystemdClient({
     address: busAddress,
     callTimeoutMs,
     clock,
@@ -84,18 +84,19 @@ export async function openDbusUnitManager({
       void watch
         .reread()
         .catch((error: unknown) => log.debug('units cannot be read after a reload of systemd', { error })),
-    onBack: () => void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
+    onReconnected: () =>
+      void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
   })
-  const { ask, connection } = link
-  const { ownerOf, ownerOfRun, requireFree } = createNameOwners(await realpath(unitsDirectory), link)
-  const { enable, disable } = createUnitLinks(link)
+  const { call, connection } = systemd
+  const { ownerOf, ownerOfRun, requireFree } = createNameConflicts(await realpath(unitsDirectory), systemd)
+  const { enable, disable } = createUnitLinks(systemd)
   const watch = createUnitWatch({
     connection,
     ownerOf,
     ownerOfRun,
     // once there is a connection again, every unit is announced
     announce: (name) => {
-      if (link.isUp()) hub.announce([name])
+      if (systemd.isUp()) hub.announce([name])
     },
     onFailure: (unit, error) => log.debug('state of a unit cannot be read', { unit, error }),
   })
@@ -134,7 +135,7 @@ export async function openDbusUnitManager({
       await enable(name, path, unit.text)
     } catch (error) {
       // without a connection nothing can be undone here; the next look finds the file, and loads or unloads it
-      if (link.isUp()) await takeBack(name, path, before)
+      if (systemd.isUp()) await rollBack(name, path, before)
       throw error
     }
     pullImages(unit.text)
@@ -149,24 +150,24 @@ export async function openDbusUnitManager({
       await enable(template.name, template.path, '')
       isStale = true
     }
-    await directory.write(name, rules === undefined ? text : withPermitGuard(name, text))
+    await directory.write(name, rules === undefined ? text : withFencingGuard(name, text))
     guards.define(name, rules)
   }
 
   /** Whether systemd has the unit in its memory, if only because another one names it. */
   const isKnown = async (name: string): Promise<boolean> => {
-    const found = await ask({
+    const found = await call({
       what: `looking for ${name}`,
       member: 'GetUnit',
       signature: 's',
       body: [name],
-      fineErrors: [noSuchUnit],
+      ignoredErrors: [noSuchUnit],
     })
     return found !== undefined
   }
 
   /** After a load that was refused everything is as it was before. */
-  async function takeBack(name: string, path: string, before: string | undefined): Promise<void> {
+  async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {
     if (before === undefined) return forget(name)
     await disable(name)
     await write(name, before)
@@ -193,9 +194,9 @@ export async function openDbusUnitManager({
     if (!unread.has(name)) {
       await watch.add([name])
       // what runs in a slice is not the slice's own, and goes on without its settings
-      if (watch.strangerAt(name) === undefined && !isMadeOnDemand(name)) {
+      if (watch.conflictingFileOf(name) === undefined && !isImplicitSlice(name)) {
         await stopAndWait(name, {
-          askForStop: () => queue(name, 'stop'),
+          requestStop: () => queue(name, 'stop'),
           watch,
           hub,
           timeoutMs: stopTimeoutMs,
@@ -210,23 +211,23 @@ export async function openDbusUnitManager({
   }
 
   const resetFailed = (name: string): Promise<unknown> =>
-    ask({
+    call({
       what: `resetting ${name}`,
       member: 'ResetFailedUnit',
       signature: 's',
       body: [name],
-      fineErrors: [noSuchUnit],
+      ignoredErrors: [noSuchUnit],
     })
 
   const members = { start: 'StartUnit', stop: 'StopUnit', restart: 'RestartUnit' } as const
 
   async function queue(name: string, kind: JobKind): Promise<void> {
-    const reply = await ask({
+    const reply = await call({
       what: `${kind} of ${name}`,
       member: members[kind],
       signature: 'ss',
       body: [name, 'replace'],
-      ...(kind === 'stop' && { fineErrors: [noSuchUnit] }),
+      ...(kind === 'stop' && { ignoredErrors: [noSuchUnit] }),
     })
     watch.queued(name, kind, reply?.[0])
   }
@@ -254,7 +255,7 @@ export async function openDbusUnitManager({
     connection()
     if (!(await directory.has(name)) || unread.has(name)) return
     await watch.add([name])
-    if (watch.strangerAt(name) === undefined) await queue(name, 'stop')
+    if (watch.conflictingFileOf(name) === undefined) await queue(name, 'stop')
   }
 
   async function reload(): Promise<void> {
@@ -264,7 +265,7 @@ export async function openDbusUnitManager({
       // What is loaded while systemd reads needs another reload.
       isStale = false
       try {
-        await ask({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })
+        await call({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })
       } catch (error) {
         isStale = true
         throw error
@@ -279,7 +280,7 @@ export async function openDbusUnitManager({
     await reload()
   }
 
-  await link.open()
+  await systemd.open()
   return {
     list,
     load,
@@ -288,15 +289,15 @@ export async function openDbusUnitManager({
     start: (name) => run(name, 'start'),
     restart: (name) => run(name, 'restart'),
     stop,
-    permit: async (name, permit) => guards.permit(name, permit),
+    setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) said.push(entry)
-      return lastLinesOf(said)
+      return logTailOf(said)
     },
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
-      link.close()
+      systemd.close()
       hub.close()
     },
   }

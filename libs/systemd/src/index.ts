@@ -8,4 +8,4 @@
 export { type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
 export { type JournalQuery, readJournal } from './journal.ts'
-export { endReturnedContainers } from './returned-containers.ts'
+export { stopOrphanedContainers } from './orphaned-containers.ts'

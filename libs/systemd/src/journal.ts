@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { JournalEntry } from '@cluster/unit-manager'
-import { requireManageable, SystemdError } from '@cluster/unit-manager'
+import { requireManageableName, SystemdError } from '@cluster/unit-manager'
 
 export type JournalQuery = {
   readonly unit: string
@@ -21,7 +21,7 @@ export type JournalQuery = {
 }
 
 /** Longest text of journalctl's complaints that is kept for the error. */
-const complaintLengthMax = 2000
+const stderrLengthMax = 2000
 
 /**
  * The entries in the order of the journal. Ends with the last one, or when the signal fires.
@@ -37,7 +37,7 @@ export async function* readJournal({
   sinceMs,
   journalctl = 'journalctl',
 }: JournalQuery): AsyncGenerator<JournalEntry> {
-  requireManageable(unit)
+  requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true
   if (stopped()) return
   const child = spawn(
@@ -61,9 +61,9 @@ export async function* readJournal({
   })
   const kill = (): void => void child.kill('SIGTERM')
   signal?.addEventListener('abort', kill, { once: true })
-  let complaint = ''
+  let stderr = ''
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    complaint = (complaint + text).slice(0, complaintLengthMax)
+    stderr = (stderr + text).slice(0, stderrLengthMax)
   })
   try {
     for await (const line of createInterface({ input: child.stdout, crlfDelay: Number.POSITIVE_INFINITY })) {
@@ -74,7 +74,7 @@ export async function* readJournal({
     const { code, cause } = await ended
     if (code === 0 || stopped()) return
     const missing = cause instanceof Error && 'code' in cause && cause.code === 'ENOENT'
-    const why = missing ? 'is not installed' : complaint.trim() === '' ? `ended with ${code}` : complaint.trim()
+    const why = missing ? 'is not installed' : stderr.trim() === '' ? `ended with ${code}` : stderr.trim()
     throw new SystemdError('systemd/journal', `journal of ${unit}: ${journalctl} ${why}`, {
       hint: missing
         ? 'the journal can be read on machines with systemd only'

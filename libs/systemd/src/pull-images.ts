@@ -4,18 +4,18 @@
  */
 import type { Logger } from '@cluster/prelude'
 import { containerRuns, readOptions } from '@cluster/unit-file'
-import { isPlainImage } from '@cluster/unit-manager'
-import { type RunToEnd, runAsUnit } from './run-as-unit.ts'
+import { canPrePull } from '@cluster/unit-manager'
+import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
 /** A function that takes the text of a unit and returns at once. Images are fetched one after the other. */
-export function createImagePuller(log: Logger, run: RunToEnd = runAsUnit): (text: string) => void {
+export function createImagePuller(log: Logger, run: RunCommand = runAsTransientUnit): (text: string) => void {
   const wanted = new Set<string>()
   let last: Promise<void> = Promise.resolve()
   return (text) => {
     const options = readOptions(text)
     for (const { section, name, value } of options.ok ? options.value : []) {
       if (section !== 'Service' || !name.startsWith('ExecStart')) continue
-      for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(isPlainImage)) {
+      for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
         const key = `${client} ${image}`
         // What systemd fills in is not known here.
         if (wanted.has(key) || /[%$]/.test(key)) continue

@@ -5,12 +5,12 @@
 import { execFile } from 'node:child_process'
 
 /** What the program said if it failed. */
-export type RunToEnd = (argv: readonly string[]) => Promise<string | undefined>
+export type RunCommand = (argv: readonly string[]) => Promise<string | undefined>
 
 /** An image may have gigabytes. */
-const longestMs = 3_600_000
+const timeoutMs = 3_600_000
 
-export const runAsUnit: RunToEnd = (argv) =>
+export const runAsTransientUnit: RunCommand = (argv) =>
   new Promise((resolve) => {
     // systemd would read $ as one of its own variables.
     const words = [
@@ -21,7 +21,7 @@ export const runAsUnit: RunToEnd = (argv) =>
       '--',
       ...argv.map((word) => word.replaceAll('$', '$$$$')),
     ]
-    execFile('systemd-run', words, { timeout: longestMs, maxBuffer: 64 * 1024 * 1024 }, (error, _stdout, stderr) =>
+    execFile('systemd-run', words, { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024 }, (error, _stdout, stderr) =>
       resolve(error === null ? undefined : stderr || error.message),
     )
   })

@@ -5,7 +5,7 @@ import { type ChangeHub, hasEnded, SystemdError } from '@cluster/unit-manager'
 import type { UnitWatch } from './unit-watch.ts'
 
 export type StopOptions = {
-  readonly askForStop: () => Promise<void>
+  readonly requestStop: () => Promise<void>
   readonly watch: Pick<UnitWatch, 'settled' | 'runtimeOf'>
   readonly hub: ChangeHub
   readonly timeoutMs: number
@@ -16,7 +16,7 @@ export type StopOptions = {
 
 /** @throws SystemdError `systemd/refused` when systemd could not stop it, `systemd/timeout` */
 export async function stopAndWait(name: string, options: StopOptions): Promise<void> {
-  const { askForStop, watch, hub, timeoutMs, clock, requireConnection } = options
+  const { requestStop, watch, hub, timeoutMs, clock, requireConnection } = options
   const late = new AbortController()
   const changes = hub.listen(late.signal)[Symbol.asyncIterator]()
   const done = new AbortController()
@@ -25,7 +25,7 @@ export async function stopAndWait(name: string, options: StopOptions): Promise<v
     () => late.abort(),
   )
   try {
-    await askForStop()
+    await requestStop()
     for (;;) {
       await watch.settled()
       const seen = watch.runtimeOf(name)

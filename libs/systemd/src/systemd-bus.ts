@@ -11,7 +11,7 @@ export const managerInterface = 'org.freedesktop.systemd1.Manager'
 export const unitInterface = 'org.freedesktop.systemd1.Unit'
 export const propertiesInterface = 'org.freedesktop.DBus.Properties'
 
-export type ManagerCall = Pick<BusCall, 'what' | 'member' | 'signature' | 'body' | 'timeoutMs' | 'fineErrors'>
+export type ManagerCall = Pick<BusCall, 'what' | 'member' | 'signature' | 'body' | 'timeoutMs' | 'ignoredErrors'>
 
 /** systemd's load state, and the two states that tell whether a unit is up. */
 export type ListedUnit = {
@@ -22,7 +22,7 @@ export type ListedUnit = {
 }
 
 /** Answers for something that is gone, or that this version of systemd does not have. */
-const nothingThere: readonly string[] = [
+const notFoundErrors: readonly string[] = [
   noSuchUnit,
   'org.freedesktop.DBus.Error.UnknownObject',
   'org.freedesktop.DBus.Error.UnknownProperty',
@@ -46,16 +46,16 @@ export async function readProperty(
     member: 'Get',
     signature: 'ss',
     body: [from, key],
-    fineErrors: nothingThere,
+    ignoredErrors: notFoundErrors,
   })
-  return contentOf(body?.[0])
+  return variantValue(body?.[0])
 }
 
 /**
  * Keeps a unit in systemd's memory for as long as this connection lives: it is read once, its changes are told, and what
  * became of its last run is not forgotten.
  */
-export const referUnit = (connection: BusConnection, name: string): Promise<unknown> =>
+export const refUnit = (connection: BusConnection, name: string): Promise<unknown> =>
   connection.call({
     what: `reference to ${name}`,
     destination: systemdName,
@@ -64,14 +64,14 @@ export const referUnit = (connection: BusConnection, name: string): Promise<unkn
     member: 'Ref',
   })
 
-export const releaseUnit = (connection: BusConnection, name: string): Promise<unknown> =>
+export const unrefUnit = (connection: BusConnection, name: string): Promise<unknown> =>
   connection.call({
     what: `end of the reference to ${name}`,
     destination: systemdName,
     path: unitObjectPath(name),
     interface: unitInterface,
     member: 'Unref',
-    fineErrors: [...nothingThere, 'org.freedesktop.systemd1.NotReferenced'],
+    ignoredErrors: [...notFoundErrors, 'org.freedesktop.systemd1.NotReferenced'],
   })
 
 /** The states of units. One that nobody refers to is read from its file for that. */
@@ -93,7 +93,13 @@ export async function listUnits(connection: BusConnection, names: readonly strin
 /** Whether systemd runs something under a name for which it has no file: a mount that somebody made by hand. */
 export async function isUpWithoutFile(connection: BusConnection, name: string): Promise<boolean> {
   // only finds what is in memory already
-  const call = { what: `search for ${name}`, member: 'GetUnit', signature: 's', body: [name], fineErrors: [noSuchUnit] }
+  const call = {
+    what: `search for ${name}`,
+    member: 'GetUnit',
+    signature: 's',
+    body: [name],
+    ignoredErrors: [noSuchUnit],
+  }
   const [path]: readonly unknown[] = (await callManager(connection, call)) ?? []
   if (typeof path !== 'string') return false
   const [loadState, activeState, fragment] = await Promise.all(
@@ -105,5 +111,5 @@ export async function isUpWithoutFile(connection: BusConnection, name: string): 
 }
 
 /** What a variant holds. */
-export const contentOf = (variant: unknown): unknown =>
+export const variantValue = (variant: unknown): unknown =>
   typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined

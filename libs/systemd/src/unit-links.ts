@@ -2,7 +2,7 @@
 import { SystemdError } from '@cluster/unit-manager'
 import { noSuchUnit } from './bus-errors.ts'
 import { installSection } from './install-section.ts'
-import type { SystemdLink } from './systemd-link.ts'
+import type { SystemdClient } from './systemd-client.ts'
 
 export type UnitLinks = {
   /** Links the file, and the unit into what the [Install] section of its text names. */
@@ -11,12 +11,12 @@ export type UnitLinks = {
   readonly disable: (name: string) => Promise<unknown>
 }
 
-export function createUnitLinks({ ask }: Pick<SystemdLink, 'ask'>): UnitLinks {
+export function createUnitLinks({ call }: Pick<SystemdClient, 'call'>): UnitLinks {
   async function enable(name: string, path: string, text: string): Promise<void> {
     const files = { signature: 'asbb', body: [[path], true, true] }
-    await ask({ what: `linking ${name}`, member: 'LinkUnitFiles', ...files })
+    await call({ what: `linking ${name}`, member: 'LinkUnitFiles', ...files })
     if (installSection(text) === '') return
-    const enabled = await ask({ what: `enabling ${name}`, member: 'EnableUnitFiles', ...files })
+    const enabled = await call({ what: `enabling ${name}`, member: 'EnableUnitFiles', ...files })
     if (enabled?.[0] !== false) return
     throw new SystemdError('systemd/refused', `enabling ${name}: the unit carries no install information`, {
       hint: 'its [Install] section needs WantedBy=, RequiredBy=, Also= or Alias=, or must go',
@@ -24,12 +24,12 @@ export function createUnitLinks({ ask }: Pick<SystemdLink, 'ask'>): UnitLinks {
   }
 
   const disable = (name: string): Promise<unknown> =>
-    ask({
+    call({
       what: `disabling ${name}`,
       member: 'DisableUnitFiles',
       signature: 'asb',
       body: [[name], true],
-      fineErrors: [noSuchUnit],
+      ignoredErrors: [noSuchUnit],
     })
 
   return { enable, disable }

@@ -13,36 +13,36 @@ import {
   nameTaken,
   serviceAlreadyActive,
   triggerNotLoaded,
-  typeOf,
+  unitTypeOf,
 } from '@cluster/unit-manager'
 import type { BusConnection, BusSignal } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
 import {
-  contentOf,
   type ListedUnit,
   listUnits,
   managerInterface,
   propertiesInterface,
   readProperty,
-  referUnit,
-  releaseUnit,
+  refUnit,
   unitInterface,
+  unrefUnit,
+  variantValue,
 } from './systemd-bus.ts'
 import {
   commandKeys,
   failedCommandOf,
+  hasMainProcessFailed,
   interfaceOfType,
-  isMainToBlame,
   isPulling,
-  keptValue,
+  normalizeProperty,
   numberOf,
   type Properties,
-  runOf,
+  runtimeOfProperties,
   serviceProperties,
   textOf,
   unitProperties,
-  unmetOf,
-} from './unit-picture.ts'
+  unmetConditionOf,
+} from './unit-properties.ts'
 
 /** All that is said of a unit but the hash of its file. */
 export type WatchedRuntime = Omit<UnitRuntime, 'hash'>
@@ -57,7 +57,7 @@ export type UnitWatch = {
   readonly settled: () => Promise<void>
   readonly runtimeOf: (name: string) => WatchedRuntime | undefined
   /** The file of the machine's own unit of that name, when a stop would reach that one and not ours. */
-  readonly strangerAt: (name: string) => string | undefined
+  readonly conflictingFileOf: (name: string) => string | undefined
   /** systemd has taken a job of ours. */
   readonly queued: (name: string, kind: JobKind, path: unknown) => void
   readonly onSignal: (signal: BusSignal) => void
@@ -76,7 +76,7 @@ export type UnitWatchOptions = {
 
 type Job = UnitJob & { readonly path: string; readonly why?: string | undefined }
 
-type Watched = {
+type WatchedUnit = {
   readonly name: string
   /** The connection that keeps the unit in systemd's memory; another one must refer to it anew. */
   heldBy: BusConnection | undefined
@@ -84,9 +84,9 @@ type Watched = {
   loadError: string | undefined
   properties: Record<string, unknown>
   /** News of the unit's type: those of the unit itself follow, and both together are one change. */
-  half: Record<string, unknown>
+  pendingChanges: Record<string, unknown>
   /** How often there were news. */
-  heard: number
+  signalCount: number
   /** The machine's own file of that name. */
   takenBy: string | undefined
   run: {
@@ -103,15 +103,15 @@ type Watched = {
   /** systemd would not hold it. */
   isRefused: boolean
   isPulling: boolean
-  shown: WatchedRuntime
+  published: WatchedRuntime
 }
 
 /** What systemd said of a unit, and how much was known when it was asked: what came later is newer. */
-type Look = ListedUnit & Pick<Watched, 'heard' | 'job'>
+type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
-const atRest: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
 
-const kept: ReadonlySet<string> = new Set([
+const trackedProperties: ReadonlySet<string> = new Set([
   'ActiveState',
   'SubState',
   'Result',
@@ -123,16 +123,16 @@ const kept: ReadonlySet<string> = new Set([
 const earlyEndsMax = 256
 
 export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onFailure }: UnitWatchOptions): UnitWatch {
-  const units = new Map<string, Watched>()
-  const busy = new Map<Watched, Promise<void>>()
+  const units = new Map<string, WatchedUnit>()
+  const busy = new Map<WatchedUnit, Promise<void>>()
   const earlyEnds = new Map<string, string>()
 
   const property = (path: string, from: string, key: string): Promise<unknown> =>
     readProperty(connection(), { what: `${key} of ${unitOfObjectPath(path) ?? path}`, path, from, key })
-  const ofUnit = (unit: Watched, key: string): Promise<unknown> =>
+  const ofUnit = (unit: WatchedUnit, key: string): Promise<unknown> =>
     property(unitObjectPath(unit.name), unitInterface, key)
-  const ofType = (unit: Watched, key: string): Promise<unknown> =>
-    property(unitObjectPath(unit.name), interfaceOfType.get(typeOf(unit.name)) ?? unitInterface, key)
+  const ofType = (unit: WatchedUnit, key: string): Promise<unknown> =>
+    property(unitObjectPath(unit.name), interfaceOfType.get(unitTypeOf(unit.name)) ?? unitInterface, key)
 
   // what systemd tells by itself
 
@@ -146,19 +146,19 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     }
   }
 
-  function onProperties(unit: Watched, [about, changes]: readonly unknown[]): void {
-    const news = Object.entries(changes ?? {}).filter(([key]) => kept.has(key))
-    for (const [key, value] of news) unit.half[key] = keptValue(key, contentOf(value))
+  function onProperties(unit: WatchedUnit, [about, changes]: readonly unknown[]): void {
+    const changed = Object.entries(changes ?? {}).filter(([key]) => trackedProperties.has(key))
+    for (const [key, value] of changed) unit.pendingChanges[key] = normalizeProperty(key, variantValue(value))
     if (about !== unitInterface) return
-    const isNew = Object.entries(unit.half).some(([key, value]) => unit.properties[key] !== value)
-    assign(unit, unit.half)
-    unit.half = {}
-    unit.heard += 1
+    const isNew = Object.entries(unit.pendingChanges).some(([key, value]) => unit.properties[key] !== value)
+    assign(unit, unit.pendingChanges)
+    unit.pendingChanges = {}
+    unit.signalCount += 1
     if (isNew) settle(unit)
   }
 
-  function assign(unit: Watched, news: Properties): void {
-    Object.assign(unit.properties, news)
+  function assign(unit: WatchedUnit, changed: Properties): void {
+    Object.assign(unit.properties, changed)
     const invocationId = textOf(unit.properties['InvocationID'])
     if (invocationId === undefined || invocationId === unit.run.invocationId) return
     unit.run = { invocationId, from: unit.takenBy, failedCommand: undefined }
@@ -189,7 +189,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** Works in what was heard, one step at a time; what comes meanwhile is the next step. */
-  function settle(unit: Watched): void {
+  function settle(unit: WatchedUnit): void {
     unit.isDirty = true
     if (busy.has(unit)) return
     const work = async (): Promise<void> => {
@@ -197,7 +197,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
         while (unit.isDirty && units.get(unit.name) === unit) {
           unit.isDirty = false
           await complete(unit)
-          show(unit)
+          publish(unit)
         }
       } catch (error) {
         // asked again by the next look
@@ -211,7 +211,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** Asks for what the news do not say themselves. The unit is in systemd's memory. */
-  async function complete(unit: Watched): Promise<void> {
+  async function complete(unit: WatchedUnit): Promise<void> {
     const { properties } = unit
     const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
     if (unit.unmet.asOf !== testedAsOf) unit.unmet = { condition: await unmetCondition(unit), asOf: testedAsOf }
@@ -225,27 +225,28 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     if (unit.job === job) unit.job = { ...job, ...end }
   }
 
-  async function unmetCondition(unit: Watched): Promise<string | undefined> {
+  async function unmetCondition(unit: WatchedUnit): Promise<string | undefined> {
     const { properties } = unit
     const [testedAt, assertedAt] = [
       numberOf(properties['ConditionTimestampMonotonic']),
       numberOf(properties['AssertTimestampMonotonic']),
     ]
-    if (testedAt > 0 && properties['ConditionResult'] === false) return unmetOf(await ofUnit(unit, 'Conditions'))
+    if (testedAt > 0 && properties['ConditionResult'] === false)
+      return unmetConditionOf(await ofUnit(unit, 'Conditions'))
     // conditions come first; what was asserted before them was another start
     if (assertedAt > 0 && assertedAt >= testedAt && properties['AssertResult'] === false) {
-      return unmetOf(await ofUnit(unit, 'Asserts'))
+      return unmetConditionOf(await ofUnit(unit, 'Asserts'))
     }
     return undefined
   }
 
   /** The command that failed, where it is not simply the main process. */
-  async function failedCommand(unit: Watched): Promise<UnitExit | undefined> {
+  async function failedCommand(unit: WatchedUnit): Promise<UnitExit | undefined> {
     const { properties, run } = unit
     const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(textOf(properties['Result']) ?? '')
-    if (typeOf(unit.name) !== 'service' || !hasFailed) return undefined
+    if (unitTypeOf(unit.name) !== 'service' || !hasFailed) return undefined
     if (run.failedCommand !== undefined) return run.failedCommand
-    if (isMainToBlame(properties)) {
+    if (hasMainProcessFailed(properties)) {
       const exit = failedCommandOf('ExecStart', await ofType(unit, 'ExecStart'))
       return exit?.command?.index === 0 ? undefined : exit
     }
@@ -257,7 +258,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** What a start came to, with systemd's reason where the unit itself does not show it. */
-  async function endOfStart(unit: Watched, result: string): Promise<{ result: string; why?: string | undefined }> {
+  async function endOfStart(unit: WatchedUnit, result: string): Promise<{ result: string; why?: string | undefined }> {
     const activity = activityOf(textOf(unit.properties['ActiveState']) ?? '')
     if (activity !== 'ended') return { result }
     if (result === 'done' && unit.unmet.condition !== undefined) return { result: 'skipped' }
@@ -266,7 +267,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     return { result }
   }
 
-  async function whyDependency(unit: Watched): Promise<string | undefined> {
+  async function whyDependency(unit: WatchedUnit): Promise<string | undefined> {
     const keys = ['Requires', 'BindsTo', 'Requisite']
     const names = (await Promise.all(keys.map((key) => ofUnit(unit, key)))).flat()
     const others = await listUnits(
@@ -280,21 +281,21 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     return blamed === undefined ? undefined : dependencyFailed(blamed.name)
   }
 
-  async function whyTrigger(unit: Watched): Promise<string | undefined> {
+  async function whyTrigger(unit: WatchedUnit): Promise<string | undefined> {
     const triggers = await ofUnit(unit, 'Triggers')
     const [name]: readonly unknown[] = Array.isArray(triggers) ? triggers : []
     if (typeof name !== 'string') return undefined
     const [other] = await listUnits(connection(), [name])
     if (other?.loadState !== 'loaded') return triggerNotLoaded(name)
     // it may have ended in the meantime
-    return typeOf(unit.name) === 'socket' ? serviceAlreadyActive(name) : undefined
+    return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActive(name) : undefined
   }
 
   // what is read of a unit as a whole
 
   /** One after the other, so that nothing is referred to twice. */
   let reading: Promise<unknown> = Promise.resolve()
-  function inTurn(work: () => Promise<void>): Promise<void> {
+  function serialized(work: () => Promise<void>): Promise<void> {
     const turn = reading.then(work)
     reading = turn.catch(() => undefined)
     return turn
@@ -303,7 +304,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   async function add(names: readonly string[]): Promise<void> {
     const bus = connection()
     if (names.every((name) => units.get(name)?.heldBy === bus)) return
-    await inTurn(async () => {
+    await serialized(async () => {
       const fresh = names.map(watched).filter(({ heldBy }) => heldBy !== bus)
       const held = await Promise.all(fresh.map((unit) => hold(unit, bus)))
       await readAll(
@@ -314,9 +315,9 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** @param readOne reads of a unit what is needed, after its states */
-  async function readAll(some: readonly Watched[], readOne: typeof read): Promise<void> {
+  async function readAll(some: readonly WatchedUnit[], readOne: typeof read): Promise<void> {
     const bus = connection()
-    const before = some.map((unit) => ({ unit, heard: unit.heard, job: unit.job }))
+    const before = some.map((unit) => ({ unit, signalCount: unit.signalCount, job: unit.job }))
     const rows = await listUnits(
       bus,
       some.map(({ name }) => name),
@@ -331,17 +332,17 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     )
   }
 
-  function watched(name: string): Watched {
+  function watched(name: string): WatchedUnit {
     const known = units.get(name)
     if (known !== undefined) return known
-    const unit: Watched = {
+    const unit: WatchedUnit = {
       name,
       heldBy: undefined,
       loadState: 'loaded',
       loadError: undefined,
       properties: {},
-      half: {},
-      heard: 0,
+      pendingChanges: {},
+      signalCount: 0,
       takenBy: undefined,
       run: { invocationId: undefined, from: undefined, failedCommand: undefined },
       unmet: { condition: undefined, asOf: '' },
@@ -350,16 +351,16 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
       isDirty: false,
       isRefused: false,
       isPulling: false,
-      shown: atRest,
+      published: inactiveRuntime,
     }
     units.set(name, unit)
     return unit
   }
 
   /** False for a unit that systemd will not even look at. */
-  async function hold(unit: Watched, bus: BusConnection): Promise<boolean> {
+  async function hold(unit: WatchedUnit, bus: BusConnection): Promise<boolean> {
     try {
-      await referUnit(bus, unit.name)
+      await refUnit(bus, unit.name)
       unit.isRefused = false
       return true
     } catch (error) {
@@ -368,20 +369,20 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
       unit.loadError = error.message
       unit.heldBy = bus
       unit.isRefused = true
-      show(unit)
+      publish(unit)
       return false
     }
   }
 
   /** What a signal would have told, too: of a unit that is new to us, or to this connection. */
-  async function read(unit: Watched, listed: Look): Promise<void> {
+  async function read(unit: WatchedUnit, listed: ListedState): Promise<void> {
     const isFirst = unit.run.invocationId === undefined
     const [id, job] = await Promise.all([ofUnit(unit, 'InvocationID'), ofUnit(unit, 'Job'), readFile(unit, listed)])
     // a run that systemd forgot while we were away is still what we know of it
-    const hasForgotten = keptValue('InvocationID', id) === undefined && unit.run.invocationId !== undefined
+    const hasForgotten = normalizeProperty('InvocationID', id) === undefined && unit.run.invocationId !== undefined
     const properties = hasForgotten ? { MainPID: 0 } : await readRun(unit)
     // what was heard meanwhile is newer
-    if (unit.heard === listed.heard) {
+    if (unit.signalCount === listed.signalCount) {
       assign(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
     }
     if (isFirst && !hasEnded(listed.activeState) && unit.run.from === undefined) {
@@ -392,31 +393,32 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** After a reload of systemd: the file, and the rest where a change was not told. */
-  async function readChanged(unit: Watched, listed: Look): Promise<void> {
+  async function readChanged(unit: WatchedUnit, listed: ListedState): Promise<void> {
     const { properties } = unit
     const id = await ofUnit(unit, 'InvocationID')
     const isSame =
-      unit.heard !== listed.heard ||
+      unit.signalCount !== listed.signalCount ||
       (properties['ActiveState'] === listed.activeState &&
         properties['SubState'] === listed.subState &&
-        (textOf(keptValue('InvocationID', id)) ?? unit.run.invocationId) === unit.run.invocationId)
+        (textOf(normalizeProperty('InvocationID', id)) ?? unit.run.invocationId) === unit.run.invocationId)
     await (isSame ? readFile(unit, listed) : read(unit, listed))
   }
 
-  async function readRun(unit: Watched): Promise<Record<string, unknown>> {
-    const hasResult = interfaceOfType.has(typeOf(unit.name))
-    const ofItsType = typeOf(unit.name) === 'service' ? ['Result', ...serviceProperties] : hasResult ? ['Result'] : []
+  async function readRun(unit: WatchedUnit): Promise<Record<string, unknown>> {
+    const hasResult = interfaceOfType.has(unitTypeOf(unit.name))
+    const ofItsType =
+      unitTypeOf(unit.name) === 'service' ? ['Result', ...serviceProperties] : hasResult ? ['Result'] : []
     const values = await Promise.all([
       ...unitProperties.map((key) => ofUnit(unit, key)),
       ...ofItsType.map((key) => ofType(unit, key)),
     ])
     return Object.fromEntries(
-      [...unitProperties, ...ofItsType].map((key, index) => [key, keptValue(key, values[index])]),
+      [...unitProperties, ...ofItsType].map((key, index) => [key, normalizeProperty(key, values[index])]),
     )
   }
 
   /** Which file systemd has for the unit, and what it thinks of it. */
-  async function readFile(unit: Watched, { loadState }: ListedUnit): Promise<void> {
+  async function readFile(unit: WatchedUnit, { loadState }: ListedUnit): Promise<void> {
     const [fragment, loadError] = await Promise.all([
       ofUnit(unit, 'FragmentPath'),
       loadState === 'loaded' ? undefined : ofUnit(unit, 'LoadError'),
@@ -428,7 +430,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   /** A job may have been queued by an earlier life of this program, or have ended while we were away. */
-  async function findJob(unit: Watched, found: unknown): Promise<void> {
+  async function findJob(unit: WatchedUnit, found: unknown): Promise<void> {
     const [id, path]: readonly unknown[] = Array.isArray(found) ? found : []
     const isThere = numberOf(id) > 0 && typeof path === 'string'
     if (unit.job?.result === 'running' && (!isThere || path !== unit.job.path)) {
@@ -440,7 +442,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   }
 
   const reread = (): Promise<void> =>
-    inTurn(async () => {
+    serialized(async () => {
       const bus = connection()
       const known = [...units.values()].filter(({ heldBy }) => heldBy === bus)
       const refused = known.filter(({ isRefused }) => isRefused)
@@ -458,34 +460,34 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   async function remove(name: string): Promise<void> {
     const unit = units.get(name)
     units.delete(name)
-    if (unit?.heldBy !== undefined && unit.heldBy === connection()) await releaseUnit(unit.heldBy, name)
+    if (unit?.heldBy !== undefined && unit.heldBy === connection()) await unrefUnit(unit.heldBy, name)
   }
 
   // what we say
 
   /** The file of the machine whose process would be hit by a stop. */
-  const strangerOf = ({ run, takenBy, properties }: Watched): string | undefined =>
+  const conflictingFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
     hasEnded(textOf(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
 
-  function show(unit: Watched): void {
+  function publish(unit: WatchedUnit): void {
     const next = runtimeOf(unit)
-    if (isDeepStrictEqual(next, unit.shown) || units.get(unit.name) !== unit) return
-    unit.shown = next
+    if (isDeepStrictEqual(next, unit.published) || units.get(unit.name) !== unit) return
+    unit.published = next
     announce(unit.name)
   }
 
-  function runtimeOf(unit: Watched): WatchedRuntime {
+  function runtimeOf(unit: WatchedUnit): WatchedRuntime {
     const { name, loadState, loadError, takenBy, run, unmet, job } = unit
     const owner = takenBy ?? run.from
-    const isStranger = strangerOf(unit) !== undefined
+    const isHostUnit = conflictingFile(unit) !== undefined
     const problem = owner !== undefined ? nameTaken(name, owner).message : (loadError ?? job?.why)
     return {
-      ...(isStranger ? atRest : runOf(name, unit.properties, run.failedCommand)),
-      ...(unit.isPulling && !isStranger && { subState: 'pulling' }),
+      ...(isHostUnit ? inactiveRuntime : runtimeOfProperties(name, unit.properties, run.failedCommand)),
+      ...(unit.isPulling && !isHostUnit && { subState: 'pulling' }),
       loadState: owner === undefined ? loadState : 'error',
       ...(problem !== undefined && { problem }),
       ...(owner !== undefined && { takenBy: owner }),
-      ...(run.invocationId !== undefined && !isStranger && { invocationId: run.invocationId }),
+      ...(run.invocationId !== undefined && !isHostUnit && { invocationId: run.invocationId }),
       ...(job !== undefined && { job: { kind: job.kind, result: job.result } }),
       ...(unmet.condition !== undefined && { unmetCondition: unmet.condition }),
     }
@@ -499,10 +501,10 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
       await reading
       await Promise.all(busy.values())
     },
-    runtimeOf: (name) => units.get(name)?.shown,
-    strangerAt: (name) => {
+    runtimeOf: (name) => units.get(name)?.published,
+    conflictingFileOf: (name) => {
       const unit = units.get(name)
-      return unit === undefined ? undefined : strangerOf(unit)
+      return unit === undefined ? undefined : conflictingFile(unit)
     },
     queued,
     onSignal,

@@ -8,7 +8,7 @@ import { type ContainerRun, containerRuns, type UnitOption } from '@cluster/unit
 export const pullsImage = (command: string): boolean => /\b(?:docker|podman|nerdctl) +(?:image +)?pull /.test(command)
 
 /** Whether `pull IMAGE` does just what this `run` would do. */
-export function isPlainImage({ image, options }: ContainerRun): boolean {
+export function canPrePull({ image, options }: ContainerRun): boolean {
   const decides =
     /^\$[^{]|^--(?:pull|platform|arch|os|variant|authfile|creds|cert-dir|tls-verify|decryption-key|rootfs)\b/
   // An option that is not known here may have no value: then the word behind it is the image.
@@ -18,15 +18,15 @@ export function isPlainImage({ image, options }: ContainerRun): boolean {
 }
 
 /** An image may have gigabytes. */
-const longestSeconds = 3600
+const pullTimeoutSeconds = 3600
 
 /** Lines for [Service]; none for a unit that pulls by itself, or whose command is not a plain `run`. */
-export function pullLines(options: readonly UnitOption[]): readonly string[] {
+export function prePullLines(options: readonly UnitOption[]): readonly string[] {
   const values = (key: RegExp): readonly string[] =>
     options.flatMap(({ section, name, value }) => (section === 'Service' && key.test(name) ? [value] : []))
   const [start = '', ...others] = values(/^ExecStart$/)
   const [run] = /^[\w/][\w./-]* +run\s/.test(start) ? containerRuns(start.replaceAll('\\\n', ' ')) : []
-  if (run === undefined || !start.startsWith(run.client) || others.length > 0 || !isPlainImage(run)) return []
+  if (run === undefined || !start.startsWith(run.client) || others.length > 0 || !canPrePull(run)) return []
   const canAskForTime = values(/^NotifyAccess$/).at(-1) === 'all'
   const limit = values(/^Timeout(?:Start)?Sec$/).at(-1)
   const isLimited = !canAskForTime && !['0', 'infinity', undefined].includes(limit)
@@ -35,7 +35,7 @@ export function pullLines(options: readonly UnitOption[]): readonly string[] {
   const script = [
     // A missing client is reported for the unit's own line.
     `command -v ${client} >/dev/null && ! ${client} image inspect "$1" >/dev/null 2>&1 || exit 0`,
-    ...(canAskForTime ? [`systemd-notify EXTEND_TIMEOUT_USEC=${longestSeconds * 1e6}`] : []),
+    ...(canAskForTime ? [`systemd-notify EXTEND_TIMEOUT_USEC=${pullTimeoutSeconds * 1e6}`] : []),
     // The network, or its names, may be late.
     `for pause in 0 1 2 4; do sleep $pause; said=$(${client} pull -q "$1" 2>&1) && exit`,
     'case $said in *"dial tcp"*) ;; *) break; esac; done',
@@ -43,7 +43,7 @@ export function pullLines(options: readonly UnitOption[]): readonly string[] {
   ].join('; ')
   const hasTime = canAskForTime || limit !== undefined || values(/^Type$/).at(-1) === 'oneshot'
   return [
-    ...(hasTime ? [] : [`TimeoutStartSec=${longestSeconds}`]),
+    ...(hasTime ? [] : [`TimeoutStartSec=${pullTimeoutSeconds}`]),
     `ExecStartPre=/bin/sh -c '${script.replaceAll('$', '$$$$')}' sh ${image}`,
   ]
 }

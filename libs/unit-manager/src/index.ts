@@ -13,24 +13,32 @@ export { SystemdError, type SystemdErrorCode } from './errors.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
 export { type Activity, activityOf, hasEnded, isUp } from './states.ts'
-export type { JobKind, LoadableUnit, Permit, UnitExit, UnitJob, UnitManager, UnitRuntime } from './unit-manager.ts'
+export type {
+  FencingDeadline,
+  JobKind,
+  LoadableUnit,
+  UnitExit,
+  UnitJob,
+  UnitManager,
+  UnitRuntime,
+} from './unit-manager.ts'
 
 // For packages that implement the port.
 
 export { type ChangeHub, createChangeHub } from './change-hub.ts'
 export {
-  endForGoodScript,
-  guardHeading,
-  returningContainers,
-  withContainerGuard,
-  withoutGuards,
-} from './container-guard.ts'
-export { withEngineWords } from './diagnose/engine-words.ts'
-export { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './diagnose/problem-words.ts'
+  autoRestartDirectory,
+  localAdditionMarker,
+  stopPermanentlyScript,
+  withContainerCleanup,
+  withoutLocalAdditions,
+} from './container-cleanup.ts'
+export { withContainerError } from './diagnose/container-errors.ts'
+export { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './diagnose/job-problem.ts'
 export { nameTaken } from './errors.ts'
-export { isPlainImage, pullsImage } from './image-pull.ts'
-export { lastLinesOf } from './last-lines.ts'
-export { requireManageable, typeOf } from './manageable-name.ts'
+export { canPrePull, pullsImage } from './image-pull.ts'
+export { logTailOf } from './log-tail.ts'
+export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export {
   describeCondition,
   type OutputTarget,
@@ -41,9 +49,9 @@ export {
   type TimerTrigger,
   type UnitDefinition,
 } from './rules/definition.ts'
-export { asksToEnd, spawnFailures } from './rules/exit-status.ts'
+export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
+export { createFencer } from './rules/fencer.ts'
 export { createJobQueue, type StateChange } from './rules/job-queue.ts'
-export { createPermitKeeper } from './rules/permit-keeper.ts'
 export { type ExecKey, type ExitSet, execKeys, restartPolicies, type ServiceRules } from './rules/service-rules.ts'
 export { noRelations, type UnitGraph } from './rules/transaction.ts'
 export { openUnitDirectory } from './unit-directory.ts'

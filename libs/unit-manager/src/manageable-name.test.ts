@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { nameProblem, requireManageable, typeOf } from './manageable-name.ts'
+import { nameProblem, requireManageableName, unitTypeOf } from './manageable-name.ts'
 
 it.each([
   'a.service',
@@ -36,12 +36,12 @@ it.each([
   `${'a'.repeat(248)}.service`,
 ])('%j cannot', (name) => {
   expect(nameProblem(name)).toEqual(expect.any(String))
-  expect(() => requireManageable(name)).toThrow(expect.objectContaining({ code: 'systemd/invalid-name' }))
+  expect(() => requireManageableName(name)).toThrow(expect.objectContaining({ code: 'systemd/invalid-name' }))
 })
 
 it('the type is what stands behind the last dot', () => {
-  expect(typeOf('a.b.service')).toBe('service')
-  expect(typeOf('a')).toBe('')
+  expect(unitTypeOf('a.b.service')).toBe('service')
+  expect(unitTypeOf('a')).toBe('')
 })
 
 it('no name that can be managed leaves its folder', () =>

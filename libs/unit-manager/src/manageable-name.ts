@@ -24,7 +24,7 @@ export const manageableTypes: ReadonlySet<string> = new Set([
 export const nameLengthMax = 255
 
 /** The unit type behind the last dot of a name: `service` of `a.b.service`; `''` without a dot. */
-export const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1 || name.length)
+export const unitTypeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1 || name.length)
 
 /**
  * Why a name cannot be managed, or undefined when it can: wrong characters, too long, no or another type,
@@ -33,7 +33,7 @@ export const typeOf = (name: string): string => name.slice(name.lastIndexOf('.')
 export function nameProblem(name: string): string | undefined {
   if (name.length > nameLengthMax) return `is longer than ${nameLengthMax} characters`
   if (!/^[\w:.\\@-]+$/.test(name)) return 'has characters that systemd does not allow in unit names'
-  const type = typeOf(name)
+  const type = unitTypeOf(name)
   if (!manageableTypes.has(type)) return `is of no type that can be run here (${[...manageableTypes].join(', ')})`
   const stem = name.slice(0, -type.length - 1)
   if (stem === '') return 'has nothing before its type'
@@ -47,7 +47,7 @@ export function nameProblem(name: string): string | undefined {
  *
  * @throws SystemdError `systemd/invalid-name`
  */
-export function requireManageable(name: string): void {
+export function requireManageableName(name: string): void {
   const problem = nameProblem(name)
   if (problem === undefined) return
   throw new SystemdError('systemd/invalid-name', `unit name ${JSON.stringify(name.slice(0, 300))} ${problem}`, {

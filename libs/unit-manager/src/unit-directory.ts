@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { ensureDirectory, isTemporaryName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
 import { type AtMostOne, hashStored, readAtMostOne, readOptions } from '@cluster/unit-file'
-import { withContainerGuard, withoutGuards } from './container-guard.ts'
+import { withContainerCleanup, withoutLocalAdditions } from './container-cleanup.ts'
 import { SystemdError } from './errors.ts'
-import { nameProblem, requireManageable } from './manageable-name.ts'
+import { nameProblem, requireManageableName } from './manageable-name.ts'
 
 /** A unit file of the folder; the hash is undefined when the file is there and cannot be read. */
 export type DirectoryUnit = {
@@ -46,7 +46,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   const known = new Map<string, { stamp: string; unit: DirectoryUnit | undefined }>()
 
   const pathOf = (name: string): string => {
-    requireManageable(name)
+    requireManageableName(name)
     return join(path, name)
   }
 
@@ -79,7 +79,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   }
 
   function readUnit(name: string, bytes: Uint8Array): DirectoryUnit | undefined {
-    const own = withoutGuards(bytes)
+    const own = withoutLocalAdditions(bytes)
     const options = readOptions(own)
     // of the file as it lies there: rules of reading may differ between the writer and us
     if (options.ok) return { name, hash: hashStored(own), atMostOne: readAtMostOne(name, options.value) }
@@ -103,7 +103,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   async function write(name: string, text: string): Promise<void> {
     const file = pathOf(name)
     await onDisk('write', file, () =>
-      writeFileAtomic(file, withContainerGuard(name, text), { mode: 0o644, fsync: true }),
+      writeFileAtomic(file, withContainerCleanup(name, text), { mode: 0o644, fsync: true }),
     )
   }
 
@@ -114,7 +114,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
       // what took its place since then is neither followed nor waited for
       const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
       try {
-        return Buffer.from(withoutGuards(await handle.readFile())).toString('utf8')
+        return Buffer.from(withoutLocalAdditions(await handle.readFile())).toString('utf8')
       } finally {
         await handle.close()
       }
@@ -142,7 +142,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
 
   await onDisk('make', path, async () => {
     if (ensureDirectory(path, 0o755)) await chmod(path, 0o755)
-    requireOwn(path)
+    requireSafePermissions(path)
     // what a crash in the middle of a write left behind
     for (const entry of await readdir(path, { withFileTypes: true })) {
       if (entry.isFile() && isTemporaryName(entry.name)) await rm(join(path, entry.name))
@@ -152,7 +152,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
 }
 
 /** Whoever can write there has programs run as this user. */
-function requireOwn(path: string): void {
+function requireSafePermissions(path: string): void {
   const { uid, mode } = statSync(path)
   if ((uid === process.getuid?.() || uid === 0) && (mode & 0o022) === 0) return
   throw new SystemdError('systemd/directory', `${path} can be written by others, or is not ours`, {

@@ -77,7 +77,7 @@ export type UnitRuntime = {
 }
 
 /** Until when a unit with `AtMostOne=true` may run, on the monotonic clock that the manager was given. */
-export type Permit = {
+export type FencingDeadline = {
   /** From then on it is stopped, and nobody can start it. */
   readonly stopAtMs: number
   /** What is left of it then is killed. */
@@ -146,7 +146,7 @@ export interface UnitManager extends AsyncDisposable {
    *
    * @throws SystemdError `systemd/directory`, `systemd/unavailable`
    */
-  permit(name: string, permit: Permit): Promise<void>
+  setFencingDeadline(name: string, deadline: FencingDeadline): Promise<void>
   /**
    * What the unit's own processes said last in one run, oldest first: at most 3 lines of 200 characters, without control
    * characters. Empty when they said nothing, or when nobody knows any more.

@@ -6,7 +6,7 @@ import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { ClusterError } from '@cluster/prelude'
-import { withContainerGuard, withoutGuards } from '@cluster/unit-manager'
+import { withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
 
 export type OwnFile = {
   readonly path: string
@@ -91,7 +91,7 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
 /** Without what fleetd adds on a machine. */
 const readUnitFile = async (path: string): Promise<OwnFile> => ({
   path,
-  text: Buffer.from(withoutGuards(await readFile(path))).toString('utf8'),
+  text: Buffer.from(withoutLocalAdditions(await readFile(path))).toString('utf8'),
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
 })
 
@@ -119,7 +119,7 @@ export async function takeOver({ name, files, ...before }: OwnUnit, text: string
   ensureDirectory(keptFolder, 0o700)
   for (const path of own) await copy(path, keptAs(path))
   try {
-    await writeFileAtomic(join(directory, name), withContainerGuard(name, text), { mode: 0o644 })
+    await writeFileAtomic(join(directory, name), withContainerCleanup(name, text), { mode: 0o644 })
     await symlink(join(directory, name), link)
     for (const path of own) await rm(path, { force: true })
     await systemctl('daemon-reload')

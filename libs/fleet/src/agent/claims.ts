@@ -24,7 +24,7 @@ export type Claims = {
 export type ClaimsOptions = {
   readonly here: Here
   readonly registry: ClaimWrites
-  readonly units: Pick<UnitManager, 'permit'>
+  readonly units: Pick<UnitManager, 'setFencingDeadline'>
   readonly observed: Pick<ObservedCluster, 'onChange'>
   /** How long a unit runs on after the last renewal. */
   readonly permitMs: number
@@ -80,7 +80,7 @@ export function createClaims(options: ClaimsOptions): Claims {
       kept.claim = claim
     }
     if (!kept.isLoaded) return
-    await units.permit(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
+    await units.setFencingDeadline(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
     noteEnd(unit, kept)
     if (kept.stopAtMs === undefined) onChange()
     kept.stopAtMs = stopAtMs

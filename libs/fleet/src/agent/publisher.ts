@@ -4,7 +4,7 @@
  */
 import type { UnitReason } from '@cluster/fleet-api'
 import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import { diagnose, type UnitManager, type UnitRuntime, withEngineWords } from '@cluster/unit-manager'
+import { diagnose, type UnitManager, type UnitRuntime, withContainerError } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -166,7 +166,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
     if (invocationId === undefined || !hasLastWords) return { reason }
     const log = lastWords.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
-    return { reason: log.length === 0 ? reason : { ...withEngineWords(unit, text, reason, log), log } }
+    return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
   }
 
   /** Everything that is to be said of this machine's units now. */

@@ -15,7 +15,7 @@ import {
   parseEnvironmentFile,
 } from '@cluster/unit-file'
 import type { OutputTarget, ServiceDefinition } from '@cluster/unit-manager'
-import { spawnFailures } from '@cluster/unit-manager'
+import { spawnExitCodes } from '@cluster/unit-manager'
 import { type Account, findAccount } from './accounts.ts'
 import { readProcess } from './process-table.ts'
 import type { ProcessExit } from './service-machine.ts'
@@ -60,10 +60,10 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   const variables = mergeEnvironments(identity.environment, environment, request.ownEnvironment)
   const directory = workingDirectoryOf(service, identity.home)
   if (directory === undefined) {
-    return failed(spawnFailures.chdir, `working directory ${service.workingDirectory.path} cannot be entered`)
+    return failed(spawnExitCodes.chdir, `working directory ${service.workingDirectory.path} cannot be entered`)
   }
   const path = findExecutable(command.path, service.searchPath.length > 0 ? service.searchPath : undefined, variables)
-  if (path === undefined) return failed(spawnFailures.exec, `${command.path} is not there or cannot be executed`)
+  if (path === undefined) return failed(spawnExitCodes.exec, `${command.path} is not there or cannot be executed`)
   const [argv0 = command.path, ...args] = commandArguments(command, variables)
 
   const opened: number[] = []
@@ -93,7 +93,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
         problem = error.message
       })
       const { pid } = child
-      if (pid === undefined) return failed(spawnFailures.exec, `${path} ${problem}`)
+      if (pid === undefined) return failed(spawnExitCodes.exec, `${path} ${problem}`)
       return {
         kind: 'running',
         pid,
@@ -108,7 +108,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   } catch (error) {
     // Node throws some of what the kernel says of a program, such as arguments that are too long.
     const isProgram = error instanceof Error && 'syscall' in error && error.syscall === 'spawn'
-    const status = isProgram ? spawnFailures.exec : spawnFailures.output
+    const status = isProgram ? spawnExitCodes.exec : spawnExitCodes.output
     return failed(status, error instanceof Error ? error.message : String(error))
   } finally {
     for (const descriptor of new Set(opened)) closeSync(descriptor)
@@ -165,12 +165,12 @@ function readIdentity(
   const isPrivileged = flags.includes('privileged') || flags.includes('no-setuid') || flags.includes('ambient')
   const account = user === undefined ? undefined : findUser(user)
   if (user !== undefined && account === undefined) {
-    return { status: spawnFailures.user, problem: `there is no user ${user}` }
+    return { status: spawnExitCodes.user, problem: `there is no user ${user}` }
   }
   const groupAccount = group === undefined ? undefined : findAccount('group', group)
   const groupId = groupAccount?.id ?? (group !== undefined && /^\d+$/.test(group) ? Number(group) : undefined)
   if (group !== undefined && groupId === undefined) {
-    return { status: spawnFailures.group, problem: `there is no group ${group}` }
+    return { status: spawnExitCodes.group, problem: `there is no group ${group}` }
   }
   const home = account?.home ?? own.homedir
   const environment = account === undefined ? environmentOf([]) : environmentOfUser(account)

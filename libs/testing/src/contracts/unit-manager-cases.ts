@@ -123,10 +123,10 @@ export const contractCases: readonly ContractCase[] = [
         const refused = await untilDone(units, name, 'start')
         deepStrictEqual([refused.activeState, refused.hash], ['inactive', unit.hash])
         deepStrictEqual(refused.atMostOne, { graceMs: 600_000, wasInterrupted: true })
-        await units.permit(name, forMs(600_000))
+        await units.setFencingDeadline(name, forMs(600_000))
         await units.start(name)
         strictEqual((await until(units, name, 'running', isRunning)).atMostOne?.wasInterrupted, false)
-        await units.permit(name, forMs(100))
+        await units.setFencingDeadline(name, forMs(100))
         const ended = await until(units, name, 'ended', ({ activeState }) => hasEnded(activeState))
         strictEqual(ended.atMostOne?.wasInterrupted, true)
       }),

@@ -11,18 +11,18 @@ import type { LoadableUnit, UnitExit, UnitManager, UnitRuntime } from '@cluster/
 import {
   createChangeHub,
   createJobQueue,
-  createPermitKeeper,
+  createFencer,
   describeCondition,
   hasEnded,
-  lastLinesOf,
+  logTailOf,
   nameTaken,
   noRelations,
   readDefinition,
-  requireManageable,
+  requireManageableName,
   SystemdError,
   serviceAlreadyActive,
   triggerNotLoaded,
-  typeOf,
+  unitTypeOf,
   type UnitDefinition,
   type UnitGraph,
 } from '@cluster/unit-manager'
@@ -126,7 +126,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     },
   })
 
-  const permits = createPermitKeeper({
+  const permits = createFencer({
     clock,
     hasEnded: (name) => hasEnded(requireUnit(name).activeState),
     stop: (name) => jobs.ask(name, 'stop'),
@@ -166,7 +166,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     const start = startOf(name, definition)
     if (failing.delete(name)) return void end(name, unit, { kind: 'exited', status: 1 })
     if (start.failure !== undefined) return void end(name, unit, start.failure)
-    const mainPid = typeOf(name) === 'service' ? 1000 + invocations : undefined
+    const mainPid = unitTypeOf(name) === 'service' ? 1000 + invocations : undefined
     if (slowToStart.has(name)) change(name, unit, { activeState: 'activating', subState: 'start', mainPid })
     else settle(name, unit, definition, mainPid)
   }
@@ -187,14 +187,14 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     if (triggered === undefined || machineUnits.has(triggered)) return undefined
     const other = units.get(triggered)
     if (other?.read?.definition === undefined) return triggerNotLoaded(triggered)
-    return typeOf(name) === 'socket' && !hasEnded(other.activeState) ? serviceAlreadyActive(triggered) : undefined
+    return unitTypeOf(name) === 'socket' && !hasEnded(other.activeState) ? serviceAlreadyActive(triggered) : undefined
   }
 
   /** @param failure how its process ended, if that is why */
   function end(name: string, unit: FakeUnit, failure: UnitExit | undefined): void {
     const before = unit.activeState
     if (hasEnded(before)) change(name, unit, { activeState: 'activating', subState: 'start' })
-    const exit = failure ?? (typeOf(name) === 'service' ? { kind: 'exited', status: 0 } : undefined)
+    const exit = failure ?? (unitTypeOf(name) === 'service' ? { kind: 'exited', status: 0 } : undefined)
     const result = failure === undefined ? 'success' : failure.kind === 'killed' ? 'signal' : 'exit-code'
     const states = failure === undefined ? { activeState: 'inactive', subState: 'dead' } : hasFailed
     change(name, unit, { ...states, result, exit, mainPid: undefined })
@@ -209,7 +209,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
 
   function askedOf(name: string, verb: string): void {
     requireConnection()
-    requireManageable(name)
+    requireManageableName(name)
     calls.push(`${verb} ${name}`)
     if (refusing.has(name) && verb !== 'unload') {
       throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd refused: told to by the test`)
@@ -295,14 +295,14 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       const problem = nameTaken(name, takenBy).message
       return { loadState: 'error', activeState: 'inactive', subState: 'dead', hash: unit.file.hash, problem, takenBy }
     }
-    const problem = unit.read?.evaluation.loadError ?? jobs.whyOf(name)
-    const job = jobs.lastAsked(name)
+    const problem = unit.read?.evaluation.loadError ?? jobs.failureReasonOf(name)
+    const job = jobs.lastRequested(name)
     return {
       loadState: unit.read?.evaluation.loadState ?? 'loaded',
       activeState: unit.activeState,
       subState: unit.subState,
       hash: unit.file.hash,
-      ...(typesWithResult.has(typeOf(name)) && { result: unit.result }),
+      ...(typesWithResult.has(unitTypeOf(name)) && { result: unit.result }),
       problem,
       mainPid: unit.mainPid,
       invocationId: unit.invocationId,
@@ -366,14 +366,14 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
         askedOf(name, 'stop')
         stop(name)
       },
-      permit: async (name, permit) => {
+      setFencingDeadline: async (name, permit) => {
         requireOpen()
-        permits.permit(name, permit)
+        permits.setDeadline(name, permit)
       },
       lastLines: async (name, invocationId) => {
         requireOpen()
         const lines = units.get(name)?.invocationId === invocationId ? (said.get(name) ?? []) : []
-        return lastLinesOf(lines.map((message) => ({ message })))
+        return logTailOf(lines.map((message) => ({ message })))
       },
       changes: (signal) => hub.listen(signal, closed.signal),
       [Symbol.asyncDispose]: async () => closed.abort(),
@@ -476,7 +476,7 @@ const readFile = (name: string, { text, hash }: LoadableUnit): ReadFile => {
 
 /** The unit that a timer, path or socket is there for; none for a socket with a service for each connection. */
 function triggeredBy(name: string, { settings }: UnitEvaluation): string | undefined {
-  const type = typeOf(name)
+  const type = unitTypeOf(name)
   const setting = new Map([
     ['timer', 'Timer.Unit'],
     ['path', 'Path.Unit'],
@@ -506,7 +506,7 @@ function startOf(name: string, definition: UnitDefinition): Start {
       return { ...ended, failure: { kind: 'exited', status: 1 } }
     return rules.remainAfterExit ? { activeState: 'active', subState: 'exited', hasProcess: false } : ended
   }
-  return { activeState: 'active', subState: subStates.get(typeOf(name)) ?? 'active', hasProcess: false }
+  return { activeState: 'active', subState: subStates.get(unitTypeOf(name)) ?? 'active', hasProcess: false }
 }
 
 /** Of units without processes, when they are up. */

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { nameTaken, SystemdError } from '../errors.ts'
 import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
 import { diagnose, diagnoseError } from './diagnose.ts'
-import { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './problem-words.ts'
+import { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
 import type { UnitReason } from './unit-reason.ts'
 

@@ -6,10 +6,10 @@ import { constants } from 'node:os'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, parseBoolean, type UnitMessage } from '@cluster/unit-file'
 import { nameTaken } from '../errors.ts'
-import { typeOf } from '../manageable-name.ts'
+import { unitTypeOf } from '../manageable-name.ts'
 import { activityOf } from '../states.ts'
 import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
-import { readProblem } from './problem-words.ts'
+import { parseJobProblem } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
 import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
 import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
@@ -21,10 +21,10 @@ import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
  */
 export function diagnose(unitName: string, text: string, runtime: UnitRuntime): UnitReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
-  return fileReason(subject) ?? permitReason(runtime) ?? stateReason(subject)
+  return fileReason(subject) ?? fencingReason(runtime) ?? stateReason(subject)
 }
 
-function permitReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined {
+function fencingReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined {
   if (atMostOne?.wasInterrupted !== true || job?.result === 'running') return undefined
   const text = 'AtMostOne=true kept it from running: its machine had lost touch with the cluster'
   return reason('no-permit', text, undefined, 'see why fleetd or the store was away: journalctl -u fleetd')
@@ -37,7 +37,7 @@ function permitReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined {
  */
 export function diagnoseError(unitName: string, text: string, error: unknown): UnitReason {
   const lines = readUnitLines(unitName, text)
-  const message = sentenceOf(error)
+  const message = errorChainText(error)
   const hint = isClusterError(error) ? error.hint : undefined
   const code = isClusterError(error) ? error.code : undefined
   const known = codeKinds.get(code ?? '')
@@ -66,7 +66,7 @@ const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
 ])
 
 /** An error and its causes, without the hint. */
-function sentenceOf(error: unknown): string {
+function errorChainText(error: unknown): string {
   const hint = isClusterError(error) ? error.hint : undefined
   return describeError(error)
     .filter((line) => line !== hint)
@@ -97,9 +97,9 @@ function refusalReason(unit: Unit, message: string): UnitReason | undefined {
       `take out ${key}=, or ${isStop ? 'stop' : 'start'} the unit that it belongs to`,
     )
   }
-  const circle = /order(?:ing)? is cyclic(?:: (.*?)\.)?/.exec(message)
-  if (circle !== null) {
-    const units = circle[1] === undefined ? '' : `: ${circle[1]}`
+  const cycle = /order(?:ing)? is cyclic(?:: (.*?)\.)?/.exec(message)
+  if (cycle !== null) {
+    const units = cycle[1] === undefined ? '' : `: ${cycle[1]}`
     return reason('order-cycle', `units wait for each other${units}`, lines.find('After', 'Before'), 'drop one After=')
   }
   if (/carries no install information/.test(message)) {
@@ -177,9 +177,9 @@ function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
   const [remedy, ...keys] = remedies[message.kind] ?? []
   const named = keys.map((key) => lines.find(key)).find((found) => found !== undefined)
   // what is missing may be there, on a line that systemd could not read
-  const passedOver = message.line === undefined && named === undefined ? messages.findLast(hasLine) : undefined
-  const line = message.line === undefined && passedOver === undefined ? named : lineOf(passedOver ?? message, lines)
-  const words = [message, ...(passedOver ? [passedOver] : [])].map(wordsOf).join('; ')
+  const ignoredLine = message.line === undefined && named === undefined ? messages.findLast(hasLine) : undefined
+  const line = message.line === undefined && ignoredLine === undefined ? named : lineOf(ignoredLine ?? message, lines)
+  const words = [message, ...(ignoredLine ? [ignoredLine] : [])].map(plainMessageText).join('; ')
   const what = line === undefined ? 'the file' : 'that line'
   const hint = remedy?.(name, lines) ?? `mend ${what}, then load it again`
   return reason('bad-setting', `systemd refuses the unit file: ${words}`, line, hint)
@@ -188,7 +188,7 @@ function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
 const hasLine = ({ line }: UnitMessage): boolean => line !== undefined
 const lineOf = ({ line }: UnitMessage, lines: UnitLines): UnitLine | undefined =>
   line === undefined ? undefined : lines.at(line)
-const wordsOf = ({ text }: UnitMessage): string =>
+const plainMessageText = ({ text }: UnitMessage): string =>
   text
     .replace(/\.? Refusing\.$/, '')
     .replace(/, (?:refusing|ignoring)\b/, '')
@@ -218,14 +218,14 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
   'accepts-for-service': [() => 'take out Service=, or Accept=: one of both can name the service', 'Service'],
   'no-trigger': [
     (name) =>
-      typeOf(name) === 'timer'
+      unitTypeOf(name) === 'timer'
         ? 'say when it is due, in OnCalendar= or OnActiveSec='
         : 'say what it waits for, in PathExists= or PathChanged=',
   ],
   'other-path': [
     (name, lines) => {
       const path = escapePath((lines.find('Where') ?? lines.find('What'))?.value ?? '')
-      return path.ok ? `name the unit ${path.value}.${typeOf(name)}` : 'name the unit after the path in Where='
+      return path.ok ? `name the unit ${path.value}.${unitTypeOf(name)}` : 'name the unit after the path in Where='
     },
     'Where',
     'What',
@@ -243,7 +243,7 @@ function stateReason(subject: Subject): UnitReason | undefined {
   const { activeState, subState, job } = subject.runtime
   switch (activityOf(activeState)) {
     case 'running':
-      return job?.kind === 'stop' && job.result === 'failed' ? stillUp(subject) : undefined
+      return job?.kind === 'stop' && job.result === 'failed' ? stopFailedReason(subject) : undefined
     case 'starting': {
       const why = subState.startsWith('auto-restart') ? runReason(subject) : undefined
       return why && { ...why, text: `${why.text}; systemd starts it again` }
@@ -259,8 +259,8 @@ function stateReason(subject: Subject): UnitReason | undefined {
 
 const journalHint = (name: string): string => `see "journalctl -u ${name}" on the machine`
 
-function stillUp({ name, lines }: Subject): UnitReason {
-  if (typeOf(name) !== 'mount') return reason('busy', 'systemd could not stop it', undefined, journalHint(name))
+function stopFailedReason({ name, lines }: Subject): UnitReason {
+  if (unitTypeOf(name) !== 'mount') return reason('busy', 'systemd could not stop it', undefined, journalHint(name))
   const where = lines.find('Where')
   const path = where?.value ?? 'the directory'
   const hint = `end what uses it ("fuser -vm ${path}" tells), then stop the unit again`
@@ -283,7 +283,7 @@ function endReason(subject: Subject): UnitReason | undefined {
     const needed = lines.find('Requires', 'BindsTo', 'Requisite', 'PartOf')
     return reason('stopped', stoppedThere, needed, 'start it again')
   }
-  if (typeOf(name) !== 'service' || typeOfService(lines) === 'oneshot') return undefined
+  if (unitTypeOf(name) !== 'service' || typeOfService(lines) === 'oneshot') return undefined
   const { program, line } = commandOf(subject, exit)
   const hint = 'if it goes on in the background, tell it to stay in the foreground, or use Type=forking'
   return reason('ended', `${program} ended by itself, with success`, line, hint)
@@ -301,7 +301,7 @@ function conditionReason(lines: UnitLines, condition: string): UnitReason {
 }
 
 function jobReason({ name, lines, runtime }: Subject, result: string): UnitReason {
-  const problem = readProblem(runtime.problem ?? '')
+  const problem = parseJobProblem(runtime.problem ?? '')
   if (problem?.kind === 'trigger-not-loaded') {
     const hint = `fleetctl load ${problem.unit}; if ${name} has a MachineOf= of its own, add that unit to it`
     const line = lines.find('Unit', 'Service')
@@ -343,7 +343,7 @@ function runReason(subject: Subject): UnitReason | undefined {
     case 'signal':
     case 'core-dump': {
       const why = exit === undefined ? withoutExit(subject) : exitReason(subject, exit)
-      return wasGivenUp(subject) ? givenUp(why) : why
+      return hitStartLimit(subject) ? startLimitReason(why) : why
     }
     case 'timeout':
       return timeoutReason(subject)
@@ -372,12 +372,12 @@ function runReason(subject: Subject): UnitReason | undefined {
       return undefined
     default:
       return result.endsWith('limit-hit')
-        ? givenUp(exit === undefined ? reason('given-up', 'it was started', line) : exitReason(subject, exit))
+        ? startLimitReason(exit === undefined ? reason('given-up', 'it was started', line) : exitReason(subject, exit))
         : reason('refused', `it has failed: ${result}`, line, journalHint(name))
   }
 }
 
-const givenUp = ({ text, line, hint = 'mend the cause, then start it again' }: UnitReason): UnitReason => ({
+const startLimitReason = ({ text, line, hint = 'mend the cause, then start it again' }: UnitReason): UnitReason => ({
   kind: 'given-up',
   text: `${text}, again and again; systemd has given up`,
   line,
@@ -385,7 +385,7 @@ const givenUp = ({ text, line, hint = 'mend the cause, then start it again' }: U
 })
 
 /** Whether a service that is to restart by itself has failed for good: it was started too often in a short time. */
-function wasGivenUp({ lines, runtime }: Subject): boolean {
+function hitStartLimit({ lines, runtime }: Subject): boolean {
   const { activeState, result = '', wasStopped, job } = runtime
   if (activeState !== 'failed' || wasStopped === true || job?.kind === 'stop') return false
   if (lines.find('RestartPreventExitStatus') !== undefined) return false
@@ -489,7 +489,7 @@ function killReason(
 /** A unit that runs a command of systemd's own, or one whose end nobody saw. */
 function withoutExit(subject: Subject): UnitReason {
   const { name, lines } = subject
-  if (typeOf(name) !== 'mount') {
+  if (unitTypeOf(name) !== 'mount') {
     const { program, line } = commandOf(subject, undefined)
     return reason('exited', `${program} ended with a failure`, line, journalHint(name))
   }
@@ -515,7 +515,7 @@ function timeoutReason(subject: Subject): UnitReason {
     const hint = 'give it more time with TimeoutStopSec=, or let ExecStop= end it'
     return reason('stop-timeout', `${program} did not end in time when it was stopped, and was killed`, limit, hint)
   }
-  if (typeOf(name) === 'service') {
+  if (unitTypeOf(name) === 'service') {
     const type = typeOfService(lines)
     if (type === 'notify' || type === 'notify-reload' || type === 'dbus' || type === 'forking') {
       return { ...neverReady(subject, 'ran, but'), kind: 'start-timeout' }
@@ -564,7 +564,7 @@ function neverReady(subject: Subject, how: 'ended before' | 'ran, but'): UnitRea
 }
 
 /** Of a socket that listened until somebody came. */
-function unanswered(name: string, lines: UnitLines): UnitReason {
+function socketActivationReason(name: string, lines: UnitLines): UnitReason {
   const stem = name.slice(0, -'.socket'.length)
   const accept = lines.find('Accept')
   if (accept === undefined || parseBoolean(accept.value) !== true) {
@@ -577,7 +577,7 @@ function unanswered(name: string, lines: UnitLines): UnitReason {
 }
 
 function resourcesReason({ name, lines, runtime }: Subject): UnitReason {
-  switch (typeOf(name)) {
+  switch (unitTypeOf(name)) {
     case 'service': {
       const files = lines.all('EnvironmentFile').filter(({ value }) => !value.startsWith('-'))
       const [first] = files
@@ -587,7 +587,7 @@ function resourcesReason({ name, lines, runtime }: Subject): UnitReason {
       return reason('missing-file', `${names} is not on this machine, or cannot be read`, first, hint)
     }
     case 'socket': {
-      if (runtime.job?.kind !== 'stop' && runtime.job?.result === 'done') return unanswered(name, lines)
+      if (runtime.job?.kind !== 'stop' && runtime.job?.result === 'done') return socketActivationReason(name, lines)
       const listen = lines.find(
         'ListenStream',
         'ListenDatagram',

@@ -155,7 +155,7 @@ function millisecondsOf(text: string | undefined): number | undefined {
 }
 
 /** Where 0 means for ever. */
-const neverWhenZero = (milliseconds: number | undefined): number | undefined =>
+const infiniteWhenZero = (milliseconds: number | undefined): number | undefined =>
   milliseconds === 0 ? Number.POSITIVE_INFINITY : milliseconds
 
 const defaultTimeoutMs = 90_000
@@ -168,7 +168,7 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
   const commands = recordOf(commandsOf)
   const written = service.text('Type')
   const isOneshot = written === 'oneshot' || (written === undefined && commands.ExecStart.length === 0)
-  const timeoutMs = neverWhenZero(service.milliseconds('TimeoutSec'))
+  const timeoutMs = infiniteWhenZero(service.milliseconds('TimeoutSec'))
   const restart = service.text('Restart')
   const killMode = service.text('KillMode')
   const burst = parseUnsigned(unit.text('StartLimitBurst') ?? service.text('StartLimitBurst') ?? '5')
@@ -181,13 +181,13 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
       restart: restartPolicies.find((policy) => policy === restart) ?? 'no',
       restartMs: service.milliseconds('RestartSec') ?? 100,
       startTimeoutMs:
-        neverWhenZero(service.milliseconds('TimeoutStartSec')) ??
+        infiniteWhenZero(service.milliseconds('TimeoutStartSec')) ??
         timeoutMs ??
         (isOneshot ? Number.POSITIVE_INFINITY : defaultTimeoutMs),
-      stopTimeoutMs: neverWhenZero(service.milliseconds('TimeoutStopSec')) ?? timeoutMs ?? defaultTimeoutMs,
+      stopTimeoutMs: infiniteWhenZero(service.milliseconds('TimeoutStopSec')) ?? timeoutMs ?? defaultTimeoutMs,
       runtimeMaxMs: isOneshot
         ? Number.POSITIVE_INFINITY
-        : (neverWhenZero(service.milliseconds('RuntimeMaxSec')) ?? Number.POSITIVE_INFINITY),
+        : (infiniteWhenZero(service.milliseconds('RuntimeMaxSec')) ?? Number.POSITIVE_INFINITY),
       killMode: killMode === 'mixed' || killMode === 'process' || killMode === 'none' ? killMode : 'control-group',
       killSignal: parseSignal(service.text('KillSignal') ?? '') ?? signals.term,
       finalKillSignal: parseSignal(service.text('FinalKillSignal') ?? '') ?? signals.kill,

@@ -74,7 +74,7 @@ const names: Readonly<Record<string, number>> = {
 export const exitStatusOfName = (name: string): number | undefined => names[name]
 
 /** What systemd's processes end with when they cannot become the program. */
-export const spawnFailures = { chdir: 200, exec: 203, group: 216, user: 217, output: 209 } as const
+export const spawnExitCodes = { chdir: 200, exec: 203, group: 216, user: 217, output: 209 } as const
 
 /** Whether a signal asks a process to end: SIGHUP, SIGINT, SIGTERM. */
-export const asksToEnd = (signal: number): boolean => signal === 1 || signal === 2 || signal === 15
+export const isTerminationSignal = (signal: number): boolean => signal === 1 || signal === 2 || signal === 15

@@ -3,7 +3,7 @@
  * pass, and how each ended. Whoever owns the units carries them out and tells what became of them.
  */
 
-import { dependencyFailed } from '../diagnose/problem-words.ts'
+import { dependencyFailed } from '../diagnose/job-problem.ts'
 import { SystemdError } from '../errors.ts'
 import { activityOf, hasEnded } from '../states.ts'
 import type { JobKind, UnitJob } from '../unit-manager.ts'
@@ -49,31 +49,31 @@ export type JobQueue = {
   /** A start that comes from another unit: a timer, `OnFailure=`. Throws as `ask`. */
   readonly pull: (name: string) => void
   /** The unit starts again by itself: what a stop of it would take along goes down, and comes up after it. */
-  readonly comesBack: (name: string) => void
+  readonly autoRestart: (name: string) => void
   readonly changed: (name: string, change: StateChange) => void
   /** Ends the job of a unit that went nowhere: a condition, a refusal. */
   readonly finish: (name: string, result: string, why?: string) => void
   /** The job that waits for its turn or runs; another object for another job. */
   readonly of: (name: string) => Job | undefined
   /** The last job that was asked for. */
-  readonly lastAsked: (name: string) => UnitJob | undefined
+  readonly lastRequested: (name: string) => UnitJob | undefined
   /** Why that job failed, where the state of the unit does not tell. */
-  readonly whyOf: (name: string) => string | undefined
+  readonly failureReasonOf: (name: string) => string | undefined
   readonly forget: (name: string) => void
 }
 
-type Asked = { readonly job: UnitJob; readonly why?: string | undefined }
+type RequestedJob = { readonly job: UnitJob; readonly why?: string | undefined }
 
 /** Ends of a start with which those that wait for it fail, too. */
 const isFailure = (result: string): boolean => result !== 'done' && result !== 'skipped' && result !== 'canceled'
 
 export function createJobQueue(target: JobTarget): JobQueue {
   const jobs = new Map<string, Job>()
-  const asked = new Map<string, Asked>()
+  const requested = new Map<string, RequestedJob>()
 
   const activity = (name: string) => activityOf(target.activeStateOf(name))
   const isUp = (name: string): boolean => /^(?:running|starting)$/.test(activity(name))
-  const isUpOrComing = (name: string): boolean => isUp(name) || jobs.get(name)?.phase === 'start'
+  const isUpOrQueued = (name: string): boolean => isUp(name) || jobs.get(name)?.phase === 'start'
 
   function queue(name: string, kind: JobKind): void {
     const job = jobs.get(name)
@@ -91,7 +91,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
   }
 
   const queueStop = (name: string): void => {
-    for (const other of planStop(target.graph(), name, isUpOrComing)) queue(other, 'stop')
+    for (const other of planStop(target.graph(), name, isUpOrQueued)) queue(other, 'stop')
   }
 
   /** @param restarts units that go down before they start */
@@ -110,7 +110,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
   function ask(name: string, kind: JobKind): void {
     if (kind === 'stop') queueStop(name)
     else queueStart(name, kind, kind === 'start' ? [] : planStop(target.graph(), name, isUp))
-    asked.set(name, { job: { kind, result: jobs.has(name) ? 'running' : 'done' } })
+    requested.set(name, { job: { kind, result: jobs.has(name) ? 'running' : 'done' } })
     run()
   }
 
@@ -125,7 +125,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
       jobs.set(name, { ...job, isRunning: true })
       const now = activity(name)
       if (job.phase === 'stop') {
-        if (hasEnded(target.activeStateOf(name))) isDown(name, job)
+        if (hasEnded(target.activeStateOf(name))) onStopped(name, job)
         else target.begin(name, 'stop')
       } else if (now === 'running') finish(name, 'done')
       // what comes up by itself is waited for
@@ -133,7 +133,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     }
   }
 
-  function isDown(name: string, job: Job): void {
+  function onStopped(name: string, job: Job): void {
     if (job.startsAgain) jobs.set(name, { phase: 'start', isRunning: false, startsAgain: false })
     else finish(name, 'done')
   }
@@ -142,8 +142,8 @@ export function createJobQueue(target: JobTarget): JobQueue {
     const job = jobs.get(name)
     if (job === undefined) return
     jobs.delete(name)
-    const last = asked.get(name)
-    if (last?.job.result === 'running') asked.set(name, { job: { kind: last.job.kind, result }, why })
+    const last = requested.get(name)
+    if (last?.job.result === 'running') requested.set(name, { job: { kind: last.job.kind, result }, why })
     target.onFinished(name, result, why)
     if (job.phase !== 'start' || !isFailure(result)) return
     // a start that failed takes the waiting starts of what requires it along
@@ -160,7 +160,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     if (job?.isRunning === true) {
       const now = activityOf(is)
       if (job.phase === 'stop') {
-        if (hasEnded(is)) isDown(name, job)
+        if (hasEnded(is)) onStopped(name, job)
         else if (now === 'running') finish(name, 'failed')
       } else if (now === 'running') finish(name, 'done')
       else if (hasEnded(is)) finish(name, hasFailed ? 'failed' : 'done')
@@ -178,7 +178,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
       queueStart(name, 'start', [])
       run()
     },
-    comesBack: (name) => {
+    autoRestart: (name) => {
       for (const other of planStop(target.graph(), name, isUp)) if (other !== name) queue(other, 'restart')
       jobs.set(name, { phase: 'start', isRunning: true, startsAgain: false })
       run()
@@ -189,11 +189,11 @@ export function createJobQueue(target: JobTarget): JobQueue {
       run()
     },
     of: (name) => jobs.get(name),
-    lastAsked: (name) => asked.get(name)?.job,
-    whyOf: (name) => asked.get(name)?.why,
+    lastRequested: (name) => requested.get(name)?.job,
+    failureReasonOf: (name) => requested.get(name)?.why,
     forget: (name) => {
       jobs.delete(name)
-      asked.delete(name)
+      requested.delete(name)
       run()
     },
   }

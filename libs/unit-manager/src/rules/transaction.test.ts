@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  hostHas,
+  isProvidedByHost,
   type Job,
   noRelations,
   planStart,
@@ -36,11 +36,11 @@ describe('a start', () => {
 
   it('takes for granted what belongs to the host', () => {
     expect(startsOf(graphOf({ a: { requires: ['network-online.target', 'dbus.service'] } }), 'a')).toEqual(['a'])
-    expect([hostHas('-.mount'), hostHas('systemd-journald.socket'), hostHas('docker.service')]).toEqual([
-      true,
-      true,
-      false,
-    ])
+    expect([
+      isProvidedByHost('-.mount'),
+      isProvidedByHost('systemd-journald.socket'),
+      isProvidedByHost('docker.service'),
+    ]).toEqual([true, true, false])
   })
 
   it('goes without a wanted unit whose own requirement is missing', () => {

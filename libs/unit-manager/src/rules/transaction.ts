@@ -45,7 +45,7 @@ export type Transaction = { readonly stops: readonly string[]; readonly starts: 
  * Whether the host is taken to have a unit that this manager does not: everything that is a state of the machine
  * (targets, mounts, devices, slices, swaps), and systemd's own services and sockets.
  */
-export const hostHas = (name: string): boolean =>
+export const isProvidedByHost = (name: string): boolean =>
   /\.(?:target|mount|automount|device|slice|swap|scope)$/.test(name) ||
   /^(?:systemd-.*|dbus)\.(?:service|socket)$/.test(name)
 
@@ -68,7 +68,7 @@ export function planStart(
     if (starts.has(unit) && (!isRequired || required.has(unit))) continue
     const relations = graph.get(unit)
     if (relations === undefined) {
-      if (!isRequired || hostHas(unit)) continue
+      if (!isRequired || isProvidedByHost(unit)) continue
       return err({ unit, message: `Unit ${unit} not found.` })
     }
     const problem = problemOf(unit)
@@ -87,7 +87,7 @@ export function planStart(
     for (const other of relations.requires) waiting.push({ unit: other, isRequired })
     for (const other of relations.wants) waiting.push({ unit: other, isRequired: false })
   }
-  leaveOutUnmet(graph, starts, required)
+  dropUnsatisfiedWants(graph, starts, required)
   const conflicting = conflictsOf(graph, starts)
   for (const { one, other } of conflicting) {
     if (!starts.has(one) || !starts.has(other)) continue
@@ -96,7 +96,7 @@ export function planStart(
     starts.delete(loser)
   }
   const cycle = breakCycles(graph, starts, required)
-  leaveOutUnmet(graph, starts, required)
+  dropUnsatisfiedWants(graph, starts, required)
   if (cycle !== undefined) {
     return err({ unit: name, message: `Transaction order is cyclic: ${cycle.join(' after ')}.` })
   }
@@ -109,17 +109,19 @@ export function planStart(
 }
 
 /** Wanted units of which a requirement is not started with them, until none is left. */
-function leaveOutUnmet(graph: UnitGraph, starts: Set<string>, required: ReadonlySet<string>): void {
+function dropUnsatisfiedWants(graph: UnitGraph, starts: Set<string>, required: ReadonlySet<string>): void {
   for (let size = -1; size !== starts.size; ) {
     size = starts.size
     for (const unit of [...starts]) {
-      if (!required.has(unit) && !meetsItsOwn(graph, unit, starts)) starts.delete(unit)
+      if (!required.has(unit) && !hasItsRequirements(graph, unit, starts)) starts.delete(unit)
     }
   }
 }
 
-const meetsItsOwn = (graph: UnitGraph, unit: string, starts: ReadonlySet<string>): boolean =>
-  (graph.get(unit)?.requires ?? []).every((other) => starts.has(other) || (!graph.has(other) && hostHas(other)))
+const hasItsRequirements = (graph: UnitGraph, unit: string, starts: ReadonlySet<string>): boolean =>
+  (graph.get(unit)?.requires ?? []).every(
+    (other) => starts.has(other) || (!graph.has(other) && isProvidedByHost(other)),
+  )
 
 function conflictsOf(
   graph: UnitGraph,

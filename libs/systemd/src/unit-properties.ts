@@ -5,7 +5,7 @@
  */
 
 import type { UnitExit, UnitRuntime } from '@cluster/unit-manager'
-import { asksToEnd, hasEnded, pullsImage, typeOf } from '@cluster/unit-manager'
+import { hasEnded, isTerminationSignal, pullsImage, unitTypeOf } from '@cluster/unit-manager'
 
 /** Properties by name; those of the unit and those of its type do not collide. */
 export type Properties = Readonly<Record<string, unknown>>
@@ -54,10 +54,11 @@ function hexOf(value: unknown): string | undefined {
 }
 
 /** A property as it is kept: so that one that did not change equals what it was. */
-export const keptValue = (key: string, value: unknown): unknown => (key === 'InvocationID' ? hexOf(value) : value)
+export const normalizeProperty = (key: string, value: unknown): unknown =>
+  key === 'InvocationID' ? hexOf(value) : value
 
 /** The states, results and exits that systemd tells of a unit's present or last run. */
-export function runOf(
+export function runtimeOfProperties(
   name: string,
   properties: Properties,
   failedCommand: UnitExit | undefined,
@@ -100,9 +101,9 @@ function wasStopped(name: string, properties: Properties, exit: UnitExit | undef
   const [up, down] = [at('ActiveEnterTimestampMonotonic'), at('ActiveExitTimestampMonotonic')]
   const wasUp = up > 0 && up >= at('InactiveExitTimestampMonotonic') && down >= up
   // what has no process goes down only when it is told to
-  if (typeOf(name) !== 'service') return wasUp && properties['Result'] !== 'resources'
+  if (unitTypeOf(name) !== 'service') return wasUp && properties['Result'] !== 'resources'
   const wasEndedBySystemd = properties['Result'] === 'timeout' || properties['Result'] === 'watchdog'
-  if (exit?.kind === 'killed' && asksToEnd(exit.signal) && !wasEndedBySystemd) return true
+  if (exit?.kind === 'killed' && isTerminationSignal(exit.signal) && !wasEndedBySystemd) return true
   const endedAt = at('ExecMainExitTimestampMonotonic')
   // it left "active" before its process ended, or was there without one
   return wasUp && exit !== undefined && (endedAt > down || endedAt < up)
@@ -113,10 +114,10 @@ export const commandKeys = ['ExecCondition', 'ExecStartPre', 'ExecStartPost', 'E
 
 /** Whether a process ended as one does that is well, or that was asked to end. */
 const isClean = (exit: UnitExit): boolean =>
-  exit.kind === 'exited' ? exit.status === 0 : asksToEnd(exit.signal) && exit.dumpedCore !== true
+  exit.kind === 'exited' ? exit.status === 0 : isTerminationSignal(exit.signal) && exit.dumpedCore !== true
 
 /** Whether the failure of a service may be that of another command than its main process. */
-export const isMainToBlame = (properties: Properties): boolean => {
+export const hasMainProcessFailed = (properties: Properties): boolean => {
   const exit = mainExitOf(properties)
   return exit !== undefined && !isClean(exit)
 }
@@ -148,7 +149,7 @@ export function isPulling(value: unknown): boolean {
  * The condition that kept a unit from starting, as it is written, out of Conditions or Asserts: name, whether it is one
  * of several of which one must hold, whether it is negated, parameter, outcome (negative: failed).
  */
-export function unmetOf(value: unknown): string | undefined {
+export function unmetConditionOf(value: unknown): string | undefined {
   const rows: readonly unknown[] = Array.isArray(value) ? value : []
   const conditions = rows.flatMap((row) => {
     if (!Array.isArray(row)) return []

@@ -53,13 +53,13 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
 ]
 
 /** How the clients begin their own errors. Other lines are the container's. */
-const ofEngine =
+const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
 /** The reason with the cause that docker or podman has named in the last lines of the unit's log, if any. */
-export function withEngineWords(unit: string, text: string, reason: UnitReason, log: readonly string[]): UnitReason {
-  const said = log.filter((line) => ofEngine.test(line)).join('\n')
-  const [, cause, hint] = causes.find(([words]) => words.test(said)) ?? []
+export function withContainerError(unit: string, text: string, reason: UnitReason, log: readonly string[]): UnitReason {
+  const clientErrors = log.filter((line) => clientErrorPrefix.test(line)).join('\n')
+  const [, cause, hint] = causes.find(([words]) => words.test(clientErrors)) ?? []
   if (cause === undefined || hint === undefined) return reason
   const start = readUnitLines(unit, text).find('ExecStart')
   const client = /\b(?:docker|podman)\b/.exec(start?.value ?? '')?.[0]

@@ -4,17 +4,17 @@
  * get a label, and a last command ends all that have it. systemd counts the unit as stopped only after that.
  */
 import { containerRuns, readOptions, runOption } from '@cluster/unit-file'
-import { pullLines } from './image-pull.ts'
+import { prePullLines } from './image-pull.ts'
 
 /** How every addition to a unit's file begins. */
-export const guardHeading = '\n# Added on this machine: '
-const heading = `${guardHeading}containers end with their unit.\n`
+export const localAdditionMarker = '\n# Added on this machine: '
+const heading = `${localAdditionMarker}containers end with their unit.\n`
 
 /**
  * Units whose containers docker itself starts again when its machine comes back, maybe long after the unit has moved: a
  * file for each while it runs, named after its label, with the boot and the client.
  */
-export const returningContainers = '/var/lib/fleet/containers'
+export const autoRestartDirectory = '/var/lib/fleet/containers'
 
 const anyClient = String.raw`(?<![\w./$}]|\w-)((?:/[\w./-]*/)?(?:docker|podman|nerdctl))`
 /** A line may go on behind a backslash. */
@@ -31,7 +31,7 @@ const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
 const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 
 /** The text of a unit with the commands that fetch its image and end its containers; unchanged for a unit without any. */
-export function withContainerGuard(unit: string, text: string): string {
+export function withContainerCleanup(unit: string, text: string): string {
   const options = /docker|podman|nerdctl/.test(text) ? readOptions(text) : undefined
   if (options?.ok !== true) return text
   const label = unit.replaceAll('\\', '_')
@@ -42,29 +42,29 @@ export function withContainerGuard(unit: string, text: string): string {
     commands.push(line.replaceAll('\\\n', ' '))
     return line.replace(makesContainer, `$& --label=fleet.unit=${label}`)
   })
-  const lines = [...pullLines(options.value), ...endLines(label, commands)]
+  const lines = [...prePullLines(options.value), ...cleanupLines(label, commands)]
   // The hash of a unit is that of its own text, so the change must be one that can be undone.
   if (lines.length === 0 || labelled.replace(addedLabel, '') !== text) return text
   return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
 }
 
 /** The bytes of a unit's file without what was added here. */
-export function withoutGuards(file: Uint8Array): Uint8Array {
+export function withoutLocalAdditions(file: Uint8Array): Uint8Array {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
-  const at = bytes.indexOf(guardHeading)
+  const at = bytes.indexOf(localAdditionMarker)
   if (!bytes.includes(heading)) return at === -1 ? file : file.subarray(0, at)
   return Buffer.from(bytes.toString('latin1', 0, at).replace(addedLabel, ''), 'latin1')
 }
 
 /** A shell script that ends the containers of a unit, so that docker does not bring them back. It fails while docker is down. */
-export const endForGoodScript = (client: string, label: string): string =>
+export const stopPermanentlyScript = (client: string, label: string): string =>
   `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
 
 /** When TimeoutStopSec= is over, systemd sends TERM: then the containers are killed. That signal may hit the first tries. */
 const stopScript = (client: string): string =>
   `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
 
-function endLines(label: string, commands: readonly string[]): readonly string[] {
+function cleanupLines(label: string, commands: readonly string[]): readonly string[] {
   const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
   // What ExecStartPre= starts by name may be shared with other units.
   const starts = found(startsContainer).filter(({ input }) => input.startsWith('ExecStart='))
@@ -75,8 +75,8 @@ function endLines(label: string, commands: readonly string[]): readonly string[]
   const atEnd = (command: string) => [...(isDetached ? [`ExecStop=${command}`] : []), `ExecStopPost=${command}`]
   return [...clients].flatMap((client) => {
     if (runs.some((run) => (runOption(run, 'restart') ?? 'no') !== 'no')) {
-      const [file, end] = [`${returningContainers}/${label}`, endForGoodScript(client, label)]
-      const note = `mkdir -p ${returningContainers}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
+      const [file, end] = [`${autoRestartDirectory}/${label}`, stopPermanentlyScript(client, label)]
+      const note = `mkdir -p ${autoRestartDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
       return [
         // A condition runs before the unit's own commands.
         `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,

@@ -5,7 +5,7 @@ const linesMax = 3
 const lineLengthMax = 200
 
 /** The last lines with something in them, oldest first, as plain text. */
-export function lastLinesOf(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
+export function logTailOf(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
   return entries
     .flatMap(({ message }) => message.split('\n'))
     .map(plainText)

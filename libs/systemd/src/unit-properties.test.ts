@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest'
-import { failedCommandOf, isPulling, type Properties, runOf, unmetOf } from './unit-picture.ts'
+import {
+  failedCommandOf,
+  isPulling,
+  type Properties,
+  runtimeOfProperties,
+  unmetConditionOf,
+} from './unit-properties.ts'
 
 const exited = { ExecMainCode: 1, ExecMainStatus: 0 }
 const ended: Properties = { ActiveState: 'inactive', SubState: 'dead', Result: 'success' }
@@ -31,7 +37,7 @@ it.each<[what: string, properties: Properties, wasStopped: true | undefined, nam
   ['a socket that was closed', { ...ended, ...times(1, 2, 10, 0) }, true, 'a.socket'],
   ['a socket that never was open', { ...ended, ...times(0, 0, 0, 0) }, undefined, 'a.socket'],
 ])('%s', (_what, properties, wasStopped, name = 'a.service') => {
-  expect(runOf(name, properties, undefined).wasStopped).toBe(wasStopped)
+  expect(runtimeOfProperties(name, properties, undefined).wasStopped).toBe(wasStopped)
 })
 
 it('finds the command that failed, past those whose failure is ignored', () => {
@@ -64,9 +70,9 @@ it('names the condition that was not met as it is written', () => {
     path,
     outcome,
   ]
-  expect(unmetOf([row(true, false, '/a', -1), row(false, true, '/b', -1)])).toBe('ConditionPathExists=!/b')
-  expect(unmetOf([row(true, false, '/a', -1), row(true, false, '/b', -1)])).toBe('ConditionPathExists=|/a')
-  expect(unmetOf([row(false, false, '/a', 1), row(false, false, '/b', 0)])).toBeUndefined()
+  expect(unmetConditionOf([row(true, false, '/a', -1), row(false, true, '/b', -1)])).toBe('ConditionPathExists=!/b')
+  expect(unmetConditionOf([row(true, false, '/a', -1), row(true, false, '/b', -1)])).toBe('ConditionPathExists=|/a')
+  expect(unmetConditionOf([row(false, false, '/a', 1), row(false, false, '/b', 0)])).toBeUndefined()
 })
 
 it('containers: a start fetches an image while the client does, and not before or after', () => {

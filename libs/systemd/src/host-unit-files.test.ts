@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { isMadeOnDemand, ownerOfName } from './machine-names.ts'
+import { findHostUnitFile, isImplicitSlice } from './host-unit-files.ts'
 
 let root = ''
 beforeEach(async () => {
@@ -15,7 +15,7 @@ const file = (path: string): Promise<void> => writeFile(join(root, path), '[Unit
 const link = (path: string, target: string): Promise<void> => symlink(target, join(root, path))
 const ownerOf = async (name: string) => {
   const folders = ['etc', 'run', 'lib'].map((folder) => join(root, folder))
-  const owner = await ownerOfName(name, { folders, ownPath: join(root, 'ours', name) })
+  const owner = await findHostUnitFile(name, { folders, ownPath: join(root, 'ours', name) })
   return owner && { ...owner, path: owner.path.slice(root.length) }
 }
 
@@ -53,5 +53,5 @@ it('knows other names, also those that a unit of ours has taken, and masks', asy
 
 it('a slice that something runs in already is free, those of systemd are not', () => {
   const names = ['web.slice', 'web-blue.slice', '-.slice', 'system.slice', 'system-getty.slice', 'a.mount']
-  expect(names.filter(isMadeOnDemand)).toEqual(['web.slice', 'web-blue.slice'])
+  expect(names.filter(isImplicitSlice)).toEqual(['web.slice', 'web-blue.slice'])
 })

@@ -4,16 +4,16 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
-import { endForGoodScript, returningContainers } from '@cluster/unit-manager'
-import { type RunToEnd, runAsUnit } from './run-as-unit.ts'
+import { autoRestartDirectory, stopPermanentlyScript } from '@cluster/unit-manager'
+import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
-export type ReturnedContainers = {
+export type OrphanedContainerOptions = {
   /** A file for each unit: a boot ID, and the client that started its containers. Default: that of all units. */
   readonly folder?: string
   readonly bootId: string
   readonly clock: Clock
   readonly log: Logger
-  readonly run?: RunToEnd
+  readonly run?: RunCommand
 }
 
 /** docker may come up a while after this program. */
@@ -21,8 +21,8 @@ const triesMax = 20
 const pauseMs = 3000
 
 /** Resolves when all have ended, or when their engine does not come up. */
-export async function endReturnedContainers(
-  { folder = returningContainers, bootId, clock, log, run = runAsUnit }: ReturnedContainers,
+export async function stopOrphanedContainers(
+  { folder = autoRestartDirectory, bootId, clock, log, run = runAsTransientUnit }: OrphanedContainerOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const clientOf = (unit: string): string | undefined => {
@@ -34,7 +34,7 @@ export async function endReturnedContainers(
       // The unit may have started here again meanwhile.
       const client = clientOf(unit)
       if (client === undefined) return
-      if ((await run(['/bin/sh', '-c', endForGoodScript(client, unit)])) === undefined) {
+      if ((await run(['/bin/sh', '-c', stopPermanentlyScript(client, unit)])) === undefined) {
         if (clientOf(unit) === undefined) return
         log.info('containers of an earlier boot are stopped', { unit })
         rmSync(`${folder}/${unit}`, { force: true })

@@ -10,23 +10,23 @@ import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOne } from '@cluster/unit-file'
-import { guardHeading, type Permit, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
+import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
 
-export type PermitGuards = {
+export type FencingGuards = {
   /** Writes the template of all guards. systemd needs a link to it. */
   readonly install: () => { readonly name: string; readonly path: string }
   /** What the file of a unit says now; `undefined`: it needs no permit, or is gone. */
   readonly define: (name: string, rules: AtMostOne | undefined) => void
-  readonly permit: (name: string, permit: Permit) => void
+  readonly setDeadline: (name: string, deadline: FencingDeadline) => void
   /** The unit is started: what interrupted its last run is over. */
   readonly clear: (name: string) => void
   readonly stateOf: (name: string) => UnitRuntime['atMostOne']
 }
 
 /** The text of a unit, bound to its guard. */
-export function withPermitGuard(name: string, text: string): string {
+export function withFencingGuard(name: string, text: string): string {
   const guard = `fleet-permit@${instanceOf(name)}.service`
-  return `${text}${guardHeading}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
+  return `${text}${localAdditionMarker}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
 }
 
 /** Readable, unique, and short enough for the longest name. */
@@ -34,7 +34,7 @@ const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
 /** All methods that write throw SystemdError `systemd/directory`. */
-export function createPermitGuards(folder: string, clock: Clock): PermitGuards {
+export function createFencingGuards(folder: string, clock: Clock): FencingGuards {
   const units = new Map<string, AtMostOne>()
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
@@ -65,7 +65,7 @@ export function createPermitGuards(folder: string, clock: Clock): PermitGuards {
         for (const path of [join(folder, instanceOf(name)), markOf(name)]) rmSync(path, { force: true })
       }
     },
-    permit(name, { stopAtMs, killAtMs }) {
+    setDeadline(name, { stopAtMs, killAtMs }) {
       const rules = units.get(name)
       if (rules === undefined) return
       // In this order, a pause between the two readings shortens the permit.

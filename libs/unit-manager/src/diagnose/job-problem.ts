@@ -17,7 +17,7 @@ export type JobProblem = {
 }
 
 /** What one of these sentences says; undefined for any other. */
-export function readProblem(text: string): JobProblem | undefined {
+export function parseJobProblem(text: string): JobProblem | undefined {
   for (const [kind, sentence] of [
     ['trigger-not-loaded', triggerNotLoaded],
     ['service-active', serviceAlreadyActive],

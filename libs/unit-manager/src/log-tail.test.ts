@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { lastLinesOf } from './last-lines.ts'
+import { logTailOf } from './log-tail.ts'
 
-const linesOf = (...messages: readonly string[]) => lastLinesOf(messages.map((message) => ({ message })))
+const linesOf = (...messages: readonly string[]) => logTailOf(messages.map((message) => ({ message })))
 
 it('keeps the last three lines that say something', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest'
-import { withContainerGuard, withoutGuards } from './container-guard.ts'
+import { withContainerCleanup, withoutLocalAdditions } from './container-cleanup.ts'
 
 const label = '--label=fleet.unit=a_x2db.service'
 
 /** Every case also shows that the unit's own text comes back. */
 function guarded(lines: string): string {
   const text = `[Service]\n${lines}\n`
-  const file = withContainerGuard('a\\x2db.service', text)
-  expect(Buffer.from(withoutGuards(Buffer.from(file))).toString()).toBe(text)
+  const file = withContainerCleanup('a\\x2db.service', text)
+  expect(Buffer.from(withoutLocalAdditions(Buffer.from(file))).toString()).toBe(text)
   return file
 }
 

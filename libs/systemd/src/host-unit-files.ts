@@ -7,7 +7,7 @@ import { basename, join } from 'node:path'
 import { parseUnitName, templateName } from '@cluster/unit-file'
 
 /** A file that gives a name its meaning: a unit file, another name of one, or a mask. */
-export type NameOwner = { readonly path: string; readonly isMask: boolean }
+export type HostUnitFile = { readonly path: string; readonly isMask: boolean }
 
 /**
  * The machine's own file for a name; undefined when the name is free.
@@ -15,10 +15,10 @@ export type NameOwner = { readonly path: string; readonly isMask: boolean }
  * @param folders systemd's, the one that counts first
  * @param ownPath our file of that name: links to it are ours
  */
-export async function ownerOfName(
+export async function findHostUnitFile(
   name: string,
   { folders, ownPath }: { readonly folders: readonly string[]; readonly ownPath: string },
-): Promise<NameOwner | undefined> {
+): Promise<HostUnitFile | undefined> {
   const parts = parseUnitName(name)
   const template = parts.ok && parts.value.kind === 'instance' ? templateName(parts.value) : undefined
   for (const candidate of template === undefined ? [name] : [name, template]) {
@@ -35,7 +35,7 @@ export async function ownerOfName(
  * Whether systemd has units of that name without a file because others need them: slices are there as soon as something
  * runs in them, and take their settings from a file that comes later. Not so the machine's own, systemd.special(7).
  */
-export const isMadeOnDemand = (name: string): boolean =>
+export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
 
 /** When our file got its link in systemd's folders, in milliseconds since 1970; 0 for a file without one. */

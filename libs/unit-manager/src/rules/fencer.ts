@@ -1,33 +1,38 @@
 /** Ends units with `AtMostOne=true` when their permits end, for managers that run units themselves. */
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOne } from '@cluster/unit-file'
-import type { Permit, UnitRuntime } from '../unit-manager.ts'
+import type { FencingDeadline, UnitRuntime } from '../unit-manager.ts'
 
-export type PermitKeeper = {
+export type Fencer = {
   /** What the file of a unit says now; `undefined`: it needs no permit, or is gone. */
   readonly define: (name: string, rules: AtMostOne | undefined) => void
-  readonly permit: (name: string, permit: Permit) => void
+  readonly setDeadline: (name: string, deadline: FencingDeadline) => void
   /** Asked at every start of a unit: whether it may run. */
   readonly admit: (name: string) => boolean
   readonly stateOf: (name: string) => UnitRuntime['atMostOne']
 }
 
-export type PermitKeeperOptions = {
+export type FencerOptions = {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>
   readonly hasEnded: (name: string) => boolean
   readonly stop: (name: string) => void
   readonly kill: (name: string, rules: AtMostOne) => void
 }
 
-type Kept = { rules: AtMostOne; stopAtMs: number; wasInterrupted: boolean; timer?: AbortController }
+type FencedUnit = { rules: AtMostOne; stopAtMs: number; wasInterrupted: boolean; timer?: AbortController }
 
 /** A stop has several commands, one after the other. */
 const killEveryMs = 200
 
-export function createPermitKeeper({ clock, hasEnded, stop, kill }: PermitKeeperOptions): PermitKeeper {
-  const units = new Map<string, Kept>()
+export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fencer {
+  const units = new Map<string, FencedUnit>()
 
-  async function enforce(name: string, unit: Kept, { stopAtMs, killAtMs }: Permit, signal: AbortSignal): Promise<void> {
+  async function enforce(
+    name: string,
+    unit: FencedUnit,
+    { stopAtMs, killAtMs }: FencingDeadline,
+    signal: AbortSignal,
+  ): Promise<void> {
     await clock.sleep(stopAtMs - clock.monotonicMs(), signal)
     if (signal.aborted) return
     // A timer may fire a moment early.
@@ -52,13 +57,13 @@ export function createPermitKeeper({ clock, hasEnded, stop, kill }: PermitKeeper
         units.set(name, { rules, stopAtMs: Number.NEGATIVE_INFINITY, wasInterrupted: false })
       else unit.rules = rules
     },
-    permit(name, permit) {
+    setDeadline(name, deadline) {
       const unit = units.get(name)
       if (unit === undefined) return
       unit.timer?.abort()
       unit.timer = new AbortController()
-      unit.stopAtMs = permit.stopAtMs
-      void enforce(name, unit, permit, unit.timer.signal)
+      unit.stopAtMs = deadline.stopAtMs
+      void enforce(name, unit, deadline, unit.timer.signal)
     },
     admit(name) {
       const unit = units.get(name)

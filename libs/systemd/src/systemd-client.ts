@@ -12,7 +12,7 @@ import {
   systemdName,
 } from './systemd-bus.ts'
 
-export type SystemdLinkOptions = {
+export type SystemdClientOptions = {
   /** `unix:path=…` */
   readonly address: string
   readonly callTimeoutMs: number
@@ -23,17 +23,17 @@ export type SystemdLinkOptions = {
   /** systemd has read all files anew. */
   readonly onReloaded: () => void
   /** There is a connection again: things may have happened unseen. */
-  readonly onBack: () => void
+  readonly onReconnected: () => void
 }
 
-export type SystemdLink = {
+export type SystemdClient = {
   /** @throws SystemdError `systemd/unavailable` when there is no bus or no systemd now */
   readonly open: () => Promise<void>
   readonly isUp: () => boolean
   /** @throws SystemdError `systemd/unavailable` while there is none */
   readonly connection: () => BusConnection
   /** Calls systemd's manager. Errors as `connection`, and those of the call. */
-  readonly ask: (call: ManagerCall) => Promise<readonly unknown[] | undefined>
+  readonly call: (call: ManagerCall) => Promise<readonly unknown[] | undefined>
   /** systemd's folders of unit files, the one that counts first. */
   readonly folders: () => readonly string[]
   readonly close: () => void
@@ -51,7 +51,7 @@ const matches: readonly string[] = [
 ]
 
 /** Not connected yet: see `open`. */
-export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
+export function createSystemdClient(options: SystemdClientOptions): SystemdClient {
   const { address, callTimeoutMs, clock, log } = options
   const closing = new AbortController()
   let bus: BusConnection | undefined
@@ -64,7 +64,7 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
       clock,
       timeoutMs: callTimeoutMs,
       onSignal,
-      onClosed: (reason) => lose(connection, reason),
+      onClosed: (reason) => onConnectionLost(connection, reason),
     })
     try {
       for (const rule of matches) {
@@ -95,7 +95,7 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
   }
 
   /** If a connection is lost while `connect` prepares it, a call fails there; that is not reported here. */
-  function lose(connection: BusConnection, reason: string): void {
+  function onConnectionLost(connection: BusConnection, reason: string): void {
     if (bus === undefined || bus !== connection) return
     bus = undefined
     connection.close()
@@ -111,7 +111,7 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
       try {
         await connect()
         log.info('connected to systemd again')
-        return options.onBack()
+        return options.onReconnected()
       } catch (error) {
         log.debug('no connection to systemd yet', { error })
       }
@@ -125,7 +125,7 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
       if (body[0] === false) options.onReloaded()
     } else if (from === busName) {
       // systemd re-executed itself behind a bus that stayed: who listens and what we hold must be said anew
-      if (body[2] !== '' && bus !== undefined) lose(bus, 'systemd was executed anew')
+      if (body[2] !== '' && bus !== undefined) onConnectionLost(bus, 'systemd was executed anew')
     } else options.onSignal(signal)
   }
 
@@ -141,7 +141,7 @@ export function createSystemdLink(options: SystemdLinkOptions): SystemdLink {
     open: connect,
     isUp: () => bus !== undefined,
     connection,
-    ask: async (call) => callManager(connection(), call),
+    call: async (request) => callManager(connection(), request),
     folders: () => folders,
     close() {
       closing.abort()

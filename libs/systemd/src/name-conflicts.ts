@@ -1,12 +1,12 @@
 /** Which units of the machine itself are in the way of ours. */
 import { join } from 'node:path'
 import { nameTaken } from '@cluster/unit-manager'
-import { maskedName } from './bus-errors.ts'
-import { isMadeOnDemand, linkTime, ownerOfName, targetOf } from './machine-names.ts'
+import { maskedError } from './bus-errors.ts'
+import { findHostUnitFile, isImplicitSlice, linkTime, targetOf } from './host-unit-files.ts'
 import { isUpWithoutFile } from './systemd-bus.ts'
-import type { SystemdLink } from './systemd-link.ts'
+import type { SystemdClient } from './systemd-client.ts'
 
-export type NameOwners = {
+export type NameConflicts = {
   /** The machine's own file that gives a name its meaning, if that is not ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
   /** The machine's own file that was in force when a unit was started, if ours came later. */
@@ -19,10 +19,10 @@ export type NameOwners = {
 }
 
 /** @param directory of our unit files, as systemd shows it, whatever links lead there */
-export function createNameOwners(
+export function createNameConflicts(
   directory: string,
-  { folders, connection }: Pick<SystemdLink, 'folders' | 'connection'>,
-): NameOwners {
+  { folders, connection }: Pick<SystemdClient, 'folders' | 'connection'>,
+): NameConflicts {
   const realPathOf = (name: string): string => join(directory, name)
 
   async function ownerOf(name: string, fragmentPath: string): Promise<string | undefined> {
@@ -32,17 +32,17 @@ export function createNameOwners(
 
   /** Earlier versions put their files over those of the machine, whose process went on. */
   async function ownerOfRun(name: string, startedAtMs: number): Promise<string | undefined> {
-    const owner = await ownerOfName(name, { folders: folders(), ownPath: realPathOf(name) })
+    const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(name) })
     if (owner === undefined) return undefined
     const linkedAtMs = await linkTime(name, { folders: folders(), ownPath: realPathOf(name) })
     return startedAtMs < linkedAtMs ? owner.path : undefined
   }
 
   async function requireFree(name: string, unitName: string): Promise<void> {
-    const owner = await ownerOfName(name, { folders: folders(), ownPath: realPathOf(unitName) })
-    if (owner?.isMask === true) throw maskedName(`load of ${unitName}`, name, owner.path)
+    const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
+    if (owner?.isMask === true) throw maskedError(`load of ${unitName}`, name, owner.path)
     if (owner !== undefined) throw nameTaken(name, owner.path)
-    if (!isMadeOnDemand(name) && (await isUpWithoutFile(connection(), name))) throw nameTaken(name, undefined)
+    if (!isImplicitSlice(name) && (await isUpWithoutFile(connection(), name))) throw nameTaken(name, undefined)
   }
 
   return { ownerOf, ownerOfRun, requireFree }

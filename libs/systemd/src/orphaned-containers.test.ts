@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { endReturnedContainers } from './returned-containers.ts'
+import { stopOrphanedContainers } from './orphaned-containers.ts'
 
 it('containers: those of an earlier boot are stopped, as soon as docker is there; those of this one run on', async () => {
   const folder = mkdtempSync(`${tmpdir()}/returned-`)
@@ -20,7 +20,7 @@ it('containers: those of an earlier boot are stopped, as soon as docker is there
     }
     const clock = { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined }
     const signal = new AbortController().signal
-    await endReturnedContainers({ folder, bootId: 'a'.repeat(32), clock, log: silentLogger, run }, signal)
+    await stopOrphanedContainers({ folder, bootId: 'a'.repeat(32), clock, log: silentLogger, run }, signal)
     expect(asked.map((line) => /label=fleet.unit=(\w+)/.exec(line)?.[1]).sort()).toEqual(['gone', 'old', 'old'])
     expect(readdirSync(folder)).toEqual(['new'])
   } finally {
