@@ -1,6 +1,5 @@
 /**
- * Can this unit run here? If it needs something of systemd that does not exist here, it is refused, with line and
- * remedy.
+ * Checks at load time that a unit can run without systemd. An unsupported option is refused with its line and a remedy.
  */
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
@@ -11,7 +10,7 @@ export const refused = (message: string, hint: string): SystemdError =>
   new SystemdError('systemd/refused', message, { hint })
 
 /**
- * Returns what has no effect here, as sentences.
+ * Returns a warning for each option that is accepted but has no effect.
  *
  * @throws SystemdError `systemd/refused`
  */
@@ -26,7 +25,7 @@ export function checkLoad(name: string, file: LoadableUnit, specifiers: Specifie
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
   const { refusals, warnings } = judgeSupport(name, file.text, accountProblemOf(name, specifiers))
-  // what systemd itself would not load is taken, and says so when it is looked at: as there
+  // As with systemd, loading an invalid service succeeds, and its load state reports the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
     throw refused(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')
   }

@@ -4,7 +4,7 @@ import { accessSync, constants, lstatSync, readdirSync, statSync } from 'node:fs
 import type { UnitCondition } from '@cluster/unit-file'
 import { describeCondition } from '@cluster/unit-manager'
 
-/** The first condition that keeps the unit from starting, as it is written; undefined: nothing does. */
+/** The first condition that prevents the start, in unit file syntax; undefined if the unit may start. */
 export function unmetCondition(conditions: readonly UnitCondition[]): string | undefined {
   const unmet = conditions.find((condition) => !condition.trigger && !holds(condition))
   if (unmet !== undefined) return describeCondition(unmet)

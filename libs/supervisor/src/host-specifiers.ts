@@ -7,7 +7,7 @@ import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
 import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
 import { nameOfId } from './service/accounts.ts'
 
-/** Values that a caller sets itself, such as the machine ID of one of several managers on this machine. */
+/** Overrides for `%m` and `%H`, so that several managers on one host can act as different machines. */
 export type HostIdentity = {
   /** 32 hex digits. Default: /etc/machine-id, or zeros. */
   readonly machineId?: string | undefined
@@ -16,7 +16,10 @@ export type HostIdentity = {
 
 const architectures: Readonly<Record<string, string>> = { x64: 'x86-64', ia32: 'x86', ppc64: 'ppc64-le' }
 
-/** @param directory the manager's: state, cache, logs and run time of units that ask for a path lie in it */
+/**
+ * @param directory the manager's directory; the runtime, state, cache and log directories (`%t`, `%S`, `%C`, `%L`) are
+ *   below it
+ */
 export function readSpecifiers(identity: HostIdentity, directory: string): SpecifierContext {
   const user = userInfo()
   const osRelease = ['/etc/os-release', '/usr/lib/os-release'].find((path) => existsSync(path))

@@ -4,16 +4,16 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { messageLengthMax } from './wire.ts'
 
-/** The socket of a manager's directory. */
+/** The name of the supervisor's socket in the manager's directory. */
 const socketName = 'supervisor.sock'
 
 /** Bytes of a path that sockaddr_un holds, without its final NUL. @see unix(7) */
 const socketPathBytesMax = 107
 
-/** The path to bind or connect to, until it is closed. */
+/** A path for `bind` or `connect` that stays valid until `close` is called. */
 export type SocketPath = { readonly path: string; readonly close: () => void }
 
-/** A long path is shortened through a descriptor of the directory. */
+/** Returns the socket's path. One that is too long for sockaddr_un is shortened through /proc/self/fd. */
 export function openSocketPath(directory: string): SocketPath {
   const path = join(directory, socketName)
   if (Buffer.byteLength(path) <= socketPathBytesMax) return { path, close: () => undefined }
@@ -21,7 +21,7 @@ export function openSocketPath(directory: string): SocketPath {
   return { path: `/proc/self/fd/${descriptor}/${socketName}`, close: () => closeSync(descriptor) }
 }
 
-/** Calls back for each line; a peer that sends a line without end is cut off. */
+/** Calls `onLine` for each line. Disconnects a peer whose line exceeds the length limit. */
 export function readLines(socket: Socket, onLine: (line: string) => void): void {
   let pieces: string[] = []
   let length = 0

@@ -1,4 +1,4 @@
-/** Targets and slices: they are up or not, and have no processes. */
+/** The `UnitRun` of targets and slices, which are active or inactive and have no processes. */
 import { newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
 export function createPlainRun({ onChange }: Pick<RunContext, 'onChange'>): UnitRun {

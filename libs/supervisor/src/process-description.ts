@@ -1,4 +1,4 @@
-/** The description of a unit (`Description=`), for people who look at its state. */
+/** Reads a unit's `Description=` for status output. */
 import { join } from 'node:path'
 import { requireManageableName } from '@cluster/unit-manager'
 import { readSpecifiers } from './host-specifiers.ts'
@@ -18,7 +18,7 @@ export function readProcessDescription(directory: string, unit: string): string 
     const units = readUnits(join(directory, 'units'), [unit], readSpecifiers(readSettings(directory), directory))
     return units.get(unit)?.description
   } catch {
-    // there is no such folder, or it is somebody else's
+    // The directory does not exist or belongs to another user.
     return undefined
   }
 }

@@ -16,7 +16,7 @@ export const journalBytesMax = 1024 * 1024
 /** Longest message of one entry, as journald's LineMax=; longer lines become several. */
 export const lineBytesMax = 48 * 1024
 
-/** The program of entries that are about the unit, not by it. */
+/** The `program` field of entries that the supervisor writes about a unit. */
 export const supervisorName = 'supervisor'
 
 /** Where the log of a unit is. */
@@ -35,7 +35,8 @@ export function openJournalWriter(directory: string, unit: string, sizeBytesMax 
     write: (entry) => {
       const line = Buffer.from(`${JSON.stringify(entry)}\n`)
       if (size > 0 && size + line.length > sizeBytesMax) {
-        // Closed last: where the others fail, what follows must not go to a number that is another file's by then.
+        // Close the old descriptor last. If rename or open fails, later writes must not go to a closed, possibly reused
+        // number.
         const full = descriptor
         renameSync(current, join(folder, 'previous'))
         descriptor = openSync(current, 'a', 0o600)
@@ -49,10 +50,14 @@ export function openJournalWriter(directory: string, unit: string, sizeBytesMax 
   }
 }
 
-/** Logs of units that are no longer loaded: the youngest so many are kept. */
+/** How many logs of unloaded units are kept, newest first. */
 const strayJournalsMax = 64
 
-/** @throws any error of the file system */
+/**
+ * Deletes the oldest logs of unloaded units.
+ *
+ * @throws any file system error
+ */
 export function tidyJournals(directory: string, isLoaded: (unit: string) => boolean): void {
   const folder = join(directory, 'journal')
   const strays = readdirSync(folder)
@@ -68,20 +73,19 @@ export type ProcessJournalQuery = {
   /** The manager's directory. */
   readonly directory: string
   readonly unit: string
-  /** The last so many entries; all when absent. */
+  /** The number of most recent entries to return. Default: all. */
   readonly lines?: number | undefined
-  /** Goes on with new entries until the signal fires. Default false. */
+  /** Keeps yielding new entries until the signal aborts. Default false. */
   readonly follow?: boolean | undefined
   readonly signal?: AbortSignal | undefined
-  /** Nothing older, in milliseconds since 1970. */
+  /** Skips entries before this Unix time in milliseconds. */
   readonly sinceMs?: number | undefined
 }
 
 /**
- * The entries of a unit of a process manager, oldest first; none for a unit that never said anything. Also works while
- * no supervisor runs.
+ * Reads the log of a unit that runs under the supervisor, oldest entry first. Also works while no supervisor runs.
  *
- * @throws SystemdError `systemd/journal` when the log cannot be read, `systemd/invalid-name`
+ * @throws SystemdError `systemd/journal` if the log cannot be read, `systemd/invalid-name`
  */
 export async function* readProcessJournal({
   directory,
@@ -121,7 +125,7 @@ export async function* readProcessJournal({
   }
 }
 
-/** Rings after something happened in the folder since the last `next`, or when the signal fires. */
+/** `next` resolves once the directory has changed since the previous call, or when the signal aborts. */
 function watchFolder(folder: string, signal: AbortSignal | undefined) {
   ensureDirectory(folder, 0o700)
   let rung = false
@@ -149,13 +153,17 @@ function watchFolder(folder: string, signal: AbortSignal | undefined) {
   }
 }
 
-/** Reads on where it stopped, through rotations: the file it was in may have become `previous` meanwhile. */
+/**
+ * An incremental reader that survives rotation: it tracks its file by inode, which may since have become `previous`.
+ */
 function createReader(folder: string) {
   const current = join(folder, 'current')
   const previous = join(folder, 'previous')
   let at: { readonly inode: bigint; readonly offset: number } | undefined
 
-  /** Complete lines of a file from where `offsetIn` says for it; undefined when there is no such file. */
+  /**
+   * Reads the complete lines of a file from the offset that `offsetIn` returns; undefined if the file does not exist.
+   */
   async function readFrom(path: string, offsetIn: (inode: bigint) => number): Promise<Reading | undefined> {
     const handle = await openIfThere(path)
     if (handle === undefined) return undefined
@@ -164,7 +172,7 @@ function createReader(folder: string) {
       const offset = offsetIn(ino)
       const bytes = Buffer.alloc(Math.max(0, Number(size) - offset))
       const { bytesRead } = await handle.read(bytes, 0, bytes.length, offset)
-      // a line that is being written is read the next time
+      // A partially written last line is left for the next read.
       const complete = bytes.subarray(0, bytesRead === 0 ? 0 : bytes.lastIndexOf(10, bytesRead - 1) + 1)
       const lines = complete.toString().split('\n')
       return { inode: ino, entries: lines.flatMap((line) => parseEntry(line) ?? []), end: offset + complete.length }
@@ -204,7 +212,7 @@ function parseEntry(line: string): JournalEntry | undefined {
     const value: unknown = JSON.parse(line)
     return isEntry(value) ? value : undefined
   } catch {
-    // a disk that was full, or a writer that was killed, leaves half a line
+    // A full disk or a killed writer can leave a truncated line.
     return undefined
   }
 }

@@ -37,7 +37,7 @@ import {
 type SupervisorCommand = readonly [program: string, ...args: readonly string[]]
 
 export type ProcessUnitManagerOptions = {
-  /** The manager's own: unit files, state, logs and the supervisor's socket. Made private to this user. */
+  /** The directory for unit files, state, logs and the supervisor's socket. It is created with mode 0700. */
   readonly directory: string
   /**
    * Program and arguments that run `@cluster/supervisor/program`; the directory is appended. Default: Node.js with the
@@ -47,9 +47,9 @@ export type ProcessUnitManagerOptions = {
   /** Default: nothing is logged. */
   readonly log?: Logger | undefined
   readonly clock?: Clock | undefined
-  /** What `%H` and `%m` say, for several managers on one machine. Default: the machine's own. */
+  /** The values of `%H` and `%m`, for several managers on one host. Default: the host's own. */
   readonly identity?: HostIdentity | undefined
-  /** Variables for every process, beside what systemd gives. */
+  /** Extra environment variables for the processes of all units. */
   readonly environment?: Readonly<Record<string, string>> | undefined
   /** How long `unload` waits for a unit to end. Default 100 s: more than the default of 90 s for one stop. */
   readonly stopTimeoutMs?: number | undefined
@@ -68,12 +68,12 @@ export interface ProcessUnitManager extends UnitManager {
 /** How long a supervisor may take until it answers. */
 const supervisorTimeoutMs = 10_000
 
-/** Size at which the supervisor's own log is begun anew. */
+/** The size at which the supervisor's own log is truncated. */
 const logBytesMax = 1024 * 1024
 
 /**
- * Connects to the supervisor of the directory; starts it when there is none. When it goes away later, calls fail with
- * `systemd/unavailable` until there is another, which is seen to for as long as the manager is open.
+ * Connects to the directory's supervisor, starting one if none runs. If the supervisor dies later, the manager starts
+ * another in the background, and calls fail with `systemd/unavailable` in the meantime.
  *
  * @throws SystemdError `systemd/unavailable`, also on hosts without /proc; `systemd/directory`
  */
@@ -94,7 +94,7 @@ export async function createProcessUnitManager({
   const known = new Set<string>()
   let connection: Connection | undefined
 
-  /** A supervisor that was about to end when we came is followed by another. */
+  /** Retries if the supervisor exits during the handshake, as an idle one may. */
   async function connect(attemptsLeft = 3): Promise<void> {
     let isLost = false
     const opened = await openConnection({
@@ -173,7 +173,7 @@ export async function createProcessUnitManager({
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
-      // In this order, a pause between the two readings shortens the permit.
+      // Read the boot clock first: a pause between the two readings then moves the deadline earlier, never later.
       const offsetMs = bootMs() - clock.monotonicMs()
       await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
     },
@@ -214,7 +214,7 @@ export async function endProcessSupervisor({
   if (connection === undefined) return
   await connection.ask({ method: 'end', timeoutMs: stopTimeoutMs })
   connection.close()
-  // what it holds is free once it is gone
+  // Wait for the process to exit, so that its lock and socket are released.
   const deadlineMs = clock.monotonicMs() + supervisorTimeoutMs
   while (supervisor !== undefined && isAlive(supervisor) && clock.monotonicMs() < deadlineMs) await clock.sleep(5)
 }
@@ -277,7 +277,7 @@ async function openConnection({
         { hint: `see ${logPath(directory)}: ${lastLine(logPath(directory))}` },
       )
     }
-    // one that found another at work has ended well; that one may be about to end
+    // A supervisor exits with 0 if another one holds the lock. That one may be about to exit, so start a new one.
     if (supervisor === undefined || supervisor.exitCode === 0) {
       supervisor = startSupervisor(directory, supervisorCommand, (why) => {
         failure = why
@@ -287,14 +287,14 @@ async function openConnection({
   }
 }
 
-/** After an upgrade: a supervisor that is killed costs no process and no line, and the next one is of our version. */
+/** Kills a supervisor with an older protocol version after an upgrade. Its units keep running and lose no output. */
 function endOlder(directory: string): void {
   const holder = holderOf(directory)
   if (holder === undefined || holder.version >= protocolVersion || !isAlive(holder)) return
   try {
     process.kill(holder.pid, 'SIGKILL')
   } catch {
-    // another user's; it will say itself that it is of another version
+    // It belongs to another user. The handshake will report the version mismatch.
   }
 }
 
@@ -307,7 +307,7 @@ function startSupervisor(
   const output = openSync(path, 'a', 0o600)
   try {
     if (statSync(path).size > logBytesMax) truncateSync(path)
-    // a session of its own: what ends the agent, from kill -9 to Ctrl-C, does not reach it
+    // Detach into a new session, so that Ctrl-C or a kill of the agent's process group does not reach the supervisor.
     const child = spawn(program, [...args, directory], {
       detached: true,
       cwd: '/',
@@ -326,8 +326,8 @@ function startSupervisor(
 }
 
 /**
- * What the supervisor has, its units can read: in /proc, and by `PassEnvironment=`. So it gets what is no secret of the
- * agent's; what units are to have is `environment`.
+ * Units can read the supervisor's environment through /proc and `PassEnvironment=`, so it gets only an allowlist and
+ * none of the agent's secrets. Variables meant for units go in the `environment` option.
  */
 const supervisorEnvironment = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:PATH|HOME|TZ|LANG|LC_[A-Z]+)$/.test(name)))
@@ -340,7 +340,7 @@ function lastLine(path: string): string {
   }
 }
 
-/** A connection; undefined when nobody listens. */
+/** Connects to the supervisor. Returns undefined if none is listening. */
 async function tryToConnect(
   directory: string,
   onChanged: (names: readonly string[]) => void,
@@ -407,7 +407,7 @@ function openSocket(directory: string): Promise<Socket | undefined> {
       socket.removeAllListeners('error')
       resolve(socket)
     })
-    // no socket, or nobody behind it: both mean that there is no supervisor
+    // A missing socket and a refused connection both mean that no supervisor runs.
     socket.once('error', () => {
       path.close()
       resolve(undefined)

@@ -14,7 +14,7 @@ import { readDefinition, type UnitDefinition } from '@cluster/unit-manager'
 import { accountProblemOf } from './service/accounts.ts'
 import { judgeSupport } from './supported-options.ts'
 
-/** What a unit's files add up to. */
+/** The result of loading a unit file with its drop-ins. */
 export type ReadUnit =
   | { readonly loadState: 'loaded'; readonly definition: UnitDefinition; readonly description?: string | undefined }
   | {
@@ -24,7 +24,7 @@ export type ReadUnit =
       readonly description?: string | undefined
     }
 
-/** All of them, by name. */
+/** Loads the named units from `folder`. */
 export function readUnits(
   folder: string,
   names: readonly string[],
@@ -66,7 +66,7 @@ export function readUnits(
   return new Map(names.map((name) => [name, read(name)]))
 }
 
-/** The files of the folder and of the folders of drop-ins in it. */
+/** Reads the files in the directory and in its drop-in directories (`*.d`). */
 function readFolder(folder: string): readonly UnitTreeEntry[] {
   return readdirSync(folder).flatMap((name) => {
     const path = join(folder, name)
@@ -81,7 +81,7 @@ function readEntry(path: string): readonly UnitTreeEntry[] {
   try {
     return [{ path, content: readFileSync(path) }]
   } catch {
-    // went away, or is no file: as if it were not there
+    // Skip entries that were deleted in the meantime or are not files.
     return []
   }
 }

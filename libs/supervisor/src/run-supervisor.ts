@@ -15,14 +15,14 @@ import { createSupervisor, type Supervisor } from './supervisor.ts'
 import { takeLock } from './supervisor-lock.ts'
 import { parseRequest, protocolVersion, type Reply, type RequestBody, type WireError } from './wire.ts'
 
-/** How long the supervisor waits for a manager when it has nothing to do. */
+/** How long a supervisor without units and clients waits before it exits. */
 const idleMs = 1000
 
 /**
- * Runs the supervisor of a directory until it is done. Returns at once when the directory has one already. What it has
- * to say goes to standard error, as JSON lines.
+ * Runs the supervisor of a directory until it exits. Returns at once if another supervisor holds the lock. Logs to
+ * standard error as JSON lines.
  *
- * A program that is bundled calls this in a file of its own and names that file in `supervisorCommand`.
+ * A bundled program calls this from a separate entry file and names that file in `supervisorCommand`.
  *
  * @throws SystemdError `systemd/directory`
  */
@@ -123,7 +123,7 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
   }
 
   const socketPath = openSocketPath(directory)
-  // of a supervisor that was killed; the lock says that there is no other
+  // Remove the stale socket of a killed supervisor. The lock guarantees that none is running.
   rmSync(join(directory, 'supervisor.sock'), { force: true })
   try {
     await listen(server, socketPath.path)
@@ -133,7 +133,7 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
   } finally {
     clearTimeout(idle)
     supervisor.close()
-    // what was answered last is still sent
+    // `end` rather than `destroy`, so that the last replies are flushed.
     for (const socket of managers) socket.end()
     await new Promise<void>((resolve) => server.close(() => resolve()))
     socketPath.close()
@@ -142,13 +142,13 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
   }
 }
 
-/** Whoever may connect can run programs as this user: the socket is closed to others from its first moment. */
+/** A client can run programs as this user, so the umask makes the socket private from the moment it is created. */
 const listen = (server: Server, path: string): Promise<void> =>
   new Promise((resolve, reject) => {
     server.on('error', reject)
     const mask = process.umask(0o177)
     try {
-      // bound before this returns
+      // `listen` binds synchronously, so the umask can be restored right after.
       server.listen(path, resolve)
     } finally {
       process.umask(mask)

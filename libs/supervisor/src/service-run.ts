@@ -10,7 +10,7 @@ import { openUnitOutput, type UnitOutput } from './unit-output.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type ServiceRun = UnitRun & {
-  /** Somebody wants it again: earlier starts do not count against it. */
+  /** Resets the start limit counter, like `systemctl reset-failed`. */
   readonly resetFailed: () => void
   readonly killAll: () => void
   /** Runs `ExecReload=`. */
@@ -20,7 +20,7 @@ export type ServiceRun = UnitRun & {
 export type ServiceContext = RunContext & {
   readonly directory: string
   readonly baseEnvironment: () => Environment
-  /** It starts again by itself, without anybody's job. */
+  /** Called before an automatic restart by `Restart=`, for which no job exists yet. */
   readonly onRestart: () => void
   readonly managerLog: Logger
 }
@@ -39,7 +39,7 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
     },
     say: log.say,
     onChange: changed,
-    // deferred: the step that found the time over is not done yet
+    // Deferred, because this is called in the middle of a state machine step.
     onRestartDue: () => setImmediate(restart),
   })
   const state = (): ServiceState => processes.kept().state
@@ -47,10 +47,10 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
 
   function changed(before: ServiceState): void {
     const { subState, result, invocationId } = state()
-    // a run that a restart follows is over all the same: for who waits for the start, and for what is bound to the unit
+    // Report `auto-restart` as the end of the invocation, so that a waiting start job and `BindsTo=` units react to it.
     const isOver = subState === 'auto-restart'
     const is = isOver ? (result === 'success' ? 'inactive' : 'failed') : activeState()
-    // lines of a process that has ended are still in the pipe
+    // Flush later: the last output of the exited process may still be in the pipe.
     if (hasEnded(is)) setImmediate(() => setImmediate(() => output?.flush()))
     const isShort = before.invocationId !== invocationId && hasEnded(is)
     context.onChange({ was: activeStateOf(before.subState), is, hasFailed: is === 'failed' }, isShort)
@@ -117,7 +117,7 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
   }
 }
 
-/** How the last run ended, if anybody saw it. */
+/** How the last invocation ended, if the exit was observed. */
 function exitOf({ mainPid, mainExit, failedCommand }: ServiceState): UnitExit | undefined {
   const exit = failedCommand?.exit ?? (mainPid === undefined ? mainExit : undefined)
   if (exit === undefined || exit.kind === 'unknown' || exit.kind === 'unstarted') return undefined

@@ -11,7 +11,7 @@ export function readSettings(directory: string): SupervisorSettings {
   try {
     return parseSettings(JSON.parse(readFileSync(settingsPath(directory), 'utf8')))
   } catch {
-    // no manager was here yet; the first brings its settings
+    // No manager has connected yet; the first one sends its settings.
     return defaultSettings
   }
 }

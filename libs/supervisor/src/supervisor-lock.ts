@@ -7,13 +7,13 @@ import { protocolVersion } from './wire.ts'
 
 const lockPath = (directory: string): string => join(directory, 'supervisor.lock')
 
-/** A supervisor, and the version of the messages that it understands. */
+/** The identity and protocol version of a supervisor process. */
 export type LockHolder = ProcessIdentity & { readonly version: number }
 
-/** The supervisor that has the lock, alive or not; undefined when nobody has it. */
+/** The supervisor named in the lock file, which may be dead; undefined if there is no lock file. */
 export const holderOf = (directory: string): LockHolder | undefined => readHolder(lockPath(directory))
 
-/** The lock of a directory; undefined when a living supervisor has it. */
+/** Acquires the directory's lock. Returns undefined if a running supervisor holds it. */
 export function takeLock(directory: string): { readonly release: () => void } | undefined {
   const path = lockPath(directory)
   const own = join(directory, `supervisor.lock.${process.pid}`)
@@ -22,7 +22,7 @@ export function takeLock(directory: string): { readonly release: () => void } | 
   try {
     for (let attempt = 0; attempt < 10; attempt += 1) {
       try {
-        // a link appears with its content, or not at all
+        // link(2) creates the lock file atomically with its content.
         linkSync(own, path)
         return { release: () => rmSync(path, { force: true }) }
       } catch (error) {
@@ -35,7 +35,7 @@ export function takeLock(directory: string): { readonly release: () => void } | 
       }
       const holder = readHolder(path)
       if (holder !== undefined && isAlive(holder)) return undefined
-      // one of several that find it abandoned gets it away; the others find that it is gone, or a new one
+      // The lock is stale. If several processes see that, only one rename succeeds; the others retry.
       const abandoned = `${own}.abandoned`
       try {
         renameSync(path, abandoned)
@@ -44,7 +44,7 @@ export function takeLock(directory: string): { readonly release: () => void } | 
       }
       const moved = readHolder(abandoned)
       if (moved !== undefined && isAlive(moved)) {
-        // a new holder came between our look and our hand
+        // Another supervisor took the lock between our check and the rename, so put its file back.
         try {
           linkSync(abandoned, path)
         } finally {

@@ -53,33 +53,33 @@ export type SupervisorOptions = {
 
 export type Supervisor = {
   readonly list: () => ReadonlyMap<string, UnitRuntime>
-  /** Returns what has no effect here, as sentences. */
+  /** Returns a warning for each option that is accepted but has no effect. */
   readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
   readonly unload: (name: string, timeoutMs: number) => Promise<void>
   readonly reload: () => Promise<void>
   /** Queues a job; `list` says how it ended. */
   readonly ask: (name: string, kind: JobKind) => void
-  /** Its times are those of `bootMs`. */
+  /** The times of the deadline are on the `bootMs` clock. */
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
   /** Changes the values of specifiers from the next reload on, and the environment of processes from their next start on. */
   readonly configure: (settings: SupervisorSettings) => void
-  /** Stops everything and waits for it, for so long at most. */
+  /** Stops all units and waits for them, at most `timeoutMs`. */
   readonly stopAll: (timeoutMs: number) => Promise<void>
-  /** Forgets nothing and stops nothing. */
+  /** Releases timers and files. Processes keep running and the saved state remains. */
   readonly close: () => void
 }
 
 type Unit = {
   readonly name: string
-  /** Of the file as it is now. */
+  /** The hash of the file on disk, which may be newer than `read`. */
   fileHash: string | undefined
   fileProblem: string | undefined
-  /** What the last reload made of it; undefined before the first. */
+  /** The result of the last reload; undefined before the first one. */
   read: ReadUnit | undefined
   readHash: string | undefined
-  /** The condition or assertion that the last start met first. */
+  /** The condition or assertion that prevented the last start. */
   unmetCondition: string | undefined
   leftInactiveMs: number | undefined
   enteredInactiveMs: number | undefined
@@ -88,7 +88,7 @@ type Unit = {
 }
 
 /**
- * Reads the directory, takes up what an earlier supervisor left, and runs.
+ * Loads the directory's units and adopts the processes of an earlier supervisor.
  *
  * @throws SystemdError `systemd/directory`
  */
@@ -124,14 +124,14 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     },
     kill: (name, { containers }) => {
       const { run } = unitOf(name)
-      // Its stop job may still wait for other units.
+      // Stop it directly, because its stop job may still be waiting for other units.
       run.stop()
       if ('killAll' in run) run.killAll()
       for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
     },
   })
   forgetOtherEpoch(directory)
-  // units may hold secrets, and nobody but us has to read them
+  // Unit files may contain secrets, and only the supervisor needs to read them.
   ensureDirectory(join(directory, 'units'), 0o700)
   const files = await openUnitDirectory(join(directory, 'units'), log)
 
@@ -219,7 +219,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     try {
       writeMemory(directory, name, { ...emptyMemory, ...run.memory(), leftInactiveMs, enteredInactiveMs })
     } catch (error) {
-      // the unit runs on; only a supervisor that is killed now would not know it again
+      // The unit keeps running. The state file matters only if this supervisor is killed.
       log.error('state of a unit cannot be written', { unit: name, error })
     }
   }
@@ -229,7 +229,9 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     waitingRoom.wake()
   }
 
-  /** A unit has started or ended: finishes its jobs, starts the units that follow, and tells the managers. */
+  /**
+   * Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies the managers, and completes jobs.
+   */
   function changed(unit: Unit, change: StateChange, isWholeRun = false): void {
     const { name } = unit
     const { was, is, hasFailed } = change
@@ -245,7 +247,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     jobs.changed(name, change)
   }
 
-  /** A start job has come to its turn. */
+  /** Executes a start job. */
   function start(unit: Unit): void {
     const { name } = unit
     const definition = unit.read?.definition
@@ -263,7 +265,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       return void jobs.finish(name, 'failed', triggerNotLoaded(trigger))
     }
     const job = jobs.of(name)
-    // stopped or unloaded meanwhile
+    // The unit may be stopped or unloaded while the start is being prepared.
     unit.run.start(() => jobs.of(name) === job && units.get(name) === unit)
   }
 
@@ -274,7 +276,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     return unit
   }
 
-  /** A start that comes from another unit. */
+  /** Enqueues a start that another unit triggered. */
   function pull(name: string, because: string): void {
     try {
       requireStartable(name)
@@ -289,7 +291,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     try {
       pull(name, because)
     } catch {
-      // said already, and nobody waits for it
+      // `pull` has logged the error, and no caller waits for this start.
     }
   }
 
@@ -346,7 +348,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
         unit.readHash = unit.fileHash
         if (fresh.definition !== undefined) unit.run.define(fresh.definition)
       } else if (hasEnded(activeStateOf(unit.name))) {
-        // somebody took the file away; what runs keeps what was read of it
+        // The file was deleted externally. A unit that is still running keeps its old definition.
         forget(unit)
       }
     }
@@ -376,7 +378,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       unit.leftInactiveMs = memory.leftInactiveMs
       unit.enteredInactiveMs = memory.enteredInactiveMs
       await unit.run.adopt(memory)
-      // Its permit was lost with the last supervisor, and may have ended.
+      // The fencing deadline was lost with the previous supervisor and may have passed.
       fencer.setDeadline(unit.name, { stopAtMs: 0, killAtMs: 0 })
     }
     for (const { run } of units.values()) if ('resume' in run) run.resume()

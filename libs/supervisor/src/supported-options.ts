@@ -7,7 +7,7 @@ import { unitTypeOf } from '@cluster/unit-manager'
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
 
-/** Options that do here what they do under systemd. */
+/** Options that behave as they do under systemd. */
 const honoured: Readonly<Record<string, ReadonlySet<string>>> = {
   Unit: new Set(
     words(`After Before BindTo BindsTo Conflicts OnFailure OnSuccess PartOf Requires RequiresOverridable Requisite
@@ -31,7 +31,7 @@ const honoured: Readonly<Record<string, ReadonlySet<string>>> = {
   Install: new Set(words('WantedBy RequiredBy')),
 }
 
-/** Options that say nothing about how the unit runs here. */
+/** Options that do not affect how the unit runs, and are ignored without a warning. */
 const silent: Readonly<Record<string, ReadonlySet<string>>> = {
   Unit: new Set(
     words('Description Documentation SourcePath DefaultDependencies IgnoreOnIsolate AllowIsolate CollectMode'),
@@ -39,7 +39,7 @@ const silent: Readonly<Record<string, ReadonlySet<string>>> = {
   Install: new Set(words('Alias Also DefaultInstance')),
 }
 
-/** Options that are taken without effect, and why that does no harm; said once, as a warning, at load. */
+/** Options that are accepted without effect, each with the reason that the load-time warning gives. */
 const withoutEffect: readonly (readonly [section: string, keys: string, reason: string])[] = [
   [
     'Service Slice',
@@ -64,7 +64,7 @@ const effectless: ReadonlyMap<string, string> = new Map(
   ),
 )
 
-/** Values of honoured options that cannot be kept, and what to do about it. */
+/** Options of which only some values are supported. Each function returns a remedy for an unsupported value. */
 const refusedValues: Readonly<Record<string, (value: string) => string | undefined>> = {
   'Service.Type': (type) => serviceTypeRemedies[type],
   'Service.StandardOutput': outputProblem,
@@ -105,7 +105,7 @@ function unlessOff(value: string): string | undefined {
   return parseBoolean(value) === true ? 'it can only be off here' : undefined
 }
 
-/** Sandboxes and limits: what is lost without them is safety, so that silence would be a lie. */
+/** The remedy for an unsupported option. Sandboxing and limits are refused, because ignoring them would be unsafe. */
 const remedyFor = (key: string): string =>
   /^(?:Limit|Memory|CPUQuota|Tasks|IO|BlockIO|IP)/.test(key)
     ? 'take the limit out, or run the unit on a machine with systemd'
@@ -113,9 +113,9 @@ const remedyFor = (key: string): string =>
       ? 'use OnBootSec=, OnActiveSec= or OnUnitActiveSec=, or run the unit on a machine with systemd'
       : 'take it out, or run the unit on a machine with systemd'
 
-/** What this manager says of a text before it takes it. */
+/** The result of checking a unit file for options that need systemd. */
 export type SupportVerdict = {
-  /** Each names an option, its line and the remedy; empty: the unit is taken. */
+  /** Each message names an option, its line and the remedy. If there are none, the unit is accepted. */
   readonly refusals: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -123,9 +123,9 @@ export type SupportVerdict = {
 const managedTypes: ReadonlySet<string> = new Set(['service', 'timer', 'target', 'slice'])
 
 /**
- * Judges every option of a unit file.
+ * Checks every option of a unit file.
  *
- * @param isAllowedUser whether processes can be started as that user or group here; says why not
+ * @param userProblem explains why processes cannot be started as that user or group, or returns undefined
  */
 export function judgeSupport(
   name: string,
@@ -146,7 +146,7 @@ export function judgeSupport(
   for (const event of readSections({ text }, unitType).events) {
     if (event.kind !== 'assignment') continue
     const { section, key, value, line } = event.assignment
-    // an unknown key is nothing to systemd, an empty value takes something away
+    // systemd ignores unknown keys, and an empty value only resets an option.
     if (value === '' || knownOption(section, key) === undefined) continue
     const place = `${key}= in line ${line}`
     const isHonoured = honoured[section]?.has(key) === true

@@ -4,7 +4,7 @@
  */
 import type { TimerRules, TimerTrigger } from '@cluster/unit-manager'
 
-/** Times at which the bases last began; absent: never. The machine booted at 0. */
+/** The reference times of the `On…Sec=` triggers, in milliseconds since boot; undefined if the event never happened. */
 export type TimerMoments = {
   readonly activeMs: number
   readonly startupMs: number
@@ -13,7 +13,7 @@ export type TimerMoments = {
   readonly unitInactiveMs: number | undefined
 }
 
-/** The time of the earliest trigger that has one; undefined when none will come. It may have passed already. */
+/** The earliest time at which a trigger elapses, possibly in the past; undefined if none will. */
 export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: TimerMoments): number | undefined {
   let next: number | undefined
   for (const trigger of triggers) {
@@ -33,7 +33,7 @@ function elapseOf({ base, afterMs }: TimerTrigger, moments: TimerMoments): numbe
     case 'startup':
       return once(moments.startupMs + afterMs, lastTriggerMs)
     case 'unit-active': {
-      // a unit that ends at once may never have been seen active: the trigger itself counts too
+      // A short-lived unit may never have been observed as active, so the last trigger time counts too.
       const from = latest(moments.unitActiveMs, lastTriggerMs)
       return from === undefined ? undefined : from + afterMs
     }
@@ -46,7 +46,7 @@ function elapseOf({ base, afterMs }: TimerTrigger, moments: TimerMoments): numbe
   }
 }
 
-/** These come once in the life of the timer. */
+/** `OnActiveSec=`, `OnBootSec=` and `OnStartupSec=` elapse only once. */
 const once = (at: number, lastTriggerMs: number | undefined): number | undefined =>
   lastTriggerMs !== undefined && at <= lastTriggerMs ? undefined : at
 

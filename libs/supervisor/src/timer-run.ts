@@ -7,9 +7,9 @@ import type { TimerState } from './unit-memory.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type TimerRun = UnitRun & {
-  /** The unit has ended; a timer that started it waits for its next elapse. */
+  /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
   readonly unitEnded: (unit: string) => void
-  /** After `adopt` of all units, as its next elapse may depend on them. */
+  /** Arms the timer after all units are adopted, because the next elapse may depend on their timestamps. */
   readonly resume: () => void
 }
 
@@ -22,7 +22,7 @@ export type TimerContext = RunContext & {
     readonly leftInactiveMs?: number | undefined
     readonly enteredInactiveMs?: number | undefined
   }
-  /** Neither runs nor has a job. */
+  /** Whether the unit is inactive and has no job. */
   readonly isIdle: (unit: string) => boolean
   /** @throws SystemdError when it is refused */
   readonly startUnit: (unit: string) => void
@@ -68,7 +68,7 @@ export function createTimerRun(context: TimerContext): TimerRun {
       state = { ...state, subState: 'failed' }
     }
     onDetail()
-    // a condition may have kept it from starting, so that its end is never seen
+    // If a condition skipped the start, `unitEnded` is never called, so arm the timer now.
     if (state.subState === 'running' && context.isIdle(unit)) wait()
   }
 

@@ -1,4 +1,4 @@
-/** Which units of a supervisor start, stop and wait for each other? Pure. */
+/** Builds the dependency graph of a supervisor's units, including the reverse dependencies from `[Install]`. */
 import { noRelations, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager'
 
 /** @param definitions of all units; `undefined` for one that does not load */
@@ -7,7 +7,7 @@ export function graphOf(definitions: ReadonlyMap<string, UnitDefinition | undefi
     [...definitions].flatMap(([other, definition]) => (definition?.[key].includes(name) === true ? [other] : []))
   return new Map(
     Array.from(definitions, ([name, definition]) => {
-      // a unit that does not load is there all the same: what requires it is refused with its problem
+      // Keep a unit that failed to load in the graph, so that its dependents are refused with its load error.
       if (definition === undefined) return [name, noRelations]
       const { relations } = definition
       return [

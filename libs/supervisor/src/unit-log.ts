@@ -15,7 +15,7 @@ export type LineFields = {
   readonly pid?: number | undefined
 }
 
-/** @param invocationId of the run that lines belong to now */
+/** @param invocationId returns the unit's current invocation ID, which is added to each entry */
 export function createUnitLog(
   directory: string,
   unit: string,

@@ -1,5 +1,5 @@
 /**
- * What a new supervisor must know about a unit if the old one was killed: one JSON file per unit, replaced in one step.
+ * The unit state that a new supervisor needs if the old one was killed: one JSON file per unit, replaced atomically.
  * Files from another boot or another container are ignored.
  */
 
@@ -25,10 +25,10 @@ export type TimerState = {
 
 export type UnitMemory = {
   readonly service: ServiceState
-  /** A target or slice that was started. */
+  /** Whether a target or slice is active. */
   readonly isUp: boolean
   readonly timer: TimerState
-  /** Of units without processes; a service has its own. */
+  /** For timers, targets and slices. A service has its ID in `service`. */
   readonly invocationId: string | undefined
   readonly leaders: readonly ProcessIdentity[]
   /** Name of the program in the log. */
@@ -38,7 +38,7 @@ export type UnitMemory = {
   readonly enteredInactiveMs: number | undefined
 }
 
-/** Of a unit that never ran. */
+/** The state of a unit that never ran. */
 export const emptyMemory: UnitMemory = {
   service: initialServiceState,
   isUp: false,
@@ -50,10 +50,10 @@ export const emptyMemory: UnitMemory = {
   enteredInactiveMs: undefined,
 }
 
-/** Where the files of a running unit are: its memory and its pipe. */
+/** The directory with a unit's state file and output pipe. */
 export const runDirectory = (directory: string, unit: string): string => join(directory, 'run', unit)
 
-/** After a boot, or in another container, nothing runs and, as `/run` is memory, nothing is loaded. */
+/** Deletes all units and their state after a reboot or in a new container, just as systemd loses `/run`. */
 export function forgetOtherEpoch(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
@@ -61,7 +61,7 @@ export function forgetOtherEpoch(directory: string): void {
   try {
     before = readFileSync(path, 'utf8')
   } catch {
-    // the first supervisor here
+    // No epoch file: this is the first supervisor in this directory.
   }
   if (before === epoch) return
   if (before !== undefined) {
@@ -71,7 +71,7 @@ export function forgetOtherEpoch(directory: string): void {
   writeFileSync(path, epoch, { mode: 0o600 })
 }
 
-/** What makes PIDs and monotonic times comparable: this boot, this namespace of processes, this first process. */
+/** Identifies the scope in which PIDs and monotonic times are valid: boot ID, PID namespace and start time of PID 1. */
 function processEpoch(): string {
   const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
   return `${bootId} ${readlinkSync('/proc/self/ns/pid')} ${readProcess(1)?.startTicks ?? 0}`
@@ -81,19 +81,19 @@ export function writeMemory(directory: string, unit: string, memory: UnitMemory)
   const folder = runDirectory(directory, unit)
   ensureDirectory(folder, 0o700)
   const path = join(folder, 'state.json')
-  // no sync: it must outlive this process, not the machine
+  // No fsync: the file must survive a crash of this process, not of the machine.
   writeFileAtomicSync(path, JSON.stringify(memory), { mode: 0o600 })
 }
 
 export const forgetUnit = (directory: string, unit: string): void =>
   rmSync(runDirectory(directory, unit), { recursive: true, force: true })
 
-/** The memory of a unit; undefined when there is none, or none that can be read. */
+/** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
 export function readMemory(directory: string, unit: string): UnitMemory | undefined {
   try {
     return parseMemory(JSON.parse(readFileSync(join(runDirectory(directory, unit), 'state.json'), 'utf8')))
   } catch {
-    // never written, or by somebody else: the unit counts as one that never ran
+    // Without a readable file, the unit is treated as if it never ran.
     return undefined
   }
 }

@@ -18,7 +18,7 @@ import { lineBytesMax } from './process-journal.ts'
 export type UnitOutput = {
   /** A descriptor for one child's streams; the caller closes it. */
   readonly openForChild: () => number
-  /** Hands over what stands behind the last newline. */
+  /** Emits the buffered text after the last newline. */
   readonly flush: () => void
   readonly close: () => void
 }
@@ -35,7 +35,8 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
       await rm(path, { force: true })
       ensureDirectory(dirname(path), 0o700)
       await promisify(execFile)('mkfifo', [path])
-      // the folder around it is private; a process of another user must be able to open its own /dev/stdout
+      // The parent directory is private. The pipe is world-writable so that a process with another `User=` can open
+      // /dev/stdout.
       await chmod(path, 0o622)
     }
   } catch (cause) {
@@ -46,7 +47,7 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
   }
   const decoder = new StringDecoder('utf8')
   let rest = ''
-  // read and write: with no child left the pipe stays open instead of ending
+  // Open for writing too, so that the pipe does not report EOF when the last child exits.
   const socket = new Socket({
     fd: openSync(path, constants.O_RDWR | constants.O_NONBLOCK),
     readable: true,
@@ -61,7 +62,7 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
       rest = rest.slice(lineBytesMax)
     }
   })
-  // an error of the pipe closes it; the next start of the unit opens another
+  // An error closes the pipe; the next start of the unit opens a new one.
   socket.on('error', () => socket.destroy())
   return {
     openForChild: () => openSync(path, constants.O_RDWR),

@@ -1,4 +1,4 @@
-/** What runs for a unit: the processes of a service, the clock of a timer, or a target that is up. */
+/** The interface that the supervisor uses for the type-specific part of a unit: a service, a timer or a target. */
 import { randomBytes } from 'node:crypto'
 import type { StateChange, UnitDefinition, UnitRuntime } from '@cluster/unit-manager'
 import type { UnitLog } from './unit-log.ts'
@@ -7,36 +7,36 @@ import type { UnitMemory } from './unit-memory.ts'
 export type UnitRun = {
   /** systemd's ActiveState and SubState. */
   readonly states: () => Pick<UnitRuntime, 'activeState' | 'subState'>
-  /** The present or last run. */
+  /** Details of the current or last invocation. */
   readonly details: () => Pick<UnitRuntime, 'result' | 'mainPid' | 'invocationId' | 'exit' | 'wasStopped'>
-  /** What the unit's file says, from now on. */
+  /** Replaces the unit's settings after a reload. */
   readonly define: (definition: UnitDefinition) => void
   /**
-   * Its start job has come to its turn.
+   * Executes the unit's start job.
    *
-   * @param isStillWanted whether that job still stands; asked when something had to be waited for
+   * @param isStillWanted whether the job is still queued; checked after asynchronous preparation
    */
   readonly start: (isStillWanted: () => boolean) => void
   readonly stop: () => void
-  /** What the next supervisor needs of it. */
+  /** The state to save for the next supervisor. */
   readonly memory: () => Partial<UnitMemory>
-  /** Takes up what a supervisor that is gone has left. */
+  /** Restores the state that an earlier supervisor saved. */
   readonly adopt: (memory: UnitMemory) => Promise<void>
-  /** Ends timers and closes files; processes go on. */
+  /** Cancels timers and closes files. Processes keep running. */
   readonly close: () => void
 }
 
-/** What a run tells the supervisor. */
+/** The unit's name and log, and the callbacks through which a `UnitRun` reports to the supervisor. */
 export type RunContext = {
   readonly name: string
   readonly log: UnitLog
   /**
-   * It has started or ended: its jobs finish, and other units follow.
+   * Reports a state change, which may complete jobs and trigger other units.
    *
-   * @param isWholeRun the run was so short that its start and its end are one change
+   * @param isWholeRun true if the invocation started and ended within this one change
    */
   readonly onChange: (change: StateChange, isWholeRun?: boolean) => void
-  /** Something else about it has changed. */
+  /** Reports a change that does not affect jobs, such as a timer's SubState. */
   readonly onDetail: () => void
 }
 

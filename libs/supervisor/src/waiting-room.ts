@@ -2,9 +2,9 @@
 import { timerMsMax } from '@cluster/prelude/system'
 
 export type WaitingRoom = {
-  /** Something has happened: everybody looks again. */
+  /** Makes all waiters check their condition again. */
   readonly wake: () => void
-  /** Whether it came true within the time. */
+  /** Resolves to true once the condition holds, or to false on timeout. */
   readonly until: (holds: () => boolean, timeoutMs: number) => Promise<boolean>
 }
 
@@ -23,7 +23,7 @@ export function createWaitingRoom(): WaitingRoom {
           resolve(outcome)
         }
         const look = (): void => {
-          // jobs are settled behind the change that ends them
+          // Check later: the job queue completes a job only after the state change is announced.
           setImmediate(() => {
             if (waiters.has(look) && holds()) finish(true)
           })

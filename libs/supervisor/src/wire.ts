@@ -3,14 +3,14 @@ import type { FencingDeadline, JobKind, LoadableUnit, UnitRuntime } from '@clust
 import { match, P } from 'ts-pattern'
 import type { HostIdentity } from './host-specifiers.ts'
 
-/** Both sides must be of the same one; another number after every change of the messages, or of what they are told. */
+/** Manager and supervisor must have the same version. Increment it whenever the messages or their meaning change. */
 export const protocolVersion = 5
 
-/** Longest line; a unit file of this size is none. */
+/** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
 
 export type SupervisorSettings = HostIdentity & {
-  /** Variables that every process gets beside systemd's own. */
+  /** Extra environment variables for the processes of all units. */
   readonly environment: Readonly<Record<string, string>>
 }
 
@@ -23,9 +23,9 @@ export type RequestBody =
   | { readonly method: 'unload'; readonly name: string; readonly timeoutMs: number }
   | { readonly method: 'reload' }
   | { readonly method: JobKind | 'reload-unit'; readonly name: string }
-  /** Its times are those of `bootMs`. */
+  /** Sets the fencing deadline. Its times are on the `bootMs` clock. */
   | { readonly method: 'permit'; readonly name: string; readonly permit: FencingDeadline }
-  /** Stop everything, then end. */
+  /** Stops all units, then exits. */
   | { readonly method: 'end'; readonly timeoutMs: number }
 
 export type Request = { readonly id: number; readonly body: RequestBody }
@@ -39,7 +39,7 @@ export type Reply = {
   readonly error?: WireError | undefined
 }
 
-/** Said without being asked. */
+/** The supervisor's unsolicited message that units have changed. */
 export type Notice = { readonly changed: readonly string[] }
 
 type Fields = Readonly<Record<string, unknown>>
@@ -48,7 +48,7 @@ const isFields = (value: unknown): value is Fields =>
 const isText = (value: unknown): value is string => typeof value === 'string'
 const isTexts = (value: unknown): value is readonly string[] => Array.isArray(value) && value.every(isText)
 
-/** A line of a manager; undefined for what is none. */
+/** Parses a line from a manager. Returns undefined if it is not a valid request. */
 export function parseRequest(line: string): Request | undefined {
   const value = parseObject(line)
   const body = value === undefined ? undefined : parseBody(value['body'])
@@ -74,7 +74,7 @@ const parseBody = (body: unknown): RequestBody | undefined =>
     )
     .otherwise(() => undefined)
 
-/** Settings as they were sent or kept; what cannot be read is the default. */
+/** Parses settings from a request or from the settings file. Invalid parts fall back to the defaults. */
 export function parseSettings(value: unknown): SupervisorSettings {
   if (!isFields(value)) return defaultSettings
   const environment = value['environment']
@@ -88,7 +88,7 @@ export function parseSettings(value: unknown): SupervisorSettings {
   }
 }
 
-/** A line of a supervisor. */
+/** Parses a line from the supervisor. Returns undefined if it is invalid. */
 export function parseAnswer(line: string): Reply | Notice | undefined {
   const value = parseObject(line)
   if (value === undefined) return undefined
@@ -121,7 +121,7 @@ function parseObject(line: string): Fields | undefined {
     const value: unknown = JSON.parse(line)
     return isFields(value) ? value : undefined
   } catch {
-    // the other side was cut off in the middle of a line
+    // The peer was disconnected in the middle of a line.
     return undefined
   }
 }

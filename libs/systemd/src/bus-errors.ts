@@ -1,11 +1,11 @@
-/** How D-Bus error names become our codes. */
+/** Maps D-Bus error names to `SystemdError` codes. */
 import { SystemdError } from '@cluster/unit-manager'
 
-/** Error names of the bus that say "nobody there", not "no". */
+/** Errors that mean systemd is unreachable, not that it rejected the request. */
 const unavailableErrors: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.ServiceUnknown',
   'org.freedesktop.DBus.Error.NameHasNoOwner',
-  // the bus says so when the other side goes away before it answers: systemd re-executes itself
+  // The bus sends this when the callee disconnects before replying, as systemd does on daemon-reexec.
   'org.freedesktop.DBus.Error.NoReply',
   'org.freedesktop.DBus.Error.Disconnected',
   'org.freedesktop.DBus.Error.NoServer',
@@ -23,13 +23,13 @@ const accessErrors: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
 ])
 
-/** systemd's answer for a unit it does not know, which is fine for everything that takes something away. */
+/** systemd's error for an unknown unit. Calls that stop or remove a unit ignore it. */
 export const noSuchUnit = 'org.freedesktop.systemd1.NoSuchUnit'
 
 /**
- * The error for an error reply.
+ * Converts a D-Bus error reply.
  *
- * @param what what was asked, such as `start of a.service`
+ * @param what the operation, for the message: `start of a.service`
  */
 export function errorOfReply(what: string, { name, text }: { name: string; text: string }): SystemdError {
   if (unavailableErrors.has(name)) {
@@ -50,7 +50,7 @@ export function errorOfReply(what: string, { name, text }: { name: string; text:
   })
 }
 
-/** The refusal of a name that somebody has masked, in systemd's words. */
+/** The error for a masked unit name, worded like systemd's. */
 export const maskedError = (what: string, name: string, path: string): SystemdError =>
   new SystemdError('systemd/refused', `${what}: Unit ${name} is masked.`, {
     hint: `${path} does that; run "systemctl unmask ${name}" on the machine`,

@@ -1,4 +1,4 @@
-/** A connection to a D-Bus message bus: calls with a deadline, signals, and word when it is gone. Wraps dbus-next. */
+/** A D-Bus connection on top of dbus-next: method calls with timeouts, signals, and a callback on disconnect. */
 import { EventEmitter } from 'node:events'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
@@ -6,7 +6,7 @@ import { DBusError, Message, MessageFlag, MessageType, sessionBus } from 'dbus-n
 import { errorOfReply } from './bus-errors.ts'
 
 export type BusCall = {
-  /** What is asked, for messages: `start of a.service`. */
+  /** Describes the operation in error messages: `start of a.service`. */
   readonly what: string
   readonly destination: string
   readonly path: string
@@ -14,9 +14,9 @@ export type BusCall = {
   readonly member: string
   readonly signature?: string
   readonly body?: readonly unknown[] | undefined
-  /** Default: the connection's. */
+  /** Defaults to the connection's timeout. */
   readonly timeoutMs?: number | undefined
-  /** Error names that are an answer here, not a failure: the call then gives undefined. */
+  /** D-Bus error names for which the call returns undefined instead of throwing. */
   readonly ignoredErrors?: readonly string[] | undefined
 }
 
@@ -43,10 +43,10 @@ export type BusOptions = {
   /** `unix:path=…`; several may be given with `;` between them. */
   readonly address: string
   readonly clock: Clock
-  /** For connecting, and for calls that name none. */
+  /** The timeout for connecting, and the default for calls. */
   readonly timeoutMs: number
   readonly onSignal: (signal: BusSignal) => void
-  /** Called once when the bus goes away by itself. */
+  /** Called once if the connection is lost, but not after `close()`. */
   readonly onClosed: (reason: string) => void
 }
 
@@ -54,7 +54,7 @@ export type BusOptions = {
 const callsInFlightMax = 64
 
 /**
- * Connects and says hello.
+ * Connects to the bus and completes the `Hello` handshake.
  *
  * @throws SystemdError `systemd/unavailable`
  */
@@ -65,13 +65,13 @@ export async function connectBus({
   onSignal,
   onClosed,
 }: BusOptions): Promise<BusConnection> {
-  // of calls in flight: none may wait for an answer that cannot come any more
+  // The reject functions of calls in flight, so that a disconnect fails them all.
   const pending = new Set<(error: SystemdError) => void>()
   let state: 'connecting' | 'open' | 'closed' = 'connecting'
 
   let bus: ReturnType<typeof sessionBus>
   try {
-    // our own socket, instead of the optional native addon that dbus-next takes for `path=`
+    // `unix:socket=` makes dbus-next use node:net; for `unix:path=` it would load an optional native addon.
     bus = sessionBus({ busAddress: address.replaceAll(/\bunix:path=/g, 'unix:socket=') })
   } catch (cause) {
     throw noBus(address, cause)
@@ -91,7 +91,7 @@ export async function connectBus({
     if (wasOpen) onClosed(reason)
   }
 
-  /** The promise, unless it is late or the connection ends first. */
+  /** Settles like `work`, but rejects on timeout or when the connection closes. */
   function withTimeout<T>(work: Promise<T>, ms: number, late: () => SystemdError): Promise<T> {
     return new Promise((resolve, reject) => {
       const done = new AbortController()
@@ -110,7 +110,7 @@ export async function connectBus({
   }
 
   bus.on('error', (error: unknown) => hungUp(error instanceof Error ? error.message : String(error), error))
-  // dbus-next does not pass on that the bus hung up
+  // dbus-next emits no event when the peer closes the socket, so listen on its internal connection.
   const inner: unknown = Reflect.get(bus, '_connection')
   if (inner instanceof EventEmitter) inner.on('end', () => hungUp('the bus hung up'))
   bus.on('message', (message: Message) => {
@@ -147,7 +147,7 @@ export async function connectBus({
     if (state !== 'open') throw lostBus(address, 'not connected')
     const message = new Message({
       ...target,
-      // a systemd that is away must not be "started" by the bus
+      // The bus must not try to activate systemd while it is unavailable.
       flags: MessageFlag.NO_AUTO_START,
       ...(body !== undefined && { body: [...body] }),
     })

@@ -37,7 +37,7 @@ it('says that there is no bus', async () => {
   })
 })
 
-it('does not wait for ever for a bus that says nothing', async () => {
+it('times out on a bus that never answers', async () => {
   const path = join(folder, 'silent')
   const sockets = new Set<{ destroy: () => void }>()
   server = createServer((socket) => sockets.add(socket))
@@ -53,11 +53,11 @@ it('says that the other end hung up', async () => {
   await expect(open(`unix:path=${path}`)).rejects.toMatchObject({ code: 'systemd/unavailable' })
 })
 
-it('refuses an address that is none', async () => {
+it('refuses an invalid bus address', async () => {
   await expect(open('nonsense:')).rejects.toMatchObject({ code: 'systemd/unavailable' })
 })
 
-it('says which units directory it cannot have', async () => {
+it('names the units directory that it cannot open', async () => {
   await writeFile(join(folder, 'units'), '')
   await expect(open(`unix:path=${join(folder, 'none')}`)).rejects.toMatchObject({ code: 'systemd/directory' })
 })

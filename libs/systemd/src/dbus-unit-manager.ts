@@ -1,6 +1,6 @@
 /**
- * Units through systemd's D-Bus interface, with raw messages: no introspection, a dozen methods and a few properties.
- * What systemd says of units is unit-watch.ts's business; here is the connection, and what is asked for.
+ * The `UnitManager` that talks to systemd over D-Bus, with raw messages and no introspection. This file issues the
+ * requests; unit-watch.ts tracks the state of the units.
  *
  * @see org.freedesktop.systemd1(5); docs/rules/fleet.md §6.3 (Load, Start, Stop, Unload), traps 11, 15 and 47
  */
@@ -43,13 +43,13 @@ export type DbusUnitManagerOptions = {
   readonly clock?: Clock | undefined
   /** How long `unload` waits for a unit to end. Default 100 s: more than systemd's own default of 90 s. */
   readonly stopTimeoutMs?: number | undefined
-  /** For one call to systemd. Default 25 s; a daemon-reload may take four times as long. */
+  /** The timeout of one D-Bus call. Default 25 s; a daemon-reload gets four times as long. */
   readonly callTimeoutMs?: number | undefined
 }
 
 /**
- * Connects to systemd and opens the unit directory. When the bus or systemd goes away later, calls fail with
- * `systemd/unavailable` until it is back, which is tried for as long as the manager is open.
+ * Connects to systemd and opens the unit directory. If the connection is lost later, the manager reconnects in the
+ * background, and calls fail with `systemd/unavailable` in the meantime.
  *
  * @throws SystemdError `systemd/unavailable` without bus or systemd, `systemd/directory`
  */
@@ -66,11 +66,11 @@ export async function openDbusUnitManager({
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
   const hub = createChangeHub()
   const pullImages = createImagePuller(log)
-  /** Loaded by us, but systemd has not read its files since. */
+  /** Units that were written by `load` and have not been through a `reload` yet. */
   const unread = new Set<string>()
   /**
-   * Whether systemd's memory may differ from its files. A unit that it has never heard of is read when it is first asked
-   * for: a daemon-reload, which reads all units and runs all generators, is most of the time that a start takes.
+   * Whether a daemon-reload is needed. systemd reads a unit that it does not know yet on first use, so new units skip
+   * the reload, which rereads all units, runs all generators and dominates the time of a start.
    */
   let isStale = true
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
@@ -94,7 +94,7 @@ export async function openDbusUnitManager({
     connection,
     ownerOf,
     ownerOfRun,
-    // once there is a connection again, every unit is announced
+    // While disconnected, skip this: all units are announced after the reconnect.
     announce: (name) => {
       if (systemd.isUp()) hub.announce([name])
     },
@@ -123,18 +123,18 @@ export async function openDbusUnitManager({
     const seen = watch.runtimeOf(name)
     if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
     const isNew = before === undefined && seen === undefined
-    // Links of an [Install] section change units that systemd has read.
+    // The symlinks of an [Install] section change the dependencies of units that systemd has already loaded.
     if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
     if (isNew) await requireFree(name, name)
     for (const alias of installAliases(name, unit.text)) if (alias !== name) await requireFree(alias, name)
     await write(name, unit.text)
     if (seen === undefined) unread.add(name)
     try {
-      // links of the former text go; those that both want are made again
+      // Remove the symlinks of the old [Install] section; `enable` recreates those that are still wanted.
       if (before !== undefined && installSection(before) !== installSection(unit.text)) await disable(name)
       await enable(name, path, unit.text)
     } catch (error) {
-      // without a connection nothing can be undone here; the next look finds the file, and loads or unloads it
+      // Rolling back needs a connection. Without one, the agent's next reconciliation loads or unloads the file.
       if (systemd.isUp()) await rollBack(name, path, before)
       throw error
     }
@@ -142,7 +142,7 @@ export async function openDbusUnitManager({
     hub.announce([name])
   }
 
-  /** Writes the file of a unit, with a guard if it needs one. */
+  /** Writes a unit file, bound to a fencing guard if it has `AtMostOne=true`. */
   async function write(name: string, text: string): Promise<void> {
     const rules = atMostOneOfText(name, text)
     if (rules !== undefined) {
@@ -154,7 +154,7 @@ export async function openDbusUnitManager({
     guards.define(name, rules)
   }
 
-  /** Whether systemd has the unit in its memory, if only because another one names it. */
+  /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
   const isKnown = async (name: string): Promise<boolean> => {
     const found = await call({
       what: `looking for ${name}`,
@@ -166,7 +166,7 @@ export async function openDbusUnitManager({
     return found !== undefined
   }
 
-  /** After a load that was refused everything is as it was before. */
+  /** Restores the previous file and symlinks after a failed load. */
   async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {
     if (before === undefined) return forget(name)
     await disable(name)
@@ -174,7 +174,10 @@ export async function openDbusUnitManager({
     await enable(name, path, before)
   }
 
-  /** Takes away link, enablement and file; all three are tried, the first failure is thrown. */
+  /**
+   * Disables the unit and removes its file. If systemd refuses to disable it, the file is still removed before the
+   * error is thrown.
+   */
   async function forget(name: string): Promise<void> {
     isStale = true
     const disabled = await attempt(() => disable(name))
@@ -193,7 +196,7 @@ export async function openDbusUnitManager({
     if (!(await directory.has(name))) return
     if (!unread.has(name)) {
       await watch.add([name])
-      // what runs in a slice is not the slice's own, and goes on without its settings
+      // A slice is not stopped, because that would stop the unrelated units in it. They continue without its settings.
       if (watch.conflictingFileOf(name) === undefined && !isImplicitSlice(name)) {
         await stopAndWait(name, {
           requestStop: () => queue(name, 'stop'),
@@ -203,7 +206,7 @@ export async function openDbusUnitManager({
           clock,
           requireConnection: connection,
         })
-        // before the file goes: a failed unit without a file is remembered by systemd until somebody resets it
+        // Reset before removing the file: systemd keeps a failed unit in memory even without a file.
         await resetFailed(name)
       }
     }
@@ -244,7 +247,7 @@ export async function openDbusUnitManager({
     await watch.settled()
     const seen = watch.runtimeOf(name)
     if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
-    // systemd may have given the unit up for being started too often; who asks for it now has a reason to
+    // An explicit start must work even if the unit has hit its start limit.
     if (seen?.activeState === 'failed') await resetFailed(name)
     guards.clear(name)
     await queue(name, verb)
@@ -262,7 +265,7 @@ export async function openDbusUnitManager({
     const read = [...unread]
     const wasStale = isStale
     if (wasStale) {
-      // What is loaded while systemd reads needs another reload.
+      // Cleared before the call, so that a `load` during the reload marks it stale again.
       isStale = false
       try {
         await call({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })
@@ -274,7 +277,7 @@ export async function openDbusUnitManager({
     for (const name of read) unread.delete(name)
     await watch.add(read)
     await watch.settled()
-    // An old systemd knows only the files that were there when it last read all.
+    // Older systemd versions find new unit files only after a daemon-reload.
     if (wasStale || !read.some((name) => watch.runtimeOf(name)?.loadState === 'not-found')) return
     isStale = true
     await reload()

@@ -1,6 +1,7 @@
 /**
- * Makes systemd end a unit with `AtMostOne=true` when its permit ends, without any help from this process. The permit is a
- * file. The unit is bound to a guard: a small service that starts only while the permit is valid, and ends with it.
+ * Makes systemd stop an `AtMostOne=true` unit at its fencing deadline, even if this process has died. The deadline is
+ * stored in a file, the permit. The unit has `BindsTo=` on a guard: a small service that starts only before the
+ * deadline and exits when it passes.
  *
  * @see docs/decisions/020-at-most-one.md
  */
@@ -13,23 +14,23 @@ import type { AtMostOne } from '@cluster/unit-file'
 import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
 
 export type FencingGuards = {
-  /** Writes the template of all guards. systemd needs a link to it. */
+  /** Writes the guard's script and template unit. The caller must link the template into systemd. */
   readonly install: () => { readonly name: string; readonly path: string }
-  /** What the file of a unit says now; `undefined`: it needs no permit, or is gone. */
+  /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
   readonly define: (name: string, rules: AtMostOne | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** The unit is started: what interrupted its last run is over. */
+  /** Clears `wasInterrupted`. Called before the unit is started. */
   readonly clear: (name: string) => void
   readonly stateOf: (name: string) => UnitRuntime['atMostOne']
 }
 
-/** The text of a unit, bound to its guard. */
+/** Appends `BindsTo=` and `After=` on the unit's guard to its text. */
 export function withFencingGuard(name: string, text: string): string {
   const guard = `fleet-permit@${instanceOf(name)}.service`
   return `${text}${localAdditionMarker}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
 }
 
-/** Readable, unique, and short enough for the longest name. */
+/** The instance name of a unit's guard: readable, unique, and within systemd's length limit for any unit name. */
 const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
@@ -38,7 +39,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
   const units = new Map<string, AtMostOne>()
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
-  /** Not in the thread pool: a slow disk may fill that, and this folder is memory. */
+  /** Synchronous on purpose: the directory is on tmpfs, while a slow disk may be blocking libuv's thread pool. */
   function write(file: string, text: string): string {
     const path = join(folder, file)
     try {
@@ -68,7 +69,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
     setDeadline(name, { stopAtMs, killAtMs }) {
       const rules = units.get(name)
       if (rules === undefined) return
-      // In this order, a pause between the two readings shortens the permit.
+      // Read the uptime first: a pause between the two clock readings then moves the deadline earlier, never later.
       const offsetMs = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000 - clock.monotonicMs()
       const times = [stopAtMs, killAtMs].map((ms) => Math.floor((ms + offsetMs) / 10))
       const containers = rules.containers.map((container) => `${container.client}:${container.name}`)
@@ -84,7 +85,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
   }
 }
 
-/** Without default dependencies it stays during a shutdown, until its unit has ended. */
+/** `DefaultDependencies=no` keeps the guard running during shutdown until its unit has stopped. */
 const guardUnit = (folder: string): string => `[Unit]
 Description=Permit of a unit with AtMostOne=true
 DefaultDependencies=no
@@ -103,7 +104,7 @@ ExecStart=/bin/sh guard.sh watch %i
 ExecStopPost=/bin/sh guard.sh finish %i
 `
 
-/** Times are hundredths of a second of /proc/uptime: nobody can set that clock, and it counts a suspend. */
+/** Times are centiseconds of /proc/uptime, because that clock cannot be set and keeps counting during suspend. */
 const guardScript = `permit=./$2
 read_permit() { [ -e "$permit" ] && read -r stop_at kill_at unit containers < "$permit"; }
 # Sets "left", and succeeds if the time has not come yet.

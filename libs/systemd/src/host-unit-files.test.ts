@@ -19,7 +19,7 @@ const ownerOf = async (name: string) => {
   return owner && { ...owner, path: owner.path.slice(root.length) }
 }
 
-it('finds the file that counts first, for an instance also its template', async () => {
+it('finds the file with the highest priority, and the template of an instance', async () => {
   await file('lib/a.service')
   await file('etc/a.service')
   await file('lib/t@.service')
@@ -28,7 +28,7 @@ it('finds the file that counts first, for an instance also its template', async 
   expect(await ownerOf('b.service')).toBeUndefined()
 })
 
-it('looks through our own link, and past one that leads nowhere', async () => {
+it('ignores our own symlink and dangling symlinks', async () => {
   await file('ours/a.service')
   await link('run/a.service', join(root, 'ours/a.service'))
   await link('etc/a.service', '/nonexistent')
@@ -38,7 +38,7 @@ it('looks through our own link, and past one that leads nowhere', async () => {
   expect(await ownerOf('a.service')).toEqual({ path: '/lib/a.service', isMask: false })
 })
 
-it('knows other names, also those that a unit of ours has taken, and masks', async () => {
+it('detects aliases, including those of our own units, and masks', async () => {
   await file('lib/a.service')
   await link('lib/alias.service', 'a.service')
   await file('ours/b.service')

@@ -1,19 +1,19 @@
 /**
- * Which unit names does the machine have already? systemd looks for a name in its folders one after the other, and for an
- * instance also for its template. Rules: systemd.unit(5), "Unit File Load Path".
+ * Finds the host's own unit files. systemd searches its load path in order, for an instance first under its name and
+ * then under its template's. Rules: systemd.unit(5), "Unit File Load Path".
  */
 import { lstat, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { parseUnitName, templateName } from '@cluster/unit-file'
 
-/** A file that gives a name its meaning: a unit file, another name of one, or a mask. */
+/** A file in systemd's load path that occupies a unit name: a unit file, an alias or a mask. */
 export type HostUnitFile = { readonly path: string; readonly isMask: boolean }
 
 /**
- * The machine's own file for a name; undefined when the name is free.
+ * Finds the host's file for a unit name. Returns undefined if the name is free.
  *
- * @param folders systemd's, the one that counts first
- * @param ownPath our file of that name: links to it are ours
+ * @param folders systemd's load path, highest priority first
+ * @param ownPath our file of that name; symlinks to it are ignored
  */
 export async function findHostUnitFile(
   name: string,
@@ -32,8 +32,8 @@ export async function findHostUnitFile(
 }
 
 /**
- * Whether systemd has units of that name without a file because others need them: slices are there as soon as something
- * runs in them, and take their settings from a file that comes later. Not so the machine's own, systemd.special(7).
+ * Whether this is a slice that systemd creates on demand, without a file, as soon as a unit runs in it. Such a name is
+ * not taken: a file loaded later supplies its settings. The special slices of systemd.special(7) are excluded.
  */
 export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
@@ -50,7 +50,7 @@ export async function linkTime(
   return 0
 }
 
-/** Where a path leads; undefined when nothing is there, or a link that leads nowhere. */
+/** Resolves symlinks. Returns undefined for a missing file or a dangling link. */
 export async function targetOf(path: string): Promise<string | undefined> {
   try {
     return await realpath(path)

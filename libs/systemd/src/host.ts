@@ -1,4 +1,4 @@
-/** Who is this machine? Two files, read as machine-id(5) and random(4) describe them. */
+/** Reads the machine ID and the boot ID, as described in machine-id(5) and random(4). */
 import { readFile } from 'node:fs/promises'
 import { SystemdError } from '@cluster/unit-manager'
 

@@ -1,8 +1,8 @@
 /**
- * Run units through the systemd of this machine, over D-Bus. Also what the machine says of itself: the journal of a unit,
- * its machine ID and boot ID.
+ * Run units through this machine's systemd, over D-Bus. Also reads a unit's journal, the machine ID and the boot ID.
  *
  * Open a manager with `openDbusUnitManager`; it is a `UnitManager` of `@cluster/unit-manager`.
+ *
  * @packageDocumentation
  */
 export { type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'

@@ -1,4 +1,4 @@
-/** What a unit's `[Install]` section asks for, without the rest of its text. */
+/** Reads the `[Install]` section of a unit file. */
 import {
   anyMachine,
   expandInstallSpecifiers,
@@ -13,13 +13,13 @@ const installOptions = (text: string): readonly UnitOption[] => {
   return options.ok ? options.value.filter(({ section }) => section === 'Install') : []
 }
 
-/** The section as one text, to be compared; `''` without one. */
+/** The `[Install]` section in a normalized form for comparison; `''` if there is none. */
 export const installSection = (text: string): string =>
   installOptions(text)
     .map(({ name, value }) => `${name}=${value}`)
     .join('\n')
 
-/** The other names that the unit takes when it is enabled. */
+/** The names in `Alias=`, with specifiers expanded. */
 export const installAliases = (unitName: string, text: string): readonly string[] =>
   installOptions(text)
     .filter(({ name }) => name === 'Alias')

@@ -44,7 +44,7 @@ describe('readEntry', () => {
     })
   })
 
-  it('files what systemd says of a unit under that unit', () => {
+  it("attributes systemd's own messages to the unit that they are about", () => {
     expect(readEntry(line({ MESSAGE: 'Started', UNIT: 'a.service', _SYSTEMD_UNIT: 'init.scope' }), 'x')?.unit).toBe(
       'a.service',
     )
@@ -94,7 +94,7 @@ describe('readJournal', () => {
     expect(messages).toEqual(['one'])
   })
 
-  it('ends its program when nobody reads on', async () => {
+  it('kills journalctl when the consumer stops reading', async () => {
     await play(`echo '${line({ MESSAGE: 'one', _PID: '1' })}'; exec sleep 1000`)
     for await (const entry of readJournal({ unit: 'a.service', follow: true, journalctl })) {
       expect(entry.message).toBe('one')

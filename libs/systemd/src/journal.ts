@@ -1,4 +1,4 @@
-/** Entries of a unit from the journal of this machine, past and following, through `journalctl --output=json`. */
+/** Reads and follows a unit's journal through `journalctl --output=json`. */
 
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
@@ -7,20 +7,20 @@ import { requireManageableName, SystemdError } from '@cluster/unit-manager'
 
 export type JournalQuery = {
   readonly unit: string
-  /** Only what the processes of this run said themselves. */
+  /** Limits the result to the output of this invocation's processes, without systemd's own messages. */
   readonly invocationId?: string | undefined
-  /** The last so many entries; all when absent. */
+  /** The number of most recent entries to return. Default: all. */
   readonly lines?: number | undefined
-  /** Goes on with new entries until the signal fires. Default false. */
+  /** Keeps yielding new entries until the signal aborts. Default false. */
   readonly follow?: boolean | undefined
   readonly signal?: AbortSignal | undefined
-  /** Nothing older, in milliseconds since 1970. */
+  /** Skips entries before this Unix time in milliseconds. */
   readonly sinceMs?: number | undefined
-  /** The program to ask; default `journalctl` of the PATH. */
+  /** The path of journalctl. Default: looked up in PATH. */
   readonly journalctl?: string | undefined
 }
 
-/** Longest text of journalctl's complaints that is kept for the error. */
+/** How much of journalctl's stderr is kept for the error message. */
 const stderrLengthMax = 2000
 
 /**
@@ -44,7 +44,7 @@ export async function* readJournal({
     journalctl,
     [
       '--output=json',
-      // long and binary fields too, which are null otherwise
+      // Without --all, journalctl prints long and binary fields as null.
       '--all',
       '--quiet',
       '--no-pager',
@@ -89,9 +89,9 @@ export async function* readJournal({
 }
 
 /**
- * One line of journalctl's JSON; undefined for what is not an entry.
+ * Parses one line of journalctl's JSON output. Returns undefined if it is not an entry.
  *
- * @param unit the unit that was asked for, for entries that name none
+ * @param unit the queried unit, used for entries without a unit field
  */
 export function readEntry(line: string, unit: string): JournalEntry | undefined {
   const fields = parseObject(line)
@@ -113,7 +113,10 @@ export function readEntry(line: string, unit: string): JournalEntry | undefined 
   }
 }
 
-/** A field: text, an array of bytes when it is not UTF-8 or has control characters, or an array of such for repeats. */
+/**
+ * Decodes a journal field. It is a string, a byte array (binary or control characters), or an array of those if
+ * repeated.
+ */
 function textOf(field: unknown): string | undefined {
   if (typeof field === 'string') return field
   if (!Array.isArray(field)) return undefined
@@ -132,7 +135,7 @@ function parseObject(line: string): Readonly<Record<string, unknown>> | undefine
     const value: unknown = JSON.parse(line)
     return isRecord(value) ? value : undefined
   } catch {
-    // journalctl prints only JSON here; a line cut off by our own kill is no entry
+    // The last line may be truncated when we kill journalctl.
     return undefined
   }
 }

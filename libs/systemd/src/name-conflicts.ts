@@ -1,4 +1,4 @@
-/** Which units of the machine itself are in the way of ours. */
+/** Detects host units that have the same name as one of ours. */
 import { join } from 'node:path'
 import { nameTaken } from '@cluster/unit-manager'
 import { maskedError } from './bus-errors.ts'
@@ -7,18 +7,20 @@ import { isUpWithoutFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
 export type NameConflicts = {
-  /** The machine's own file that gives a name its meaning, if that is not ours. */
+  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
   /** The machine's own file that was in force when a unit was started, if ours came later. */
   readonly ownerOfRun: (name: string, startedAtMs: number) => Promise<string | undefined>
   /**
-   * @param name of the unit, or another that it wants to have
-   * @throws SystemdError `systemd/name-taken`, `systemd/refused` when it is masked
+   * Asserts that the host has no unit called `name`.
+   *
+   * @param name `unitName` itself or one of its aliases
+   * @throws SystemdError `systemd/name-taken`, or `systemd/refused` if the name is masked
    */
   readonly requireFree: (name: string, unitName: string) => Promise<void>
 }
 
-/** @param directory of our unit files, as systemd shows it, whatever links lead there */
+/** @param directory the real path of our unit directory, with symlinks resolved */
 export function createNameConflicts(
   directory: string,
   { folders, connection }: Pick<SystemdClient, 'folders' | 'connection'>,

@@ -1,6 +1,6 @@
 /**
- * Ends containers that docker has started again by itself at the boot of this machine: their units are elsewhere by now, or
- * start them anew.
+ * Stops containers that docker restarted at boot because of their `--restart` policy. Their units have moved to another
+ * machine by now, or will start new containers.
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
@@ -8,7 +8,7 @@ import { autoRestartDirectory, stopPermanentlyScript } from '@cluster/unit-manag
 import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
 export type OrphanedContainerOptions = {
-  /** A file for each unit: a boot ID, and the client that started its containers. Default: that of all units. */
+  /** The directory with one file per unit: a boot ID and the container client. Default: `autoRestartDirectory`. */
   readonly folder?: string
   readonly bootId: string
   readonly clock: Clock
@@ -16,11 +16,11 @@ export type OrphanedContainerOptions = {
   readonly run?: RunCommand
 }
 
-/** docker may come up a while after this program. */
+/** docker may start some time after this process, so retry for a minute. */
 const triesMax = 20
 const pauseMs = 3000
 
-/** Resolves when all have ended, or when their engine does not come up. */
+/** Resolves when all orphaned containers are stopped, or when the retries are exhausted. */
 export async function stopOrphanedContainers(
   { folder = autoRestartDirectory, bootId, clock, log, run = runAsTransientUnit }: OrphanedContainerOptions,
   signal: AbortSignal,
@@ -47,7 +47,7 @@ export async function stopOrphanedContainers(
   await Promise.all((existsSync(folder) ? readdirSync(folder) : []).map(end))
 }
 
-/** Empty when the unit has ended meanwhile, and taken its file away. */
+/** Returns `''` if the unit has stopped in the meantime and removed its file. */
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8')

@@ -1,13 +1,13 @@
 /**
- * Fetches the images of units when these come to the machine, so that a start later on has them. One that is there stays as
- * it is: whether there is a newer one is the unit's business.
+ * Pulls a unit's container images when it is loaded, so that a later start is fast. Images that are present are not
+ * updated.
  */
 import type { Logger } from '@cluster/prelude'
 import { containerRuns, readOptions } from '@cluster/unit-file'
 import { canPrePull } from '@cluster/unit-manager'
 import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
-/** A function that takes the text of a unit and returns at once. Images are fetched one after the other. */
+/** Returns a function that takes a unit file's text and queues its pulls. They run in the background, one at a time. */
 export function createImagePuller(log: Logger, run: RunCommand = runAsTransientUnit): (text: string) => void {
   const wanted = new Set<string>()
   let last: Promise<void> = Promise.resolve()
@@ -17,7 +17,7 @@ export function createImagePuller(log: Logger, run: RunCommand = runAsTransientU
       if (section !== 'Service' || !name.startsWith('ExecStart')) continue
       for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
         const key = `${client} ${image}`
-        // What systemd fills in is not known here.
+        // Skip images with specifiers or variables, which only systemd can expand.
         if (wanted.has(key) || /[%$]/.test(key)) continue
         wanted.add(key)
         last = last.then(async () => {

@@ -1,18 +1,18 @@
 /**
- * Runs a program to its end as a unit of its own. A daemon that is locked in must not start podman itself: it would find that
- * it may not mount anything, and remember that for all others.
+ * Runs a command as a transient unit and waits for it. A sandboxed daemon must not run podman directly: podman would
+ * detect that it cannot mount, and cache that result for all other users.
  */
 import { execFile } from 'node:child_process'
 
-/** What the program said if it failed. */
+/** Resolves to undefined on success, and to the error output on failure. */
 export type RunCommand = (argv: readonly string[]) => Promise<string | undefined>
 
-/** An image may have gigabytes. */
+/** One hour, because an image may be several gigabytes. */
 const timeoutMs = 3_600_000
 
 export const runAsTransientUnit: RunCommand = (argv) =>
   new Promise((resolve) => {
-    // systemd would read $ as one of its own variables.
+    // Escape `$`, which systemd would expand as a variable.
     const words = [
       '--quiet',
       '--collect',

@@ -1,4 +1,4 @@
-/** Asks for a stop, and waits until the unit has ended. */
+/** Enqueues a stop job and waits until the unit is inactive or failed. */
 
 import type { Clock } from '@cluster/prelude'
 import { type ChangeHub, hasEnded, SystemdError } from '@cluster/unit-manager'

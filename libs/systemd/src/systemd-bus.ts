@@ -1,4 +1,4 @@
-/** The few things that are asked of systemd on the bus, as functions. No introspection, no proxies. */
+/** Typed wrappers for the few D-Bus methods of systemd that we call. */
 
 import { hasEnded } from '@cluster/unit-manager'
 import type { BusCall, BusConnection } from './bus.ts'
@@ -13,7 +13,7 @@ export const propertiesInterface = 'org.freedesktop.DBus.Properties'
 
 export type ManagerCall = Pick<BusCall, 'what' | 'member' | 'signature' | 'body' | 'timeoutMs' | 'ignoredErrors'>
 
-/** systemd's load state, and the two states that tell whether a unit is up. */
+/** A row of `ListUnitsByNames`: LoadState, ActiveState and SubState. */
 export type ListedUnit = {
   readonly name: string
   readonly loadState: string
@@ -21,7 +21,7 @@ export type ListedUnit = {
   readonly subState: string
 }
 
-/** Answers for something that is gone, or that this version of systemd does not have. */
+/** Errors for an object that no longer exists, or a property that this systemd version lacks. */
 const notFoundErrors: readonly string[] = [
   noSuchUnit,
   'org.freedesktop.DBus.Error.UnknownObject',
@@ -33,7 +33,7 @@ const notFoundErrors: readonly string[] = [
 export const callManager = (connection: BusConnection, call: ManagerCall): Promise<readonly unknown[] | undefined> =>
   connection.call({ ...call, destination: systemdName, path: managerPath, interface: managerInterface })
 
-/** A property of any object of systemd; undefined when there is none. */
+/** Reads a property of a systemd object. Returns undefined if the object or the property does not exist. */
 export async function readProperty(
   connection: BusConnection,
   { what, path, from, key }: { what: string; path: string; from: string; key: string },
@@ -52,8 +52,8 @@ export async function readProperty(
 }
 
 /**
- * Keeps a unit in systemd's memory for as long as this connection lives: it is read once, its changes are told, and what
- * became of its last run is not forgotten.
+ * Calls `Ref`, which keeps systemd from garbage-collecting the unit while this connection lives. systemd then reads the
+ * file only once, signals the unit's changes, and keeps the result of its last invocation.
  */
 export const refUnit = (connection: BusConnection, name: string): Promise<unknown> =>
   connection.call({
@@ -74,13 +74,13 @@ export const unrefUnit = (connection: BusConnection, name: string): Promise<unkn
     ignoredErrors: [...notFoundErrors, 'org.freedesktop.systemd1.NotReferenced'],
   })
 
-/** The states of units. One that nobody refers to is read from its file for that. */
+/** Lists the states of the named units. systemd loads each unit that is not in memory from its file. */
 export async function listUnits(connection: BusConnection, names: readonly string[]): Promise<readonly ListedUnit[]> {
   if (names.length === 0) return []
   const call = { what: 'list of units', member: 'ListUnitsByNames', signature: 'as', body: [names] }
   const rows = (await callManager(connection, call))?.[0]
   if (!Array.isArray(rows)) return []
-  // in the order asked; the name in a row is the unit's main one, which may be another
+  // Rows are in request order. The name in a row is the unit's primary name, which differs for an alias.
   return names.flatMap((name, index) => {
     const row: unknown = rows[index]
     if (!Array.isArray(row)) return []
@@ -90,9 +90,9 @@ export async function listUnits(connection: BusConnection, names: readonly strin
   })
 }
 
-/** Whether systemd runs something under a name for which it has no file: a mount that somebody made by hand. */
+/** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */
 export async function isUpWithoutFile(connection: BusConnection, name: string): Promise<boolean> {
-  // only finds what is in memory already
+  // Unlike `LoadUnit`, `GetUnit` finds only units that are already in memory.
   const call = {
     what: `search for ${name}`,
     member: 'GetUnit',
@@ -110,6 +110,6 @@ export async function isUpWithoutFile(connection: BusConnection, name: string): 
   return loadState === 'loaded' && fragment === '' && typeof activeState === 'string' && !hasEnded(activeState)
 }
 
-/** What a variant holds. */
+/** Unwraps a D-Bus variant. */
 export const variantValue = (variant: unknown): unknown =>
   typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined

@@ -1,4 +1,4 @@
-/** The connection to systemd. If it is lost, it is made again, until somebody closes it. */
+/** A D-Bus connection to systemd that reconnects automatically until it is closed. */
 import { backoffMs, type Clock, type Logger } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { type BusConnection, type BusSignal, connectBus } from './bus.ts'
@@ -18,11 +18,11 @@ export type SystemdClientOptions = {
   readonly callTimeoutMs: number
   readonly clock: Clock
   readonly log: Logger
-  /** What systemd tells of units and jobs. */
+  /** Receives systemd's `PropertiesChanged` and `JobRemoved` signals. */
   readonly onSignal: (signal: BusSignal) => void
-  /** systemd has read all files anew. */
+  /** Called when a daemon-reload has finished. */
   readonly onReloaded: () => void
-  /** There is a connection again: things may have happened unseen. */
+  /** Called after a reconnect. Signals may have been missed in the meantime. */
   readonly onReconnected: () => void
 }
 
@@ -30,11 +30,11 @@ export type SystemdClient = {
   /** @throws SystemdError `systemd/unavailable` when there is no bus or no systemd now */
   readonly open: () => Promise<void>
   readonly isUp: () => boolean
-  /** @throws SystemdError `systemd/unavailable` while there is none */
+  /** @throws SystemdError `systemd/unavailable` while disconnected */
   readonly connection: () => BusConnection
-  /** Calls systemd's manager. Errors as `connection`, and those of the call. */
+  /** Calls a method of systemd's Manager interface. Throws `systemd/unavailable` while disconnected. */
   readonly call: (call: ManagerCall) => Promise<readonly unknown[] | undefined>
-  /** systemd's folders of unit files, the one that counts first. */
+  /** systemd's unit load path (`UnitPath`), highest priority first. */
   readonly folders: () => readonly string[]
   readonly close: () => void
 }
@@ -42,7 +42,7 @@ export type SystemdClient = {
 const busName = 'org.freedesktop.DBus'
 const busPath = '/org/freedesktop/DBus'
 
-/** What we listen to. */
+/** D-Bus match rules for the signals that we subscribe to. */
 const matches: readonly string[] = [
   `type='signal',sender='${systemdName}',interface='${managerInterface}',member='JobRemoved'`,
   `type='signal',sender='${systemdName}',interface='${managerInterface}',member='Reloading'`,
@@ -50,14 +50,14 @@ const matches: readonly string[] = [
   `type='signal',sender='${busName}',interface='${busName}',member='NameOwnerChanged',arg0='${systemdName}'`,
 ]
 
-/** Not connected yet: see `open`. */
+/** Creates a client that is not connected yet; call `open`. */
 export function createSystemdClient(options: SystemdClientOptions): SystemdClient {
   const { address, callTimeoutMs, clock, log } = options
   const closing = new AbortController()
   let bus: BusConnection | undefined
   let folders: readonly string[] = []
 
-  /** Connects and listens; from then on this is the connection. */
+  /** Connects, subscribes to signals and reads the load path. Only then is the connection made available to callers. */
   async function connect(): Promise<void> {
     const connection = await connectBus({
       address,
@@ -94,7 +94,10 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
     bus = connection
   }
 
-  /** If a connection is lost while `connect` prepares it, a call fails there; that is not reported here. */
+  /**
+   * Starts reconnecting. A connection that `connect` is still setting up is ignored, because its pending call fails
+   * instead.
+   */
   function onConnectionLost(connection: BusConnection, reason: string): void {
     if (bus === undefined || bus !== connection) return
     bus = undefined
@@ -121,10 +124,10 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
   function onSignal(signal: BusSignal): void {
     const { interface: from, member, body } = signal
     if (from === managerInterface && member === 'Reloading') {
-      // true when it begins, false when it is done
+      // The argument is true when the reload begins and false when it is done.
       if (body[0] === false) options.onReloaded()
     } else if (from === busName) {
-      // systemd re-executed itself behind a bus that stayed: who listens and what we hold must be said anew
+      // systemd has a new bus connection after daemon-reexec. Reconnect to renew our subscription and unit references.
       if (body[2] !== '' && bus !== undefined) onConnectionLost(bus, 'systemd was executed anew')
     } else options.onSignal(signal)
   }

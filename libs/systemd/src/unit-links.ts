@@ -1,13 +1,13 @@
-/** The links that systemd has to our unit files, all of them until the next boot only. */
+/** Manages systemd's symlinks to our unit files. All are runtime links, which a reboot removes. */
 import { SystemdError } from '@cluster/unit-manager'
 import { noSuchUnit } from './bus-errors.ts'
 import { installSection } from './install-section.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
 export type UnitLinks = {
-  /** Links the file, and the unit into what the [Install] section of its text names. */
+  /** Links the file into systemd's load path, and enables the unit if it has an [Install] section. */
   readonly enable: (name: string, path: string, text: string) => Promise<void>
-  /** Takes all of them away. */
+  /** Removes all symlinks of the unit. */
   readonly disable: (name: string) => Promise<unknown>
 }
 

@@ -1,5 +1,5 @@
 /**
- * What systemd's properties of a unit amount to. Pure: properties come in as the bus gives them, by their own names.
+ * Pure functions that interpret the raw D-Bus properties of a unit.
  *
  * @see org.freedesktop.systemd1(5)
  */
@@ -7,10 +7,14 @@
 import type { UnitExit, UnitRuntime } from '@cluster/unit-manager'
 import { hasEnded, isTerminationSignal, pullsImage, unitTypeOf } from '@cluster/unit-manager'
 
-/** Properties by name; those of the unit and those of its type do not collide. */
+/**
+ * D-Bus properties by name. The Unit interface and the type's interface share one record; their names do not collide.
+ */
 export type Properties = Readonly<Record<string, unknown>>
 
-/** Of `org.freedesktop.systemd1.Unit`, beside the three states. Times are microseconds of the monotonic clock. */
+/**
+ * The properties of `org.freedesktop.systemd1.Unit` that we read besides the states. Times are monotonic microseconds.
+ */
 export const unitProperties = [
   'InvocationID',
   'ConditionResult',
@@ -22,7 +26,7 @@ export const unitProperties = [
   'ActiveExitTimestampMonotonic',
 ] as const
 
-/** Of `org.freedesktop.systemd1.Service`, beside Result. */
+/** The properties of `org.freedesktop.systemd1.Service` that we read besides `Result`. */
 export const serviceProperties = [
   'MainPID',
   'ControlPID',
@@ -32,7 +36,7 @@ export const serviceProperties = [
   'ExecMainStatus',
 ] as const
 
-/** Interface that has Result, by unit type. */
+/** For each unit type with a `Result` property, the D-Bus interface that has it. */
 export const interfaceOfType: ReadonlyMap<string, string> = new Map(
   ['Service', 'Socket', 'Timer', 'Path', 'Mount', 'Automount'].map((type) => [
     type.toLowerCase(),
@@ -53,11 +57,11 @@ function hexOf(value: unknown): string | undefined {
   return Buffer.from(bytes).toString('hex')
 }
 
-/** A property as it is kept: so that one that did not change equals what it was. */
+/** Converts a property to a value that `===` can compare: the bytes of `InvocationID` become hex. */
 export const normalizeProperty = (key: string, value: unknown): unknown =>
   key === 'InvocationID' ? hexOf(value) : value
 
-/** The states, results and exits that systemd tells of a unit's present or last run. */
+/** Derives the state, result and exit of the unit's current or last invocation from its properties. */
 export function runtimeOfProperties(
   name: string,
   properties: Properties,
@@ -81,7 +85,7 @@ export function runtimeOfProperties(
 /** Codes of waitid(2). */
 const [exited, killed, dumped] = [1, 2, 3]
 
-/** How the main process ended; a start makes systemd forget it. */
+/** How the main process ended. systemd clears these properties at the next start. */
 export function mainExitOf(properties: Properties): UnitExit | undefined {
   const status = numberOf(properties['ExecMainStatus'])
   switch (numberOf(properties['ExecMainCode'])) {
@@ -100,31 +104,31 @@ function wasStopped(name: string, properties: Properties, exit: UnitExit | undef
   const at = (key: string): number => numberOf(properties[key])
   const [up, down] = [at('ActiveEnterTimestampMonotonic'), at('ActiveExitTimestampMonotonic')]
   const wasUp = up > 0 && up >= at('InactiveExitTimestampMonotonic') && down >= up
-  // what has no process goes down only when it is told to
+  // A unit without a main process leaves `active` only on a stop job, or when it fails with `resources`.
   if (unitTypeOf(name) !== 'service') return wasUp && properties['Result'] !== 'resources'
   const wasEndedBySystemd = properties['Result'] === 'timeout' || properties['Result'] === 'watchdog'
   if (exit?.kind === 'killed' && isTerminationSignal(exit.signal) && !wasEndedBySystemd) return true
   const endedAt = at('ExecMainExitTimestampMonotonic')
-  // it left "active" before its process ended, or was there without one
+  // The unit left `active` before its main process ended, or stayed active after it (`RemainAfterExit=`).
   return wasUp && exit !== undefined && (endedAt > down || endedAt < up)
 }
 
-/** Commands beside the main process whose failure can be the result of a service, in the order in which they run. */
+/** The control commands whose failure can become the result of a service, in execution order. */
 export const commandKeys = ['ExecCondition', 'ExecStartPre', 'ExecStartPost', 'ExecStop', 'ExecStopPost'] as const
 
-/** Whether a process ended as one does that is well, or that was asked to end. */
+/** Whether the process exited with status 0, or was terminated by SIGHUP, SIGINT or SIGTERM. */
 const isClean = (exit: UnitExit): boolean =>
   exit.kind === 'exited' ? exit.status === 0 : isTerminationSignal(exit.signal) && exit.dumpedCore !== true
 
-/** Whether the failure of a service may be that of another command than its main process. */
+/** Whether the main process ended uncleanly. If not, a control command caused the service's failure. */
 export const hasMainProcessFailed = (properties: Properties): boolean => {
   const exit = mainExitOf(properties)
   return exit !== undefined && !isClean(exit)
 }
 
 /**
- * The first command of a key that failed, out of its property: path, arguments, whether a failure is ignored, four times
- * (start and end, each by both clocks), PID, code, status.
+ * Finds the first failed command in an `Exec…` property. Each row holds: path, arguments, ignore-failure flag, four
+ * timestamps (start and exit, realtime and monotonic), PID, code, status.
  */
 export function failedCommandOf(key: string, value: unknown): UnitExit | undefined {
   const commands: readonly unknown[] = Array.isArray(value) ? value : []
@@ -136,7 +140,7 @@ export function failedCommandOf(key: string, value: unknown): UnitExit | undefin
   return undefined
 }
 
-/** Whether the command that runs now fetches an image: a start may wait for that much longer than for anything else. */
+/** Whether the running command of an `Exec…` property is an image pull, for which a start may wait much longer. */
 export function isPulling(value: unknown): boolean {
   const commands: readonly unknown[] = Array.isArray(value) ? value : []
   return commands.some((command) => {
@@ -146,8 +150,8 @@ export function isPulling(value: unknown): boolean {
 }
 
 /**
- * The condition that kept a unit from starting, as it is written, out of Conditions or Asserts: name, whether it is one
- * of several of which one must hold, whether it is negated, parameter, outcome (negative: failed).
+ * Finds the failed entry in the `Conditions` or `Asserts` property and renders it in unit file syntax. Each row holds:
+ * name, trigger flag (`|`), negation (`!`), parameter, result (negative if failed).
  */
 export function unmetConditionOf(value: unknown): string | undefined {
   const rows: readonly unknown[] = Array.isArray(value) ? value : []

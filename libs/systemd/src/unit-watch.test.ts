@@ -91,7 +91,7 @@ it('a unit is read once; looking at it again, and news that change nothing we re
   expect([bus.calls, announced]).toEqual([[], []])
 })
 
-it('news of the type and of the unit are one change', async () => {
+it('signals for the type interface and the Unit interface are applied as one change', async () => {
   const bus = createBus()
   const { watch, tell, announced } = watchOn(bus)
   await watch.add([name])
@@ -105,7 +105,7 @@ it('news of the type and of the unit are one change', async () => {
   expect(announced).toEqual([name])
 })
 
-it('what is told while answers are on their way is newer than they are', async () => {
+it('a signal that arrives during a read wins over the reply', async () => {
   const bus = createBus()
   const { watch, tell } = watchOn(bus)
   bus.isSlow = true
@@ -119,7 +119,7 @@ it('what is told while answers are on their way is newer than they are', async (
   expect(watch.runtimeOf(name)?.activeState).toBe('active')
 })
 
-it('a job may end before the answer that names it', async () => {
+it('JobRemoved may arrive before the reply that names the job', async () => {
   const bus = createBus()
   const { watch, endJob } = watchOn(bus)
   await watch.add([name])

@@ -1,7 +1,7 @@
 /**
- * What systemd says of our units, kept up to date by its own signals. Looking costs systemd nothing: each unit is read
- * once and then held in its memory, because a unit that nobody refers to is dropped when it does not run, and read anew,
- * with all that it says of others, by every question about it.
+ * A cache of the state of our units, kept current by systemd's signals, so that reading it makes no D-Bus call. Each
+ * unit is read once and pinned with `Ref`. Without that, systemd would garbage-collect inactive units and reload them,
+ * with their dependencies, on every query.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { isClusterError } from '@cluster/prelude'
@@ -44,29 +44,29 @@ import {
   unmetConditionOf,
 } from './unit-properties.ts'
 
-/** All that is said of a unit but the hash of its file. */
+/** The state of a unit without the hash of its file, which systemd does not know. */
 export type WatchedRuntime = Omit<UnitRuntime, 'hash'>
 
 export type UnitWatch = {
-  /** Watches these, too, once systemd has told what they are. Nothing is asked about those that are watched already. */
+  /** Starts watching these units and resolves once their state is read. Units that are already watched cost no call. */
   readonly add: (names: readonly string[]) => Promise<void>
   readonly remove: (name: string) => Promise<void>
-  /** systemd has read its files anew. */
+  /** Refreshes all units after a daemon-reload. */
   readonly reread: () => Promise<void>
-  /** Resolves when everything heard so far is worked in. */
+  /** Resolves when all signals received so far are processed. */
   readonly settled: () => Promise<void>
   readonly runtimeOf: (name: string) => WatchedRuntime | undefined
-  /** The file of the machine's own unit of that name, when a stop would reach that one and not ours. */
+  /** The path of the host's unit file, if a stop of this name would hit the host's unit instead of ours. */
   readonly conflictingFileOf: (name: string) => string | undefined
-  /** systemd has taken a job of ours. */
+  /** Records a job that systemd accepted, by its object path. */
   readonly queued: (name: string, kind: JobKind, path: unknown) => void
   readonly onSignal: (signal: BusSignal) => void
 }
 
 export type UnitWatchOptions = {
-  /** @throws SystemdError `systemd/unavailable` while there is none */
+  /** @throws SystemdError `systemd/unavailable` while disconnected */
   readonly connection: () => BusConnection
-  /** The machine's own file that gives the name its meaning, if that is not ours. */
+  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
   /** The machine's own file that was in force when a unit was started, if ours came later. */
   readonly ownerOfRun: (name: string, startedAtMs: number) => Promise<string | undefined>
@@ -78,35 +78,41 @@ type Job = UnitJob & { readonly path: string; readonly why?: string | undefined 
 
 type WatchedUnit = {
   readonly name: string
-  /** The connection that keeps the unit in systemd's memory; another one must refer to it anew. */
+  /** The connection that holds the `Ref` on the unit. After a reconnect the unit must be referenced again. */
   heldBy: BusConnection | undefined
   loadState: string
   loadError: string | undefined
   properties: Record<string, unknown>
-  /** News of the unit's type: those of the unit itself follow, and both together are one change. */
+  /**
+   * Changes to the type's interface. They are buffered until the signal for the Unit interface follows, then applied
+   * together.
+   */
   pendingChanges: Record<string, unknown>
-  /** How often there were news. */
+  /** Counts applied `PropertiesChanged` signals, to detect that a signal overtook a read. */
   signalCount: number
-  /** The machine's own file of that name. */
+  /** The path of a host unit file with the same name. */
   takenBy: string | undefined
   run: {
     readonly invocationId: string | undefined
-    /** The file of the machine that it was started from, if it was not ours. */
+    /** The host unit file that this invocation was started from, if it was not started from ours. */
     readonly from: string | undefined
     failedCommand: UnitExit | undefined
   }
   unmet: { condition: string | undefined; asOf: string }
   job: Job | undefined
-  /** How systemd says the job ended, until it is worked in. */
+  /** The result from `JobRemoved`, until it is processed. */
   jobEnd: string | undefined
   isDirty: boolean
-  /** systemd would not hold it. */
+  /** systemd rejected the `Ref` call. */
   isRefused: boolean
   isPulling: boolean
   published: WatchedRuntime
 }
 
-/** What systemd said of a unit, and how much was known when it was asked: what came later is newer. */
+/**
+ * A unit's listed state, with its signal count and job at the time of the request. If those changed, the listing is
+ * stale.
+ */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
 const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
@@ -119,7 +125,7 @@ const trackedProperties: ReadonlySet<string> = new Set([
   ...serviceProperties,
 ])
 
-/** Ends of jobs that were heard before the answer to the call that queued them; so many are remembered. */
+/** How many `JobRemoved` signals are buffered that arrived before the reply that names their job. */
 const earlyEndsMax = 256
 
 export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onFailure }: UnitWatchOptions): UnitWatch {
@@ -134,7 +140,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
   const ofType = (unit: WatchedUnit, key: string): Promise<unknown> =>
     property(unitObjectPath(unit.name), interfaceOfType.get(unitTypeOf(unit.name)) ?? unitInterface, key)
 
-  // what systemd tells by itself
+  // Signals from systemd
 
   function onSignal({ path, interface: from, member, body }: BusSignal): void {
     if (from === propertiesInterface) {
@@ -188,7 +194,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     settle(unit)
   }
 
-  /** Works in what was heard, one step at a time; what comes meanwhile is the next step. */
+  /** Processes a unit's changes, one pass at a time. Signals that arrive during a pass cause another pass. */
   function settle(unit: WatchedUnit): void {
     unit.isDirty = true
     if (busy.has(unit)) return
@@ -200,7 +206,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
           publish(unit)
         }
       } catch (error) {
-        // asked again by the next look
+        // The next `add` reads the unit again.
         unit.heldBy = undefined
         onFailure(unit.name, error)
       } finally {
@@ -210,7 +216,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     busy.set(unit, work())
   }
 
-  /** Asks for what the news do not say themselves. The unit is in systemd's memory. */
+  /** Fetches the details that signals do not carry: unmet conditions, the failed command, why a job failed. */
   async function complete(unit: WatchedUnit): Promise<void> {
     const { properties } = unit
     const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
@@ -233,14 +239,14 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     ]
     if (testedAt > 0 && properties['ConditionResult'] === false)
       return unmetConditionOf(await ofUnit(unit, 'Conditions'))
-    // conditions come first; what was asserted before them was another start
+    // systemd checks conditions before assertions, so an older assertion result belongs to an earlier start.
     if (assertedAt > 0 && assertedAt >= testedAt && properties['AssertResult'] === false) {
       return unmetConditionOf(await ofUnit(unit, 'Asserts'))
     }
     return undefined
   }
 
-  /** The command that failed, where it is not simply the main process. */
+  /** The failed command, unless it is the first `ExecStart=`. */
   async function failedCommand(unit: WatchedUnit): Promise<UnitExit | undefined> {
     const { properties, run } = unit
     const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(textOf(properties['Result']) ?? '')
@@ -257,7 +263,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     return undefined
   }
 
-  /** What a start came to, with systemd's reason where the unit itself does not show it. */
+  /** The result of a start job, with an explanation if the unit's state does not show why it failed. */
   async function endOfStart(unit: WatchedUnit, result: string): Promise<{ result: string; why?: string | undefined }> {
     const activity = activityOf(textOf(unit.properties['ActiveState']) ?? '')
     if (activity !== 'ended') return { result }
@@ -287,13 +293,13 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     if (typeof name !== 'string') return undefined
     const [other] = await listUnits(connection(), [name])
     if (other?.loadState !== 'loaded') return triggerNotLoaded(name)
-    // it may have ended in the meantime
+    // The service's state is not checked, because it may have stopped since the job failed.
     return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActive(name) : undefined
   }
 
-  // what is read of a unit as a whole
+  // Full reads of units
 
-  /** One after the other, so that nothing is referred to twice. */
+  /** Full reads are serialized, so that no unit is referenced twice. */
   let reading: Promise<unknown> = Promise.resolve()
   function serialized(work: () => Promise<void>): Promise<void> {
     const turn = reading.then(work)
@@ -314,7 +320,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     })
   }
 
-  /** @param readOne reads of a unit what is needed, after its states */
+  /** @param readOne reads the remaining properties of one unit after the states are listed */
   async function readAll(some: readonly WatchedUnit[], readOne: typeof read): Promise<void> {
     const bus = connection()
     const before = some.map((unit) => ({ unit, signalCount: unit.signalCount, job: unit.job }))
@@ -357,7 +363,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     return unit
   }
 
-  /** False for a unit that systemd will not even look at. */
+  /** References the unit. Returns false if systemd rejects the call. */
   async function hold(unit: WatchedUnit, bus: BusConnection): Promise<boolean> {
     try {
       await refUnit(bus, unit.name)
@@ -374,14 +380,14 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     }
   }
 
-  /** What a signal would have told, too: of a unit that is new to us, or to this connection. */
+  /** Reads the complete state of a unit that is new to this watch or to this connection. */
   async function read(unit: WatchedUnit, listed: ListedState): Promise<void> {
     const isFirst = unit.run.invocationId === undefined
     const [id, job] = await Promise.all([ofUnit(unit, 'InvocationID'), ofUnit(unit, 'Job'), readFile(unit, listed)])
-    // a run that systemd forgot while we were away is still what we know of it
+    // If systemd garbage-collected the unit while we were disconnected, keep what we know of its last invocation.
     const hasForgotten = normalizeProperty('InvocationID', id) === undefined && unit.run.invocationId !== undefined
     const properties = hasForgotten ? { MainPID: 0 } : await readRun(unit)
-    // what was heard meanwhile is newer
+    // A signal that arrived during the read is newer than the result.
     if (unit.signalCount === listed.signalCount) {
       assign(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
     }
@@ -392,7 +398,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     if (unit.job === listed.job) await findJob(unit, job)
   }
 
-  /** After a reload of systemd: the file, and the rest where a change was not told. */
+  /** After a daemon-reload: rereads the load state, and all properties if the unit changed without a signal. */
   async function readChanged(unit: WatchedUnit, listed: ListedState): Promise<void> {
     const { properties } = unit
     const id = await ofUnit(unit, 'InvocationID')
@@ -417,7 +423,7 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     )
   }
 
-  /** Which file systemd has for the unit, and what it thinks of it. */
+  /** Reads the load state and load error, and checks whose file systemd loaded. */
   async function readFile(unit: WatchedUnit, { loadState }: ListedUnit): Promise<void> {
     const [fragment, loadError] = await Promise.all([
       ofUnit(unit, 'FragmentPath'),
@@ -429,7 +435,9 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     unit.takenBy = loadState === 'masked' ? undefined : await ownerOf(unit.name, textOf(fragment) ?? '')
   }
 
-  /** A job may have been queued by an earlier life of this program, or have ended while we were away. */
+  /**
+   * Picks up a job that was queued before this process started, or completes one that ended while we were disconnected.
+   */
   async function findJob(unit: WatchedUnit, found: unknown): Promise<void> {
     const [id, path]: readonly unknown[] = Array.isArray(found) ? found : []
     const isThere = numberOf(id) > 0 && typeof path === 'string'
@@ -463,9 +471,9 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     if (unit?.heldBy !== undefined && unit.heldBy === connection()) await unrefUnit(unit.heldBy, name)
   }
 
-  // what we say
+  // The state that we report
 
-  /** The file of the machine whose process would be hit by a stop. */
+  /** The path of the host's unit file, if a stop would hit the host's unit instead of ours. */
   const conflictingFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
     hasEnded(textOf(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
 

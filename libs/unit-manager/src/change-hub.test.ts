@@ -22,7 +22,7 @@ it('wakes a listener that waits', async () => {
   expect(await next).toEqual({ done: false, value: new Set(['a']) })
 })
 
-it('tells every listener, each in its own time', async () => {
+it('delivers to every listener independently', async () => {
   const hub = createChangeHub()
   const one = listenTo(hub)
   const two = listenTo(hub)
@@ -48,7 +48,7 @@ it('ends when the signal fires, when the hub closes, and when it was already ove
   expect((await hub.listen(AbortSignal.abort())[Symbol.asyncIterator]().next()).done).toBe(true)
 })
 
-it('an announcement of nothing wakes nobody', async () => {
+it('an empty announcement wakes no listener', async () => {
   const hub = createChangeHub()
   const { changes } = listenTo(hub)
   const next = changes.next()

@@ -1,9 +1,11 @@
-/** Changed names, collected for each listener until it comes to take them: a slow listener gets one set, not a queue. */
+/**
+ * Broadcasts the names of changed units. Names are coalesced per listener: a slow listener gets one set, not a backlog.
+ */
 
 export type ChangeHub = {
   /** Adds names for every listener. */
   readonly announce: (names: Iterable<string>) => void
-  /** What is announced from this call on, as sets. Ends when one of the signals fires or the hub closes. */
+  /** Yields the names announced after this call, in batches. Ends when a signal aborts or the hub closes. */
   readonly listen: (...signals: readonly (AbortSignal | undefined)[]) => AsyncIterable<ReadonlySet<string>>
   /** Ends all listeners. */
   readonly close: () => void
@@ -45,7 +47,7 @@ export function createChangeHub(): ChangeHub {
     },
     listen: (...signals) => {
       const signal = AbortSignal.any(signals.filter((each) => each !== undefined))
-      // registered here, not at the first pull: what happens between the two must not be lost
+      // Register now, not at the first `next()`, so that no announcement in between is lost.
       const listener: Listener = { pending: new Set(), wake: () => undefined }
       listeners.add(listener)
       signal.addEventListener('abort', () => listeners.delete(listener), { once: true })

@@ -1,21 +1,21 @@
-/** What can go wrong between us and whatever runs the units. */
+/** Errors thrown by every implementation of `UnitManager`. */
 import { ClusterError } from '@cluster/prelude'
 
 export type SystemdErrorCode =
-  /** No bus, or no systemd behind it. */
+  /** D-Bus, systemd or the supervisor cannot be reached. */
   | 'systemd/unavailable'
   | 'systemd/timeout'
-  /** systemd said no to this unit. */
+  /** systemd rejected the request for this unit. */
   | 'systemd/refused'
-  /** The name is not a unit that can be loaded here. */
+  /** The name is not a valid name of a manageable unit. */
   | 'systemd/invalid-name'
-  /** The machine has a unit of that name, from a file that is not ours. */
+  /** The host already has a unit of that name that the cluster did not install. */
   | 'systemd/name-taken'
   /** The unit directory cannot be read or written. */
   | 'systemd/directory'
   /** journalctl is missing or failed. */
   | 'systemd/journal'
-  /** The identity of this machine cannot be read. */
+  /** The machine ID or boot ID cannot be read. */
   | 'systemd/host'
 
 export class SystemdError extends ClusterError<SystemdErrorCode> {
@@ -23,9 +23,9 @@ export class SystemdError extends ClusterError<SystemdErrorCode> {
 }
 
 /**
- * The refusal of a name that the machine has already.
+ * The error for a unit name that the host already uses.
  *
- * @param path of the machine's own file; undefined for what systemd knows without one, such as a mount made by hand
+ * @param path the host's unit file; undefined for a unit without a file, such as a manual mount
  */
 export const nameTaken = (name: string, path: string | undefined): SystemdError =>
   new SystemdError(

@@ -1,4 +1,4 @@
-/** A line of a unit's log, whoever keeps the log. */
+/** One entry of a unit's log, from journald or from the process supervisor. */
 export type JournalEntry = {
   /** Wall time in milliseconds since 1970, with the journal's microseconds as a fraction. */
   readonly timeMs: number
@@ -7,10 +7,10 @@ export type JournalEntry = {
   /** The unit that logged, or that systemd logged about. */
   readonly unit: string
   readonly pid?: number | undefined
-  /** syslog's: 0 emergency … 6 info, 7 debug. */
+  /** The syslog priority: 0 emergency … 6 info, 7 debug. */
   readonly priority?: number | undefined
   /** Name of the program that logged, such as `systemd` or `sleep`. */
   readonly program?: string | undefined
-  /** Of the run that the entry belongs to. */
+  /** The invocation ID of the unit when the entry was logged. */
   readonly invocationId?: string | undefined
 }

@@ -1,12 +1,12 @@
-/** From the text of a unit file to what a manager loads. */
+/** Prepares the text of a unit file for `UnitManager.load`. */
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
 import { SystemdError } from './errors.ts'
 import type { LoadableUnit } from './unit-manager.ts'
 
 /**
- * A unit as `load` takes it.
+ * Normalizes a unit file and computes its hash.
  *
- * @throws SystemdError `systemd/refused` for a text that is no unit file
+ * @throws SystemdError `systemd/refused` if the text cannot be parsed
  */
 export function loadableUnit(text: string): LoadableUnit {
   const options = readOptions(text)

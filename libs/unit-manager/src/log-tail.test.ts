@@ -3,12 +3,12 @@ import { logTailOf } from './log-tail.ts'
 
 const linesOf = (...messages: readonly string[]) => logTailOf(messages.map((message) => ({ message })))
 
-it('keeps the last three lines that say something', () => {
+it('keeps the last three non-empty lines', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])
   expect(linesOf()).toEqual([])
 })
 
-it('takes out what is meant for terminals', () => {
+it('strips escape sequences and control characters', () => {
   expect(linesOf('\u001b[31mError:\u001b[0m no such\tfile\u0007', '\u001b]0;title\u0007prompt', 'a\u202eb\r')).toEqual([
     'Error: no such file',
     'prompt',

@@ -5,8 +5,8 @@
 import { SystemdError } from './errors.ts'
 
 /**
- * Unit types that exist as files and can be started and stopped. Left out: `scope` (only made by programs), `swap`
- * (the machine's own affair) and the withdrawn `busname` and `snapshot`.
+ * Unit types that exist as files and can be started and stopped. Excluded: `scope` (created only through D-Bus), `swap`
+ * (left to the host), and the obsolete `busname` and `snapshot`.
  */
 export const manageableTypes: ReadonlySet<string> = new Set([
   'service',
@@ -23,7 +23,7 @@ export const manageableTypes: ReadonlySet<string> = new Set([
 /** systemd's UNIT_NAME_MAX, without the final NUL. */
 export const nameLengthMax = 255
 
-/** The unit type behind the last dot of a name: `service` of `a.b.service`; `''` without a dot. */
+/** The suffix of a unit name: `service` for `a.b.service`; `''` if there is no dot. */
 export const unitTypeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1 || name.length)
 
 /**
@@ -43,7 +43,7 @@ export function nameProblem(name: string): string | undefined {
 }
 
 /**
- * Returns for a name that can be managed.
+ * Asserts that the name is valid and of a manageable type.
  *
  * @throws SystemdError `systemd/invalid-name`
  */

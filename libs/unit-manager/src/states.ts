@@ -1,13 +1,13 @@
-/** What systemd's states mean for somebody who waits: has it ended, does it run, is it on its way? */
+/** Groups systemd's ActiveState values into the few that callers distinguish. */
 import type { UnitRuntime } from './unit-manager.ts'
 
-/** `ended` also covers a unit that never ran; `unknown` is a word of a systemd newer than this code. */
+/** `ended` includes units that never ran. `unknown` stands for a state added by a newer systemd. */
 export type Activity = 'running' | 'starting' | 'stopping' | 'ended' | 'failed' | 'unknown'
 
 /**
- * What an ActiveState amounts to.
+ * Classifies an ActiveState.
  *
- * @see systemd's org.freedesktop.systemd1(5), property ActiveState
+ * @see org.freedesktop.systemd1(5), property ActiveState
  */
 export function activityOf(activeState: string): Activity {
   switch (activeState) {
@@ -23,7 +23,7 @@ export function activityOf(activeState: string): Activity {
       return 'ended'
     case 'failed':
       return 'failed'
-    // a unit under maintenance is up for systemd's jobs, but nothing of it runs
+    // A unit in `maintenance` (systemctl clean) runs none of its processes.
     case 'maintenance':
       return 'ended'
     default:
@@ -31,13 +31,13 @@ export function activityOf(activeState: string): Activity {
   }
 }
 
-/** Whether nothing of the unit runs any more, so that its file can be taken away. */
+/** Whether the unit is inactive or failed, so that its file can be removed. */
 export const hasEnded = (activeState: string): boolean => {
   const activity = activityOf(activeState)
   return activity === 'ended' || activity === 'failed'
 }
 
-/** Whether the agent should count the unit as launched when it comes back and finds it: it runs or is about to. */
+/** Whether the unit is active or activating. A restarted agent treats such a unit as launched. */
 export const isUp = (runtime: Pick<UnitRuntime, 'activeState'>): boolean => {
   const activity = activityOf(runtime.activeState)
   return activity === 'running' || activity === 'starting'

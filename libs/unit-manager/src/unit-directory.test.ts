@@ -71,13 +71,13 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(await directory.read('a.service')).toBeUndefined()
   })
 
-  it('hashes files of an earlier life as fleet does', async () => {
+  it('hashes pre-existing files as fleet does', async () => {
     await writeFile(join(folder, 'a.service'), text)
     const directory = await openUnitDirectory(folder, log)
     expect(await directory.list()).toEqual([{ name: 'a.service', hash }])
   })
 
-  it('sees that a file was changed behind its back', async () => {
+  it('detects a file that another process changed', async () => {
     const directory = await openUnitDirectory(folder, log)
     await directory.write('a.service', text)
     const other = '[Service]\nExecStart=/bin/true\n'
@@ -99,7 +99,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(reports.sort()).toEqual(others)
   })
 
-  it('takes away what a crash in the middle of a write left', async () => {
+  it('removes temporary files left by a crash', async () => {
     await writeFile(join(folder, '.1.writing'), '[Serv')
     const directory = await openUnitDirectory(folder, log)
     expect(await directory.list()).toEqual([])
@@ -149,14 +149,14 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(await readdir(folder)).toEqual(['a.service'])
   })
 
-  it('takes the longest name there is', async () => {
+  it('accepts a name of the maximum length', async () => {
     const directory = await openUnitDirectory(folder, log)
     const name = `${'a'.repeat(247)}.service`
     await directory.write(name, text)
     expect(await directory.list()).toEqual([{ name, hash }])
   })
 
-  it('refuses names that lead elsewhere', async () => {
+  it('refuses names that escape the directory', async () => {
     const directory = await openUnitDirectory(folder, log)
     await expect(directory.write('../a.service', text)).rejects.toMatchObject({ code: 'systemd/invalid-name' })
     await expect(directory.remove('/etc/passwd')).rejects.toMatchObject({ code: 'systemd/invalid-name' })

@@ -1,6 +1,7 @@
 /**
- * The folder of the units that the cluster put on this machine (fleet: `/run/fleet/units/`). What is in it is what the
- * agent manages; it is also all that the agent knows after a restart. Rules: docs/rules/fleet.md §6.2, traps 31 and 49.
+ * The directory of the unit files that the cluster installed on this machine (fleet: `/run/fleet/units/`). It defines
+ * which units the agent manages, and is the agent's only state after a restart. Rules: docs/rules/fleet.md §6.2, traps
+ * 31 and 49.
  */
 import { constants, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { chmod, lstat, open, readdir, rm } from 'node:fs/promises'
@@ -12,7 +13,7 @@ import { withContainerCleanup, withoutLocalAdditions } from './container-cleanup
 import { SystemdError } from './errors.ts'
 import { nameProblem, requireManageableName } from './manageable-name.ts'
 
-/** A unit file of the folder; the hash is undefined when the file is there and cannot be read. */
+/** A unit file in the directory. `hash` is undefined if the file exists but cannot be read. */
 export type DirectoryUnit = {
   readonly name: string
   readonly hash: string | undefined
@@ -22,27 +23,27 @@ export type DirectoryUnit = {
 
 export type UnitDirectory = {
   readonly path: string
-  /** Where the file of a unit is, or would be. */
+  /** The path of a unit's file, whether or not it exists. */
   readonly pathOf: (name: string) => string
-  /** Units in name order. What is not a unit file is left out and reported once, at level warn. */
+  /** Lists the units by name. Other files are skipped, with one warning each. */
   readonly list: () => Promise<readonly DirectoryUnit[]>
   readonly has: (name: string) => Promise<boolean>
   /** The text of a unit; undefined when there is none. */
   readonly read: (name: string) => Promise<string | undefined>
   /** Replaces the file in one step, mode 0644. A reader sees the old text or the new one, also after a crash. */
   readonly write: (name: string, text: string) => Promise<void>
-  /** Removes the file; not there is fine. */
+  /** Removes the file, if it exists. */
   readonly remove: (name: string) => Promise<void>
 }
 
 /**
- * Opens the folder; makes it when it is not there. Only regular files count: where a link leads is somebody else's.
+ * Opens the directory, creating it if needed. Only regular files count as units; symlinks are not followed.
  *
- * @throws SystemdError `systemd/directory`, also when others may write there
+ * @throws SystemdError `systemd/directory`, also if other users can write to it
  */
 export async function openUnitDirectory(path: string, log: Logger): Promise<UnitDirectory> {
   const reported = new Set<string>()
-  // by state of the file, so that a list does not read and hash them all again
+  // Cached by inode, size and mtime, so that `list` does not read and hash every file again.
   const known = new Map<string, { stamp: string; unit: DirectoryUnit | undefined }>()
 
   const pathOf = (name: string): string => {
@@ -53,13 +54,13 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   function reportOnce(name: string, problem: string): void {
     const key = `${name}\0${problem}`
     if (reported.has(key)) return
-    // bounded: somebody may make new names for ever
+    // Bound the set: new file names may keep appearing.
     if (reported.size > 1000) reported.clear()
     reported.add(key)
     log.warn('file in the unit directory is ignored', { directory: path, file: name, problem })
   }
 
-  /** Asked every few seconds, of files that hardly ever change: a stat each, which tells as much as a reading. */
+  /** Called every few seconds for files that rarely change, so it reads a file only when `lstat` shows a change. */
   function describe(name: string): DirectoryUnit | undefined {
     const file = join(path, name)
     try {
@@ -81,7 +82,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   function readUnit(name: string, bytes: Uint8Array): DirectoryUnit | undefined {
     const own = withoutLocalAdditions(bytes)
     const options = readOptions(own)
-    // of the file as it lies there: rules of reading may differ between the writer and us
+    // Hash the stored bytes, not the parsed options: the program that wrote the file may parse differently.
     if (options.ok) return { name, hash: hashStored(own), atMostOne: readAtMostOne(name, options.value) }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)
     return undefined
@@ -111,7 +112,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const file = pathOf(name)
     try {
       if (!(await lstat(file)).isFile()) return undefined
-      // what took its place since then is neither followed nor waited for
+      // The file may have been replaced since `lstat`: do not follow a symlink or block on a FIFO.
       const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
       try {
         return Buffer.from(withoutLocalAdditions(await handle.readFile())).toString('utf8')
@@ -143,7 +144,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   await onDisk('make', path, async () => {
     if (ensureDirectory(path, 0o755)) await chmod(path, 0o755)
     requireSafePermissions(path)
-    // what a crash in the middle of a write left behind
+    // Remove temporary files left by a crash during a write.
     for (const entry of await readdir(path, { withFileTypes: true })) {
       if (entry.isFile() && isTemporaryName(entry.name)) await rm(join(path, entry.name))
     }
@@ -151,7 +152,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   return { path, pathOf, list, has, read, write, remove }
 }
 
-/** Whoever can write there has programs run as this user. */
+/** Rejects a directory that other users can write to, because they could then run programs as this user. */
 function requireSafePermissions(path: string): void {
   const { uid, mode } = statSync(path)
   if ((uid === process.getuid?.() || uid === 0) && (mode & 0o022) === 0) return

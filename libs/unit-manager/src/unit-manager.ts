@@ -1,17 +1,17 @@
 /**
- * The port through which an agent runs units on its machine. Named after what an agent needs:
- * it manages the units it loaded itself and sees no others.
+ * The interface through which an agent runs units on its machine. A manager sees only the units that were loaded
+ * through it, never the host's own.
  */
 
-/** What an agent asks systemd to do with a unit. */
+/** The systemd job types that an agent uses. */
 export type JobKind = 'start' | 'stop' | 'restart'
 
 /** The last job that this manager queued for a unit, and how it went. */
 export type UnitJob = {
   readonly kind: JobKind
   /**
-   * `running` until it is over, then systemd's word for its end: `done`, `failed`, `dependency`, `timeout`, `canceled`,
-   * `assert`, `invalid`, `unsupported`; `skipped` when a condition of the unit was not met.
+   * `running` until the job completes, then systemd's job result: `done`, `failed`, `dependency`, `timeout`,
+   * `canceled`, `assert`, `invalid` or `unsupported`; `skipped` if a condition of the unit was not met.
    */
   readonly result: string
 }
@@ -37,20 +37,20 @@ export type UnitRuntime = {
   /** systemd's Result of the last run where the unit type has one: `success`, `exit-code`, `signal`, … */
   readonly result?: string | undefined
   /**
-   * What is wrong with the unit, in systemd's words: why it does not load, or why its last job failed where no process
-   * can tell (a dependency, a unit to trigger that is not there).
+   * systemd's message for a load error, or for a job that failed before any process ran (a failed dependency, a missing
+   * unit to trigger).
    */
   readonly problem?: string | undefined
   /**
-   * The machine has a unit of this name from elsewhere: its path. Ours does not count then (`loadState` is `error`,
-   * nothing of it runs), and what the other one does is not reported.
+   * The path of a host unit file with the same name that shadows ours. `loadState` is then `error`, our unit does not
+   * run, and the state of the host's unit is not reported.
    */
   readonly takenBy?: string | undefined
   /** Process ID of a service's main process while it runs. */
   readonly mainPid?: number | undefined
   /** systemd's InvocationID, 32 hex digits: a new one for every start, absent for a unit that never ran. */
   readonly invocationId?: string | undefined
-  /** Absent: nothing was asked of the unit through this manager, and no job was queued when it was opened. */
+  /** Absent if no job was requested through this manager and none was pending when it was opened. */
   readonly job?: UnitJob | undefined
   /**
    * How the main process of the last run ended, or the command that failed before or after it; absent while the unit
@@ -58,29 +58,30 @@ export type UnitRuntime = {
    */
   readonly exit?: UnitExit | undefined
   /**
-   * The last run was ended from outside: systemd was asked for a stop, by fleet, a person, a unit that it needs or a
-   * shutdown, so that its main process ended after the unit had left `active`; or the process was killed by a signal
-   * that asks to end (SIGTERM, SIGINT, SIGHUP). Absent: it runs, never ran, or ended by itself.
+   * Set if the last invocation was stopped externally: by a stop job (from fleet, an operator, a dependency or a
+   * shutdown), or by SIGTERM, SIGINT or SIGHUP. Absent if the unit is running, never ran, or exited by itself.
    */
   readonly wasStopped?: true | undefined
   /** The condition or assertion that kept the unit from starting, as written: `ConditionPathExists=/srv/data`. */
   readonly unmetCondition?: string | undefined
-  /** Present if its file says `AtMostOne=true`: it runs only while it has a permit. */
+  /** Present if the unit has `AtMostOne=true`: it may run only until its fencing deadline. */
   readonly atMostOne?:
     | {
-        /** The time that it asks for between `stopAtMs` and `killAtMs`. */
+        /** The stop grace period that the unit needs between `stopAtMs` and `killAtMs`. */
         readonly graceMs: number
-        /** Its last run was ended, or its last start refused, because it had no permit. */
+        /** Whether fencing stopped the last invocation or refused the last start. */
         readonly wasInterrupted: boolean
       }
     | undefined
 }
 
-/** Until when a unit with `AtMostOne=true` may run, on the monotonic clock that the manager was given. */
+/**
+ * How long an `AtMostOne=true` unit may run, on the manager's monotonic clock. Messages to users call this a permit.
+ */
 export type FencingDeadline = {
-  /** From then on it is stopped, and nobody can start it. */
+  /** At this time the unit is stopped, and further starts are refused. */
   readonly stopAtMs: number
-  /** What is left of it then is killed. */
+  /** At this time its remaining processes are killed. */
   readonly killAtMs: number
 }
 
@@ -88,76 +89,75 @@ export type FencingDeadline = {
 export type LoadableUnit = {
   /** The text systemd reads. */
   readonly text: string
-  /** fleet's unit hash of it. */
+  /** fleet's unit hash of `text`. */
   readonly hash: string
 }
 
 export interface UnitManager extends AsyncDisposable {
   /**
-   * Every unit this manager loaded, also in earlier lives of the process, with what systemd says of it now.
-   * A file that is not a unit is left out and reported through the logger, never a failure of the whole list.
+   * The current state of every unit loaded through this manager, including those loaded before a restart of the
+   * process. A file that is not a unit is logged and skipped; it never fails the whole list.
    *
    * @throws SystemdError `systemd/unavailable`, `systemd/timeout`, `systemd/directory`
    */
   list(): Promise<ReadonlyMap<string, UnitRuntime>>
   /**
-   * Writes the file atomically and links it (runtime). Needs `reload()` before `start()`. Over a loaded unit it replaces
-   * text and enablement; what runs goes on, until `restart()` runs the new text. Fails whole: a file that systemd refuses
-   * is removed again, and the text before it is back.
+   * Writes the file atomically and links it (runtime). Call `reload()` before `start()`. Loading over an existing unit
+   * replaces its text and enablement; a running unit keeps running until `restart()`. If systemd rejects the file, the
+   * previous text is restored.
    *
-   * @throws SystemdError `systemd/name-taken` when the machine has a unit of that name, `systemd/invalid-name`,
+   * @throws SystemdError `systemd/name-taken` if the host has a unit of that name, `systemd/invalid-name`,
    *   `systemd/refused`, `systemd/directory`, `systemd/unavailable`
    */
   load(name: string, unit: LoadableUnit): Promise<void>
   /**
-   * Stops the unit, waits until it has ended (bounded), then removes link and file. Not there: nothing happens. A unit
-   * of the machine that has the same name goes on.
+   * Stops the unit, waits for it with a timeout, then removes its link and file. Does nothing for a unit that is not
+   * loaded. A host unit with the same name is not stopped.
    *
-   * @throws SystemdError `systemd/timeout` when it is still stopping at the deadline, `systemd/refused` when systemd
-   *   cannot stop it (a mount that is in use, `RefuseManualStop=`): link and file stay, so that the rest of the stop
-   *   finds its definition; call again later
+   * @throws SystemdError `systemd/timeout` if it is still stopping at the deadline, `systemd/refused` if systemd cannot
+   *   stop it (a busy mount, `RefuseManualStop=`). Link and file then remain, so that the stop can finish; retry later.
    */
   unload(name: string): Promise<void>
   /** Makes systemd read the files again (daemon-reload). */
   reload(): Promise<void>
   /**
-   * Asks for a start; returns once systemd has taken the job, not once it is done: `job` of the unit says how it went.
-   * Running already: nothing happens.
+   * Enqueues a start job and returns without waiting for it; `UnitRuntime.job` reports the result. Does nothing if the
+   * unit is already running.
    *
-   * @throws SystemdError `systemd/refused` for a unit that was not loaded or that systemd will not start
+   * @throws SystemdError `systemd/refused` if the unit was not loaded or systemd rejects the job
    */
   start(name: string): Promise<void>
   /**
-   * Asks for a restart as `systemctl restart` does: what requires the unit is restarted with it, and a unit that does
-   * not run is started. Returns once systemd has taken the job.
+   * Enqueues a restart job like `systemctl restart`: units that require this one are restarted too, and an inactive
+   * unit is started. Does not wait for the job.
    *
-   * @throws SystemdError `systemd/refused` as `start`
+   * @throws SystemdError `systemd/refused`, like `start`
    */
   restart(name: string): Promise<void>
   /**
-   * Asks for a stop; returns once systemd has taken the job. Not running, or not loaded: nothing happens.
+   * Enqueues a stop job and returns without waiting for it. Does nothing if the unit is not running or not loaded.
    *
    * @throws SystemdError `systemd/refused` for a unit with `RefuseManualStop=`
    */
   stop(name: string): Promise<void>
   /**
-   * Lets a unit with `AtMostOne=true` run for a while, in place of its last permit. The machine ends the unit in time, even
-   * if the caller is dead by then. For any other unit nothing happens.
+   * Lets an `AtMostOne=true` unit run until `deadline`, replacing its previous deadline. The machine enforces it even
+   * if the calling process has died. Does nothing for other units.
    *
    * @throws SystemdError `systemd/directory`, `systemd/unavailable`
    */
   setFencingDeadline(name: string, deadline: FencingDeadline): Promise<void>
   /**
-   * What the unit's own processes said last in one run, oldest first: at most 3 lines of 200 characters, without control
-   * characters. Empty when they said nothing, or when nobody knows any more.
+   * The last output of the unit's processes in one invocation, oldest first: at most 3 lines of 200 characters, without
+   * control characters. Empty if there was no output or the log no longer has it.
    *
-   * @param invocationId of the run, as `list` gave it
+   * @param invocationId as reported by `list`
    * @throws SystemdError `systemd/journal`
    */
   lastLines(name: string, invocationId: string): Promise<readonly string[]>
   /**
-   * Names to look at again, not states; coalesced. Also yields after a reconnection to systemd.
-   * Ends (returns) when the signal fires or the manager is closed.
+   * Yields coalesced sets of units whose state may have changed; call `list` for the state. Also yields after a
+   * reconnection to systemd. Ends when the signal aborts or the manager is closed.
    */
   changes(signal?: AbortSignal): AsyncIterable<ReadonlySet<string>>
 }

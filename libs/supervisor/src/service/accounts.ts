@@ -8,7 +8,7 @@ type Database = 'passwd' | 'group'
 export type Account = {
   readonly name: string
   readonly id: number
-  /** Of a user: its group, home and shell. */
+  /** Only for users: the primary group, home directory and shell. */
   readonly groupId?: number | undefined
   readonly home?: string | undefined
   readonly shell?: string | undefined
@@ -19,7 +19,7 @@ export function findAccount(database: Database, nameOrId: string): Account | und
   return readDatabase(database).find(({ name, id }) => name === nameOrId || String(id) === nameOrId)
 }
 
-/** The name of a number. */
+/** The user or group name for a numeric ID. */
 export const nameOfId = (database: Database, id: number): string | undefined =>
   readDatabase(database).find((account) => account.id === id)?.name
 
@@ -35,10 +35,7 @@ function readDatabase(database: Database): readonly Account[] {
     }))
 }
 
-/**
- * Why processes cannot be started as that user or group here; undefined when they can: by root as anybody that there is,
- * by others as themselves.
- */
+/** Why processes cannot be started as that user or group; undefined if they can. Only root may switch accounts. */
 function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undefined {
   const { uid, gid } = userInfo()
   const account = findAccount(key === 'User' ? 'passwd' : 'group', nameOrId)
@@ -48,7 +45,7 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
   return `only root may start processes as another ${key.toLowerCase()}: take it out, or run the agent as root`
 }
 
-/** The same for what a unit says, which may be `%u` or `%i`. */
+/** Like `accountProblem`, for a value that may contain specifiers such as `%u` or `%i`. */
 export const accountProblemOf =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {

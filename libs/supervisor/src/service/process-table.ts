@@ -8,15 +8,15 @@ export type ProcessEntry = {
   readonly pid: number
   readonly parentPid: number
   readonly session: number
-  /** Clock ticks after the boot; together with the PID the identity of a process. */
+  /** The start time in clock ticks since boot. Together with the PID it identifies a process despite PID reuse. */
   readonly startTicks: number
   readonly command: string
 }
 
-/** A process that is not just waiting to be reaped; undefined when there is none. */
+/** Reads a process from /proc. Returns undefined if it does not exist or is a zombie. */
 export function readProcess(pid: number): ProcessEntry | undefined {
   const stat = readText(`/proc/${pid}/stat`)
-  // the name stands in parentheses and may hold anything, parentheses too
+  // The command name is in parentheses and may itself contain parentheses.
   const end = stat.lastIndexOf(')')
   const fields = stat.slice(end + 2).split(' ')
   const [state, parent, , session] = fields
@@ -30,7 +30,7 @@ export function readProcess(pid: number): ProcessEntry | undefined {
   }
 }
 
-/** Whether this very process lives, not another that got its PID. */
+/** Whether the process is still running. The start time guards against PID reuse. */
 export const isAlive = ({ pid, startTicks }: ProcessIdentity): boolean => readProcess(pid)?.startTicks === startTicks
 
 export type ProcessIdentity = Pick<ProcessEntry, 'pid' | 'startTicks'>
@@ -43,9 +43,9 @@ export function listProcesses(): readonly ProcessEntry[] {
     .filter((entry) => entry !== undefined)
 }
 
-/** How the processes of a unit are told from others. */
+/** The criteria that identify the processes of a unit. */
 export type Belonging = {
-  /** Processes that were started for it, each the leader of its own session. */
+  /** The processes spawned for the unit. Each is a session leader. */
   readonly leaders: readonly ProcessIdentity[]
   readonly invocationId: string | undefined
 }
@@ -61,7 +61,7 @@ export function membersOf(
   invocationOf: (pid: number) => string | undefined = readInvocationId,
 ): readonly ProcessEntry[] {
   const byPid = new Map(processes.map((entry) => [entry.pid, entry]))
-  // a leader's number stays taken while its session lives; with another start time it belongs to somebody else
+  // A PID is not reused while its session exists. A different start time means that the session is gone.
   const sessions = new Set(
     leaders
       .filter(({ pid, startTicks }) => (byPid.get(pid)?.startTicks ?? startTicks) === startTicks)
@@ -88,7 +88,7 @@ function readInvocationId(pid: number): string | undefined {
   return /(?:^|\0)INVOCATION_ID=([0-9a-f]{32})\0/.exec(readText(`/proc/${pid}/environ`))?.[1]
 }
 
-/** Of a process that went away, or that is another user's, nothing. */
+/** Returns `''` for a process that has exited or belongs to another user. */
 function readText(path: string): string {
   try {
     return readFileSync(path, 'latin1')

@@ -1,6 +1,6 @@
 /**
- * One service as a table of transitions. It computes what happens next; others start the processes. States, results and
- * their order are systemd's (systemd.service(5), and systemd's service.c).
+ * The state machine of one service: a pure transition function that returns effects for service-processes.ts to
+ * execute. States, results and their order follow systemd.service(5) and systemd's service.c.
  */
 import type { ExecKey, ExitSet, ServiceRules } from '@cluster/unit-manager'
 
@@ -36,8 +36,8 @@ export const serviceResults = [
 export type ServiceResult = (typeof serviceResults)[number]
 
 /**
- * How a process ended. `unknown`: its starter was gone, so that nobody could ask; counts as a failure. `unstarted`:
- * something was missing before there was a process.
+ * How a process ended. `unknown`: the supervisor that spawned it died, so the exit status is lost; this counts as a
+ * failure. `unstarted`: setup failed before a process existed.
  */
 export type ProcessExit =
   | { readonly kind: 'exited'; readonly status: number }
@@ -48,50 +48,50 @@ export type ProcessExit =
 /** `control`: every process that the manager runs beside the main one, such as `ExecStop=`. */
 export type ProcessRole = 'main' | 'control'
 
-/** Which command a role runs. */
+/** Identifies a command in the unit file by key and position. */
 export type CommandPlace = { readonly key: ExecKey; readonly index: number }
 
-/** All that must be remembered of a service; plain data, so that it can be written down. */
+/** The complete state of a service, as plain data that can be saved as JSON. */
 export type ServiceState = {
   readonly subState: ServiceSubState
   readonly result: ServiceResult
   readonly mainPid: number | undefined
   readonly controlPid: number | undefined
-  /** Set from the moment a command is asked for until its process has ended. */
+  /** Set from the `spawn` effect until the process has exited. */
   readonly mainCommand: CommandPlace | undefined
   readonly controlCommand: CommandPlace | undefined
   /** How the last main process ended. */
   readonly mainExit: ProcessExit | undefined
-  /** The command whose failure is the result, where that is not the first `ExecStart=`. */
+  /** The command that caused `result`, unless it is the first `ExecStart=`. */
   readonly failedCommand: { readonly place: CommandPlace; readonly exit: ProcessExit } | undefined
   /** Monotonic time at which a `tick` is due. */
   readonly deadlineMs: number | undefined
-  /** Monotonic time since which it runs; `RuntimeMaxSec=` counts from here, also through reloads. */
+  /** The monotonic time at which the service entered `running`. `RuntimeMaxSec=` counts from here, across reloads. */
   readonly upSinceMs: number | undefined
-  /** A stop was asked for: nothing restarts by itself. */
+  /** A stop was requested, which suppresses `Restart=`. */
   readonly stopAsked: boolean
   /** 32 hex digits; another for every start. */
   readonly invocationId: string | undefined
   readonly startsSince: { readonly sinceMs: number; readonly count: number } | undefined
-  /** Automatic restarts since somebody asked for a start. */
+  /** The number of automatic restarts since the last requested start. */
   readonly restarts: number
 }
 
 export type ServiceEvent =
-  /** Somebody wants it up. */
+  /** A start job runs. */
   | { readonly type: 'start'; readonly invocationId: string }
-  /** The time of `auto-restart` is over. */
+  /** `RestartSec=` has elapsed. */
   | { readonly type: 'restart'; readonly invocationId: string }
-  /** Somebody wants it again: earlier starts do not count against it. */
+  /** Resets the start limit counter, like `systemctl reset-failed`. */
   | { readonly type: 'reset-failed' }
   | { readonly type: 'stop' }
   | { readonly type: 'reload' }
   | { readonly type: 'spawned'; readonly role: ProcessRole; readonly pid: number }
-  /** Also for a command that could not be started: status 203 and its like. */
+  /** Also sent for a command that could not be spawned, with a setup status such as 203. */
   | { readonly type: 'exited'; readonly role: ProcessRole; readonly exit: ProcessExit }
-  /** What a `kill` effect reached: whether there is anything to wait for. */
+  /** The outcome of a `kill` effect. `waits` is true if the signal reached any process. */
   | { readonly type: 'signalled'; readonly waits: boolean }
-  /** No process of the unit is left; asked for while signals are waited on. */
+  /** No process of the unit is left. The caller polls for this in the SIGTERM and SIGKILL states. */
   | { readonly type: 'gone' }
   /** The deadline has passed. */
   | { readonly type: 'tick' }
@@ -101,9 +101,9 @@ export type ServiceEffect =
   | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: CommandPlace }
   /** Answered by `signalled`. `everyone`: also processes that are neither main nor control. */
   | { readonly type: 'kill'; readonly signal: number; readonly hangUp: boolean; readonly everyone: boolean }
-  /** SIGKILL for the control process as it was before this step. */
+  /** Sends SIGKILL to the control process of the state before this step. */
   | { readonly type: 'kill-control' }
-  /** The deadline of `auto-restart` has passed: send `restart` once the way is free. */
+  /** `RestartSec=` has elapsed; the caller responds with a `restart` event. */
   | { readonly type: 'restart-due' }
 
 export type ServiceStep = { readonly state: ServiceState; readonly effects: readonly ServiceEffect[] }
@@ -156,7 +156,9 @@ export function activeStateOf(subState: ServiceSubState): string {
   }
 }
 
-/** Whether processes that are not ours to reap are waited for, so that `gone` must be found out by looking. */
+/**
+ * Whether the state waits for all processes to exit. They may not be our children, so the caller must poll for `gone`.
+ */
 export const waitsForProcesses = (subState: ServiceSubState): boolean =>
   subState === 'stop-sigterm' ||
   subState === 'stop-sigkill' ||
@@ -164,9 +166,9 @@ export const waitsForProcesses = (subState: ServiceSubState): boolean =>
   subState === 'final-sigkill'
 
 /**
- * The state after an event, and what is to be done. An event that does not fit the state changes nothing.
+ * Returns the next state and the effects to execute. An event that does not apply to the state is ignored.
  *
- * @param nowMs monotonic
+ * @param nowMs monotonic time
  */
 export function stepService(rules: ServiceRules, state: ServiceState, event: ServiceEvent, nowMs: number): ServiceStep {
   const step: Step = { rules, nowMs, state, effects: [] }
@@ -208,7 +210,7 @@ export function stepService(rules: ServiceRules, state: ServiceState, event: Ser
   return { state: step.state, effects: step.effects }
 }
 
-/** What one event grows into; `state` is replaced, never changed. */
+/** Accumulates the new state and the effects of one event. `state` is replaced, never mutated. */
 type Step = {
   readonly rules: ServiceRules
   readonly nowMs: number
@@ -221,7 +223,7 @@ function set(step: Step, change: Partial<ServiceState>): Step {
   return step
 }
 
-/** Only the first thing that goes wrong is the result. */
+/** Records a result. The first failure wins, as in systemd. */
 function blame(step: Step, result: ServiceResult): Step {
   return step.state.result === 'success' ? set(step, { result }) : step
 }
@@ -235,7 +237,7 @@ function enter(step: Step, subState: ServiceSubState, timeoutMs = Number.POSITIV
 
 const has = ({ rules }: Step, key: ExecKey): boolean => rules.commands[key].length > 0
 
-/** Asks for a command: the main process for `ExecStart=`, one beside it for every other key. */
+/** Emits a `spawn` effect: the main process for `ExecStart=`, a control process for every other key. */
 function spawn(step: Step, key: ExecKey, index = 0): Step {
   const place: CommandPlace = { key, index }
   const role = key === 'ExecStart' ? 'main' : 'control'
@@ -251,7 +253,7 @@ function onStart(step: Step, invocationId: string, restarts: number): Step {
   if (startLimit.burst > 0 && startLimit.intervalMs > 0) {
     const isFresh = startsSince === undefined || startsSince.sinceMs + startLimit.intervalMs < step.nowMs
     if (!isFresh && startsSince.count >= startLimit.burst) {
-      // as with systemd, what is told is how the last run ended
+      // Like systemd, keep the result of the last invocation if it failed.
       const result = last.result === 'success' ? 'start-limit-hit' : last.result
       return set(step, { subState: 'failed', result, deadlineMs: undefined })
     }
@@ -270,7 +272,7 @@ function enterStartPre(step: Step): Step {
 }
 
 function enterStart(step: Step): Step {
-  // only a oneshot that exists for its ExecStop= has nothing to start
+  // Only a oneshot service that exists for its ExecStop= has no ExecStart=.
   if (!has(step, 'ExecStart')) return enterStartPost(step)
   return spawn(enter(step, 'start', step.rules.startTimeoutMs), 'ExecStart')
 }
@@ -280,7 +282,7 @@ function enterStartPost(step: Step): Step {
   return spawn(enter(step, 'start-post', step.rules.startTimeoutMs), 'ExecStartPost')
 }
 
-/** Up, unless the main process has ended meanwhile. */
+/** Enters `running`, or `exited` or the stop sequence if the main process has already ended. */
 function enterRunning(step: Step): Step {
   if (step.state.result !== 'success') return enterSignal(step, 'stop-sigterm', step.state.result)
   if (step.state.mainCommand !== undefined) {
@@ -323,7 +325,7 @@ function enterStopPost(step: Step, result: ServiceResult): Step {
 
 function enterDead(step: Step, result: ServiceResult): Step {
   blame(step, result)
-  // what would not die is let go
+  // Stop tracking processes that survived the stop.
   set(step, { mainPid: undefined, controlPid: undefined, mainCommand: undefined, controlCommand: undefined })
   if (!step.state.stopAsked && shallRestart(step.rules, step.state)) {
     return enter(step, 'auto-restart', step.rules.restartMs)
@@ -352,7 +354,7 @@ function onStop(step: Step): Step {
       set(step, { stopAsked: true })
       return enterStop(step, 'success')
     default:
-      // on its way down already; it shall stay there
+      // The service is already stopping; only prevent the automatic restart.
       return set(step, { stopAsked: true })
   }
 }
@@ -394,7 +396,7 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
     case 'running':
       return enterRunning(step)
     case 'stop':
-      // the process of ExecStop= is waited for
+      // Wait for the ExecStop= process if it is still running.
       return step.state.controlCommand === undefined ? enterSignal(step, 'stop-sigterm', result) : step
     case 'stop-sigterm':
     case 'stop-sigkill':
@@ -403,7 +405,7 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
     case 'final-sigkill':
       return step.state.controlCommand === undefined ? enterDead(step, result) : step
     default:
-      // start-post, reload, stop-post: their own process ends them
+      // In start-post, reload and stop-post, the exit of the control process causes the next transition.
       return step
   }
 }
@@ -426,7 +428,7 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
     case 'condition':
       if (more) return next()
       if (result === 'success') return enterStartPre(step)
-      // 1 to 254 say "not now", 255 and everything else that something is wrong
+      // For ExecCondition=, status 1 to 254 skips the start; 255 or a signal fails the unit.
       return enterSignal(step, 'stop-sigterm', exit.kind === 'exited' && exit.status < 255 ? 'exec-condition' : result)
     case 'start-pre':
       if (more) return next()
@@ -435,7 +437,7 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
       if (more) return next()
       return result === 'success' ? enterRunning(step) : enterSignal(step, 'stop-sigterm', result)
     case 'reload':
-      // a reload that fails leaves the service as it is
+      // A failed reload leaves the service running.
       return more ? next() : enterRunning(step)
     case 'stop':
       return more ? next() : enterSignal(step, 'stop-sigterm', result)
@@ -493,7 +495,7 @@ function onDeadline(step: Step): Step {
     case 'running':
       return enterStop(step, 'timeout')
     case 'reload':
-      // only the process that reloads is at fault
+      // A reload timeout kills only the ExecReload= process.
       step.effects.push({ type: 'kill-control' })
       set(step, { controlPid: undefined, controlCommand: undefined })
       return enterRunning(step)
@@ -518,7 +520,7 @@ function onDeadline(step: Step): Step {
   }
 }
 
-/** SIGHUP, SIGINT, SIGPIPE, SIGTERM: how daemons are ended. */
+/** SIGHUP, SIGINT, SIGPIPE and SIGTERM, which systemd counts as a clean exit of a daemon. */
 const politeSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
 
 const includes = ({ statuses, signals }: ExitSet, exit: ProcessExit): boolean =>
@@ -533,7 +535,7 @@ function isCleanMain({ type, successExits }: ServiceRules, exit: ProcessExit): b
 const resultOf = (exit: ProcessExit, isClean: boolean): ServiceResult =>
   isClean ? 'success' : exit.kind === 'killed' ? 'signal' : exit.kind === 'unstarted' ? 'resources' : 'exit-code'
 
-/** Whether a service that ended like this comes back by itself. */
+/** Whether `Restart=` and the related exit status lists call for a restart after this result. */
 export function shallRestart(rules: ServiceRules, { result, mainExit }: ServiceState): boolean {
   if (result === 'start-limit-hit') return false
   if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
@@ -541,7 +543,7 @@ export function shallRestart(rules: ServiceRules, { result, mainExit }: ServiceS
   switch (rules.restart) {
     case 'no':
     case 'on-watchdog':
-      // nothing here watches: that needs the notifications of Type=notify
+      // There is no watchdog here, because it needs sd_notify.
       return false
     case 'always':
       return result !== 'exec-condition'

@@ -21,15 +21,15 @@ import {
 import { spawnCommand } from './spawn-command.ts'
 
 export type ServiceProcessesOptions = {
-  /** Monotonic milliseconds, comparable with those in a state that was kept. */
+  /** Monotonic milliseconds, comparable with the times in a state saved by an earlier supervisor. */
   readonly nowMs: () => number
   readonly baseEnvironment: () => Environment
   readonly openJournal: () => number
-  /** A word about the service itself for its log; priority as syslog has it. */
+  /** Writes a supervisor message to the unit's log, with a syslog priority. */
   readonly say: (message: string, priority: number) => void
-  /** After the state has become another; not called for what a call of `send` did before it returned to itself. */
+  /** Called once per `send` that changed the state, after all follow-up events are processed. */
   readonly onChange: (before: ServiceState) => void
-  /** The time of `auto-restart` is over. */
+  /** Called when `RestartSec=` has elapsed. */
   readonly onRestartDue: () => void
 }
 
@@ -41,18 +41,18 @@ export type KeptService = {
 
 export type ServiceProcesses = {
   readonly kept: () => KeptService
-  /** Uses other rules and commands from now on. */
+  /** Replaces the settings and commands of the service. */
   readonly define: (definition: ServiceDefinition) => void
   readonly send: (event: ServiceEvent) => void
-  /** SIGKILL for every process, whatever the unit says. */
+  /** Sends SIGKILL to every process, regardless of `KillMode=`. */
   readonly killAll: () => void
-  /** Takes up what was left by a supervisor that is gone; its processes are watched by looking. */
+  /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
   readonly adopt: (kept: KeptService) => void
-  /** Ends timers; processes go on. */
+  /** Cancels the timers. The processes keep running. */
   readonly close: () => void
 }
 
-/** How often is looked for the end of processes that are not children: waits grow from the first to the last. */
+/** The interval for polling processes that are not our children. It grows exponentially. */
 const pollBackoff = { initialMs: 10, maxMs: 250 }
 
 export function createServiceProcesses(options: ServiceProcessesOptions): ServiceProcesses {
@@ -116,7 +116,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   function spawn(role: ProcessRole, { key, index }: CommandPlace): void {
     const command = definition?.commands[key][index]
     if (definition === undefined || command === undefined) {
-      // the unit was reloaded with fewer commands while it ran them
+      // A daemon-reload removed this command while the sequence was running.
       return void events.push({ type: 'exited', role, exit: { kind: 'exited', status: 0 } })
     }
     const outcome = spawnCommand({
@@ -137,7 +137,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     adopted.delete(role)
     events.push({ type: 'spawned', role, pid })
     void outcome.ended.then((exit) => {
-      // a process that was let go may end when another has its place
+      // Ignore the late exit of a process that is no longer tracked.
       const current = role === 'main' ? state.mainPid : state.controlPid
       if (current === pid) send({ type: 'exited', role, exit })
     })
@@ -152,10 +152,10 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     let reached = false
     for (const pid of new Set([...own, ...others])) {
       const exists = signal(pid, number)
-      // the end of a child is reported, also when it is over already; of others we must see that they live
+      // A child always produces an exit event, even as a zombie. Any other process counts only if it is still alive.
       reached ||= exists && (isOurChild(pid) || readProcess(pid) !== undefined)
       if (hangUp) signal(pid, 1)
-      // what is stopped could not react
+      // Send SIGCONT, because a stopped process cannot handle the signal.
       if (number !== 9) signal(pid, 18)
     }
     return reached
@@ -168,7 +168,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     deadline = undefined
     if (state.deadlineMs === undefined) return
     const waitMs = Math.min(Math.max(0, state.deadlineMs - nowMs()), timerMsMax)
-    // the clock of timers is coarser than ours: never early
+    // Round up: Node's timers are coarser than our clock, and the tick must not come early.
     deadline = setTimeout(() => send({ type: 'tick' }), Math.ceil(waitMs) + 1)
   }
 
@@ -235,7 +235,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       ] as const) {
         const identity = leaders.find((leader) => leader.pid === pid)
         if (identity !== undefined && isAlive(identity)) adopted.set(role, identity)
-        // died with its supervisor, or was never started
+        // The process exited while no supervisor ran, or was never spawned.
         else if (command !== undefined) send({ type: 'exited', role, exit: { kind: 'unknown' } })
       }
       armDeadline()
@@ -258,7 +258,10 @@ function signal(pid: number, number: number): boolean {
   }
 }
 
-/** What systemd tells processes about their service. @see systemd.exec(5), "Environment Variables Set on Spawned Processes" */
+/**
+ * The variables that systemd sets for a service's processes. @see systemd.exec(5), "Environment Variables Set on
+ * Spawned Processes"
+ */
 function ownEnvironment(state: ServiceState, tellsResult: boolean): Environment {
   const { mainExit, result } = state
   return new Map([

@@ -23,7 +23,7 @@ import type { ProcessExit } from './service-machine.ts'
 export type SpawnRequest = {
   readonly service: ServiceDefinition
   readonly command: ExecCommand
-  /** Of the manager: the least that every process has. */
+  /** The manager's base environment, which every process gets. */
   readonly baseEnvironment: Environment
   /** `INVOCATION_ID`, `MAINPID` and the like; the unit cannot replace them. */
   readonly ownEnvironment: Environment
@@ -31,7 +31,7 @@ export type SpawnRequest = {
   readonly openJournal: () => number
 }
 
-/** A process that runs, or why there is none, and how systemd's own would have ended. */
+/** A running process, or the setup failure with the exit status that systemd would report for it. */
 export type SpawnOutcome =
   | {
       readonly kind: 'running'
@@ -48,7 +48,7 @@ const failed = (status: number, message: string): SpawnOutcome => ({
   message,
 })
 
-/** Where commands without a slash are looked for, and PATH unless somebody sets it. */
+/** The default PATH, also used to look up commands without a slash. */
 export const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 export function spawnCommand(request: SpawnRequest): SpawnOutcome {
@@ -73,7 +73,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
     const sameTarget = service.standardError === service.standardOutput
     const complaints = sameTarget ? output : openOutput(service.standardError, request.openJournal)
     opened.push(complaints)
-    // inherited across the fork, which happens inside of spawn(): nobody else sees it
+    // The child inherits the umask. spawn() forks synchronously, so no other JavaScript sees the change.
     const ownMask = process.umask(service.umask)
     try {
       const child = spawn(path, args, {
@@ -97,7 +97,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
       return {
         kind: 'running',
         pid,
-        // a process that is over already is not mixed up with anybody: its end is reported by its starter
+        // The process may have exited already. 0 matches no other process, and the `exit` event still reports the end.
         startTicks: readProcess(pid)?.startTicks ?? 0,
         command: basename(path),
         ended,
@@ -106,7 +106,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
       process.umask(ownMask)
     }
   } catch (error) {
-    // Node throws some of what the kernel says of a program, such as arguments that are too long.
+    // Node throws some exec errors synchronously, such as E2BIG.
     const isProgram = error instanceof Error && 'syscall' in error && error.syscall === 'spawn'
     const status = isProgram ? spawnExitCodes.exec : spawnExitCodes.output
     return failed(status, error instanceof Error ? error.message : String(error))
@@ -120,7 +120,7 @@ function exitOf(status: number | null, signal: NodeJS.Signals | null): ProcessEx
   return status === null ? { kind: 'unknown' } : { kind: 'exited', status }
 }
 
-/** The variables without those of the user; or which file is missing. */
+/** Builds the environment without the `User=` variables. Returns an error message if a required file is unreadable. */
 function readEnvironment({ service, baseEnvironment }: SpawnRequest): Environment | string {
   const passed = service.passEnvironment.flatMap((name) => {
     const value = process.env[name]
@@ -174,7 +174,7 @@ function readIdentity(
   }
   const home = account?.home ?? own.homedir
   const environment = account === undefined ? environmentOf([]) : environmentOfUser(account)
-  // only root can be somebody else; for others the loader made sure that they stay themselves
+  // Only root can switch users. For other users, the load check has already refused a different `User=`.
   if (isPrivileged || own.uid !== 0) return { home, environment }
   const gid = groupId ?? account?.groupId
   return {

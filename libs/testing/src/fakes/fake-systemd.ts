@@ -10,8 +10,8 @@ import { anyMachine, atMostOneOfText, evaluateUnit, type UnitEvaluation } from '
 import type { LoadableUnit, UnitExit, UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import {
   createChangeHub,
-  createJobQueue,
   createFencer,
+  createJobQueue,
   describeCondition,
   hasEnded,
   logTailOf,
@@ -22,9 +22,9 @@ import {
   SystemdError,
   serviceAlreadyActive,
   triggerNotLoaded,
-  unitTypeOf,
   type UnitDefinition,
   type UnitGraph,
+  unitTypeOf,
 } from '@cluster/unit-manager'
 
 /** What was asked of the fake, in order: `load a.service`, `reload`, `start a.service`, … */

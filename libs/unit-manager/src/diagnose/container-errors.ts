@@ -1,9 +1,9 @@
-/** docker and podman end with the same status whatever went wrong. Only their last words tell the causes apart. */
+/** Recognizes docker and podman errors in a unit's log tail. Their exit status is the same for every cause. */
 import { containerRuns } from '@cluster/unit-file'
 import { readUnitLines } from './unit-lines.ts'
 import type { UnitReason } from './unit-reason.ts'
 
-/** The first that fits counts. */
+/** The first match wins. */
 const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] = [
   [
     /no space left on device/i,
@@ -52,11 +52,11 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   ],
 ]
 
-/** How the clients begin their own errors. Other lines are the container's. */
+/** Matches the client's own error messages. All other lines are output of the container. */
 const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
-/** The reason with the cause that docker or podman has named in the last lines of the unit's log, if any. */
+/** Refines `reason` with the docker or podman error in the unit's log tail, if there is one. */
 export function withContainerError(unit: string, text: string, reason: UnitReason, log: readonly string[]): UnitReason {
   const clientErrors = log.filter((line) => clientErrorPrefix.test(line)).join('\n')
   const [, cause, hint] = causes.find(([words]) => words.test(clientErrors)) ?? []

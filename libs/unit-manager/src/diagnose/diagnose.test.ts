@@ -465,7 +465,7 @@ it.each(rows.map((row) => [row[2][1], row] as const))(
   },
 )
 
-describe('has nothing to say of', () => {
+describe('reports no reason for', () => {
   it.each<[what: string, runtime: UnitRuntime, text?: string]>([
     ['a unit that runs', { ...started('done'), activeState: 'active', subState: 'running' }],
     ['a start that is on its way', { ...started('running'), activeState: 'activating', subState: 'start' }],
@@ -480,7 +480,7 @@ describe('has nothing to say of', () => {
   ])('%s', (_what, runtime, text = web) => expect(diagnose('web.service', text, runtime)).toBeUndefined())
 })
 
-it('every status of systemd has its option, and says which', () => {
+it('every setup exit status of systemd is traced to its option', () => {
   for (const [status, { keys }] of setupFailures) {
     for (const key of keys) {
       const text = `[Socket]\n${key}=1\n[Service]\nExecStart=/usr/bin/web\n${key}=1\n`

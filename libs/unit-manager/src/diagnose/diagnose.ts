@@ -1,6 +1,6 @@
 /**
- * Why is a unit not as it should be? Pure functions from the text of a unit and what systemd says of it to one sentence,
- * the line that it is about, and what to do. Results and statuses: systemd.service(5), systemd.exec(5).
+ * Explains why a unit failed or did not start. Pure functions from the unit file and systemd's state to a message, the
+ * responsible line and a hint. For results and exit statuses see systemd.service(5) and systemd.exec(5).
  */
 import { constants } from 'node:os'
 import { describeError, isClusterError } from '@cluster/prelude'
@@ -15,9 +15,9 @@ import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
 import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
 
 /**
- * Why the unit is not up, or not ended well; undefined when nothing is wrong, and while a job of it runs.
+ * Explains why the unit is not running or has failed. Returns undefined if it is healthy or has a job in progress.
  *
- * @param text of the unit file as it was loaded
+ * @param text the unit file as it was loaded
  */
 export function diagnose(unitName: string, text: string, runtime: UnitRuntime): UnitReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
@@ -31,9 +31,9 @@ function fencingReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined 
 }
 
 /**
- * Why something that was asked of a manager was refused.
+ * Explains an error that a `UnitManager` call threw.
  *
- * @param text of the unit file that was to be loaded or started
+ * @param text the unit file that was being loaded or started
  */
 export function diagnoseError(unitName: string, text: string, error: unknown): UnitReason {
   const lines = readUnitLines(unitName, text)
@@ -55,7 +55,7 @@ const reason = (kind: UnitReasonKind, text: string, line?: UnitLine, hint?: stri
   hint,
 })
 
-// what was refused at once
+// Errors thrown by the unit manager
 
 const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
   ['systemd/name-taken', 'name-taken'],
@@ -65,7 +65,7 @@ const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
   ['systemd/timeout', 'no-answer'],
 ])
 
-/** An error and its causes, without the hint. */
+/** The messages of an error and its causes, without the hint. */
 function errorChainText(error: unknown): string {
   const hint = isClusterError(error) ? error.hint : undefined
   return describeError(error)
@@ -73,7 +73,7 @@ function errorChainText(error: unknown): string {
     .join(': ')
 }
 
-/** systemd's words, and those of our manager of processes, for a job that it does not take. */
+/** Recognizes the messages with which systemd or the process supervisor rejects a job. */
 function refusalReason(unit: Unit, message: string): UnitReason | undefined {
   const { name, lines } = unit
   const missing = /Unit (\S+) not found\b/.exec(message)?.[1]
@@ -109,7 +109,7 @@ function refusalReason(unit: Unit, message: string): UnitReason | undefined {
   return unsupportedReason(lines, message)
 }
 
-/** What our manager of processes does not take. */
+/** Recognizes the process supervisor's message for options and unit types that need systemd. */
 function unsupportedReason(lines: UnitLines, message: string): UnitReason | undefined {
   const pattern = /(?:^|: )(\S+= in line (\d+)\b.*|units of type \S+ need systemd.*)/
   const [, what, number] = pattern.exec(message) ?? []
@@ -134,7 +134,7 @@ function missingDependency(lines: UnitLines, missing: string): UnitReason {
   return { ...reason('missing-dependency', text, line, hint), about: missing }
 }
 
-// the file
+// Problems with the unit file
 
 const notFound = reason('not-found', 'its file is not on the machine any more', undefined, 'load the unit again')
 
@@ -167,7 +167,7 @@ const maskedReason = ({ name, lines }: Unit, masked: string): UnitReason =>
     `run "systemctl unmask ${masked}" there`,
   )
 
-/** The message that made systemd refuse the file, as it would say it on any machine. */
+/** Finds out why systemd rejected the file, by evaluating it with our own implementation of systemd's parser. */
 function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
   const refused = refusalReason({ name: '', text, lines }, problem)
   if (refused?.kind === 'unsupported') return refused
@@ -176,7 +176,7 @@ function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
   if (message === undefined) return reason('bad-setting', `systemd refuses the unit file: ${problem}`)
   const [remedy, ...keys] = remedies[message.kind] ?? []
   const named = keys.map((key) => lines.find(key)).find((found) => found !== undefined)
-  // what is missing may be there, on a line that systemd could not read
+  // A setting that is reported as missing may be on a line that systemd ignored as invalid.
   const ignoredLine = message.line === undefined && named === undefined ? messages.findLast(hasLine) : undefined
   const line = message.line === undefined && ignoredLine === undefined ? named : lineOf(ignoredLine ?? message, lines)
   const words = [message, ...(ignoredLine ? [ignoredLine] : [])].map(plainMessageText).join('; ')
@@ -198,7 +198,7 @@ type Remedy = (name: string, lines: UnitLines) => string
 
 const startCommand: Remedy = () => 'give [Service] an ExecStart= with the path of the program'
 
-/** What to do, and for what is wrong with the unit as a whole the options that do not fit together. */
+/** For each kind of load error: a hint, followed by the keys to point at when the error has no line number. */
 const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, ...string[]]>>> = {
   'no-command': [startCommand, 'ExecStart', 'ExecStop', 'SuccessAction'],
   'no-start-command': [startCommand, 'ExecStart', 'Type'],
@@ -237,7 +237,7 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
   'bad-specifier': [() => 'write %% for a percent sign'],
 }
 
-// the state
+// Problems shown by the unit's state
 
 function stateReason(subject: Subject): UnitReason | undefined {
   const { activeState, subState, job } = subject.runtime
@@ -267,7 +267,7 @@ function stopFailedReason({ name, lines }: Subject): UnitReason {
   return reason('busy', `${path} is in use and cannot be unmounted`, where, hint)
 }
 
-/** Why an inactive unit is not active; undefined when it has done what it was there for. */
+/** Explains why a unit is inactive. Returns undefined if that is expected, as after a stop or a finished oneshot. */
 function endReason(subject: Subject): UnitReason | undefined {
   const { name, lines, runtime } = subject
   const { job, unmetCondition, result, exit, wasStopped } = runtime
@@ -332,7 +332,7 @@ const jobResults: ReadonlyMap<string, readonly [kind: UnitReasonKind, text: stri
   ['failed', ['refused', 'systemd could not start it']],
 ])
 
-// the run
+// Failures of the last invocation
 
 function runReason(subject: Subject): UnitReason | undefined {
   const { name, lines, runtime } = subject
@@ -384,7 +384,7 @@ const startLimitReason = ({ text, line, hint = 'mend the cause, then start it ag
   hint,
 })
 
-/** Whether a service that is to restart by itself has failed for good: it was started too often in a short time. */
+/** Whether the service hit its start limit: it is `failed` although `Restart=` covers this result. */
 function hitStartLimit({ lines, runtime }: Subject): boolean {
   const { activeState, result = '', wasStopped, job } = runtime
   if (activeState !== 'failed' || wasStopped === true || job?.kind === 'stop') return false
@@ -393,7 +393,7 @@ function hitStartLimit({ lines, runtime }: Subject): boolean {
   return results?.includes(result) === true
 }
 
-/** By `Restart=`, the results of a process after which systemd starts it again. */
+/** For each value of `Restart=`, the results after which systemd restarts the service. */
 const restartsAfter: ReadonlyMap<string, readonly string[]> = new Map([
   ['always', ['exit-code', 'signal', 'core-dump']],
   ['on-failure', ['exit-code', 'signal', 'core-dump']],
@@ -401,7 +401,7 @@ const restartsAfter: ReadonlyMap<string, readonly string[]> = new Map([
   ['on-abort', ['signal', 'core-dump']],
 ])
 
-/** The command that an exit is about: its program, how to call it, and its line. */
+/** The command that produced `exit`: its path, its name for messages, and its line in the unit file. */
 function commandOf(
   { name, lines }: Subject,
   exit: UnitExit | undefined,
@@ -436,7 +436,7 @@ function exitReason(subject: Subject, exit: UnitExit): UnitReason {
   return reason('exited', meaning === undefined ? text : `${text}: ${meaning}`, line)
 }
 
-/** What a status of certain programs, or of many, stands for. */
+/** The conventional meaning of an exit status of docker, podman, a shell or sysexits.h. */
 function meaningOf(path: string, status: number): string | undefined {
   if (/\/(?:docker|podman)$/.test(path)) {
     if (status === 125) return 'the container could not be made; is its name in use, or its image missing?'
@@ -486,7 +486,7 @@ function killReason(
   return reason('killed', `${program} crashed (${signalName(signal)})`, line, hint)
 }
 
-/** A unit that runs a command of systemd's own, or one whose end nobody saw. */
+/** Explains a failure without an exit status: systemd ran its own command (mount), or the exit was not observed. */
 function withoutExit(subject: Subject): UnitReason {
   const { name, lines } = subject
   if (unitTypeOf(name) !== 'mount') {
@@ -525,7 +525,7 @@ function timeoutReason(subject: Subject): UnitReason {
   return reason('start-timeout', 'its start took too long', limit, 'give it more time with TimeoutStartSec=')
 }
 
-/** Of a service that must tell when it is up. */
+/** Explains a `Type=notify`, `dbus` or `forking` service that never signalled readiness. */
 function neverReady(subject: Subject, how: 'ended before' | 'ran, but'): UnitReason {
   const { lines } = subject
   const { program, line } = commandOf(subject, undefined)
@@ -563,7 +563,7 @@ function neverReady(subject: Subject, how: 'ended before' | 'ran, but'): UnitRea
   }
 }
 
-/** Of a socket that listened until somebody came. */
+/** Explains a socket that failed because its service could not be started on an incoming connection. */
 function socketActivationReason(name: string, lines: UnitLines): UnitReason {
   const stem = name.slice(0, -'.socket'.length)
   const accept = lines.find('Accept')

@@ -1,12 +1,12 @@
 /**
- * Why a job failed where no process can tell, in systemd's words: managers say them as the `problem` of a unit, and
- * diagnose.ts reads them.
+ * systemd's messages for jobs that fail before any process runs. Unit managers report them as `UnitRuntime.problem`,
+ * and diagnose.ts parses them.
  */
 
-/** Of a timer, socket or path whose unit is not there. */
+/** The unit that a timer, socket or path unit activates is not loaded. */
 export const triggerNotLoaded = (unit: string): string => `Unit ${unit} to trigger not loaded.`
 
-/** Of a socket whose service runs without it. */
+/** A socket cannot start because its service is already running. */
 export const serviceAlreadyActive = (unit: string): string => `Socket service ${unit} already active, refusing.`
 
 export const dependencyFailed = (unit: string): string => `Dependency failed: ${unit} did not start.`
@@ -16,7 +16,7 @@ export type JobProblem = {
   readonly unit: string
 }
 
-/** What one of these sentences says; undefined for any other. */
+/** Parses one of the messages above. Returns undefined for any other text. */
 export function parseJobProblem(text: string): JobProblem | undefined {
   for (const [kind, sentence] of [
     ['trigger-not-loaded', triggerNotLoaded],

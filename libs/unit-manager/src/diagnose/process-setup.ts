@@ -1,5 +1,5 @@
 /**
- * What systemd could not do before it handed a process over to the program, by the status that the process ended with.
+ * The exit statuses with which systemd reports that it failed to set up a process before `execve`.
  *
  * @see systemd.exec(5), "Process Exit Codes"
  */
@@ -7,7 +7,10 @@ import type { UnitReasonKind } from './unit-reason.ts'
 
 export type SetupFailure = {
   readonly kind: UnitReasonKind
-  /** Options that it can be about, likeliest first. With none of them in the unit the status is the program's own. */
+  /**
+   * The options that can cause this status, likeliest first. If the unit has none of them, the program itself exited
+   * with it.
+   */
   readonly keys: readonly string[]
   readonly text: (key: string, value: string) => string
   readonly hint: string
@@ -26,7 +29,7 @@ const folder = (key: string, place: string): SetupFailure =>
 const output = 'its directory must be on the machine, and writable'
 const mayBeLess = 'take it out, or check that the machine allows it'
 
-/** Those that a line of the unit file can be blamed for. 203 is about the program itself. */
+/** Setup failures that can be traced to an option, by exit status. diagnose.ts handles 203 (EXEC). */
 export const setupFailures: ReadonlyMap<number, SetupFailure> = new Map([
   [
     200,

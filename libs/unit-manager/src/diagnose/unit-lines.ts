@@ -1,4 +1,4 @@
-/** Lines of a unit file, for sentences about them. */
+/** Finds lines of a unit file, so that error messages can quote them. */
 import {
   anyMachine,
   expandSpecifiers,
@@ -8,24 +8,24 @@ import {
   type SystemdAssignment,
 } from '@cluster/unit-file'
 
-/** What a unit file says, and where. */
+/** The assignments of a unit file, with their line numbers. */
 export type UnitLines = {
-  /** The last value of a setting that is in force, `Section.Key` or any section's `Key`; undefined when it has none. */
+  /** The last effective assignment to any of the keys, in any section; undefined if there is none. */
   readonly find: (...keys: readonly string[]) => UnitLine | undefined
-  /** All of them in file order, those after the last reset. */
+  /** All assignments to the keys in file order, except those that a later empty assignment resets. */
   readonly all: (...keys: readonly string[]) => readonly UnitLine[]
-  /** A command of `ExecStart=` and the like, in the order in which they run. */
+  /** The command at `index` of a key such as `ExecStart=`, counted in execution order. */
   readonly command: (key: string, index: number) => { readonly line: UnitLine; readonly path: string } | undefined
-  /** The line that has the word, rather one that requires a unit than one that orders it: `Requires=db.service`. */
+  /** A line whose value contains `word`. A requirement such as `Requires=db.service` is preferred over an ordering. */
   readonly mentioning: (word: string) => UnitLine | undefined
   readonly at: (line: number) => UnitLine | undefined
 }
 
 export type UnitLine = {
   readonly key: string
-  /** Specifiers that depend on the name only are expanded. */
+  /** The value, with the specifiers expanded that depend only on the unit name. */
   readonly value: string
-  /** `line 4: ExecStart=/usr/bin/web --port 80`, as it is written, cut when it is long. */
+  /** The line for display, truncated if long: `line 4: ExecStart=/usr/bin/web --port 80`. */
   readonly text: string
 }
 
@@ -43,7 +43,7 @@ export function readUnitLines(unitName: string, text: string): UnitLines {
 
   const inForce = (keys: readonly string[]): readonly SystemdAssignment[] => {
     const found = assignments.filter(({ key }) => keys.includes(key))
-    // an empty value takes back what stands before it
+    // An empty assignment resets all earlier ones.
     return found.filter(
       ({ key, value }, index) =>
         value !== '' && !found.slice(index).some((later) => later.key === key && later.value === ''),
@@ -73,14 +73,14 @@ export function readUnitLines(unitName: string, text: string): UnitLines {
     at: (line) => {
       const found = assignments.find((assignment) => assignment.line === line || assignment.keyAt.line === line)
       if (found !== undefined) return lineOf(found)
-      // what systemd makes nothing of is shown as it stands there
+      // systemd's parser skipped this line, so quote it from the raw text.
       const [, key, value] = /^\s*([^\s=]+)\s*=(.*)$/.exec(text.split(/\r?\n/)[line - 1] ?? '') ?? []
       return key === undefined || value === undefined ? undefined : { key, value, text: renderLine(line, key, value) }
     },
   }
 }
 
-/** Specifiers that are the same on every machine; others stay as they are written. */
+/** Expands the specifiers that depend only on the unit name and leaves the others as written. */
 const expandName = (unitName: string, text: string): string =>
   text.replace(/%(.)/gs, (written, specifier: string) => {
     const expanded = /[nNpPiIjJf%]/.test(specifier) ? expandSpecifiers(unitName, written, anyMachine) : undefined

@@ -1,25 +1,25 @@
-/** Why a unit is not as it should be, as a value that goes through the cluster. */
+/** The reason why a unit failed or is not running, as the agent publishes it to the cluster. */
 
 /**
- * Words that programs recognise a reason by. They never change; new ones may come. `condition`, `ended` and `stopped`
- * are no failures.
+ * Machine-readable reason codes. Existing codes never change; new ones may be added. `condition`, `ended` and `stopped`
+ * are not failures.
  */
 export type UnitReasonKind =
-  // the unit file
+  // The unit file is unusable.
   | 'name-taken'
   | 'masked'
   | 'not-found'
   | 'bad-setting'
   | 'unsupported'
   | 'invalid-name'
-  // what a process needs to begin
+  // The process could not be set up.
   | 'missing-program'
   | 'missing-directory'
   | 'missing-file'
   | 'missing-user'
   | 'setup'
   | 'resources'
-  // what became of a process
+  // The process ended or timed out.
   | 'exited'
   | 'killed'
   | 'out-of-memory'
@@ -32,7 +32,7 @@ export type UnitReasonKind =
   | 'ended'
   | 'stopped'
   | 'no-permit'
-  // why a job did nothing
+  // The job was skipped or rejected.
   | 'condition'
   | 'assertion'
   | 'dependency'
@@ -45,17 +45,17 @@ export type UnitReasonKind =
   | 'start-refused'
   | 'stop-refused'
   | 'refused'
-  // the machine
+  // The unit directory or systemd is unavailable.
   | 'directory'
   | 'no-answer'
 
-/** For a person: one sentence, the line of the unit file that it is about, and what to do. */
+/** A human-readable diagnosis: one sentence, the responsible line of the unit file, and a hint. */
 export type UnitReason = {
   readonly kind: UnitReasonKind
   readonly text: string
-  /** The other unit that is missing here, or in the way. */
+  /** The name of another unit that is missing on this machine or blocks this one. */
   readonly about?: string | undefined
-  /** As it is written, with its number: `line 4: ExecStart=/usr/bin/web --port 80`. */
+  /** The responsible line with its number: `line 4: ExecStart=/usr/bin/web --port 80`. */
   readonly line?: string | undefined
   readonly hint?: string | undefined
 }

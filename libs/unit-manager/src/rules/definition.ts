@@ -1,6 +1,6 @@
 /**
- * What a unit file says, as values that the process manager works with. Reading and judging the text is
- * `@cluster/unit-file`'s; here words become numbers and sets.
+ * Converts the settings of a unit, as parsed and validated by `@cluster/unit-file`, into the typed values that the
+ * process supervisor and the fake systemd use.
  */
 import {
   type ExecCommand,
@@ -22,7 +22,7 @@ import { exitStatusOfName } from './exit-status.ts'
 import { type ExecKey, type ExitSet, restartPolicies, type ServiceRules } from './service-rules.ts'
 import type { UnitRelations } from './transaction.ts'
 
-/** What a trigger counts from: `On…Sec=`. */
+/** The event that a monotonic timer counts from: `OnActiveSec=`, `OnBootSec=` and so on. */
 export type TimerBase = 'active' | 'boot' | 'startup' | 'unit-active' | 'unit-inactive'
 
 export type TimerTrigger = { readonly base: TimerBase; readonly afterMs: number }
@@ -33,7 +33,7 @@ export type TimerRules = {
   readonly randomizedDelayMs: number
 }
 
-/** Where lines of a process go. */
+/** The destination of `StandardOutput=` or `StandardError=`. */
 export type OutputTarget =
   | { readonly kind: 'journal' }
   | { readonly kind: 'null' }
@@ -42,14 +42,14 @@ export type OutputTarget =
 export type ServiceDefinition = {
   readonly rules: ServiceRules
   readonly commands: Readonly<Record<ExecKey, readonly ExecCommand[]>>
-  /** `NAME=value` of `Environment=`. */
+  /** The `NAME=value` assignments of `Environment=`. */
   readonly environment: readonly string[]
   readonly environmentFiles: readonly UnitEnvironmentFile[]
   readonly passEnvironment: readonly string[]
-  /** Names and whole assignments. */
+  /** `UnsetEnvironment=`: variable names, or `NAME=value` assignments that must match exactly. */
   readonly unsetEnvironment: readonly string[]
   readonly searchPath: readonly string[]
-  /** `~` is the home of the user. */
+  /** A path of `~` means the user's home directory. */
   readonly workingDirectory: { readonly path: string; readonly isOptional: boolean }
   readonly umask: number
   readonly user: string | undefined
@@ -57,31 +57,31 @@ export type ServiceDefinition = {
   readonly standardOutput: OutputTarget
   readonly standardError: OutputTarget
   readonly identifier: string | undefined
-  /** syslog's priority of a line that names none. */
+  /** `SyslogLevel=`: the priority of output lines without a `<N>` prefix. */
   readonly level: number
   readonly hasLevelPrefix: boolean
 }
 
 export type TimerDefinition = { readonly rules: TimerRules; readonly unit: string }
 
-/** A unit that loads. */
+/** The typed settings of a unit that loaded successfully. */
 export type UnitDefinition = {
   readonly relations: UnitRelations
   readonly onFailure: readonly string[]
   readonly onSuccess: readonly string[]
   readonly conditions: readonly UnitCondition[]
   readonly asserts: readonly UnitCondition[]
-  /** Units that want or require this one by its `[Install]`. */
+  /** `WantedBy=` and `RequiredBy=` of the `[Install]` section. */
   readonly wantedBy: readonly string[]
   readonly requiredBy: readonly string[]
 } & (
   | { readonly kind: 'service'; readonly service: ServiceDefinition }
   | { readonly kind: 'timer'; readonly timer: TimerDefinition }
-  /** Targets and slices: up or not, nothing runs. */
+  /** Targets and slices, which have a state but no processes. */
   | { readonly kind: 'plain' }
 )
 
-/** Reads an evaluation that says `loaded`. */
+/** Builds the definition from an evaluation whose load state is `loaded`. */
 export function readDefinition(evaluation: UnitEvaluation, text: string, specifiers: SpecifierContext): UnitDefinition {
   const { unitName, dependencies, conditions, asserts } = evaluation
   const names = (key: string): readonly string[] => dependencies.get(key) ?? []
@@ -89,7 +89,7 @@ export function readDefinition(evaluation: UnitEvaluation, text: string, specifi
   const requires = [...names('Requires'), ...names('BindsTo')]
   const type = unitName.slice(unitName.lastIndexOf('.') + 1)
   const timer = type === 'timer' ? readTimer(evaluation) : undefined
-  // a target is reached when all of it is; a timer stands before the unit it starts
+  // A target is implicitly ordered after its dependencies, and a timer before the unit that it activates.
   const after = type === 'target' ? [...names('After'), ...wants, ...requires] : names('After')
   const base = {
     relations: {
@@ -147,14 +147,14 @@ function settingsOf({ settings }: UnitEvaluation, section: string): Settings {
   }
 }
 
-/** A time span in milliseconds; undefined for none. */
+/** Parses a systemd time span into milliseconds; undefined if it is absent or invalid. */
 function millisecondsOf(text: string | undefined): number | undefined {
   const span = text === undefined ? undefined : parseTimeSpan(text)
   if (span === undefined) return undefined
   return span === 'infinity' ? Number.POSITIVE_INFINITY : Number(span) / 1000
 }
 
-/** Where 0 means for ever. */
+/** For timeouts, where 0 disables the limit. */
 const infiniteWhenZero = (milliseconds: number | undefined): number | undefined =>
   milliseconds === 0 ? Number.POSITIVE_INFINITY : milliseconds
 
@@ -236,7 +236,7 @@ const recordOf = <Value>(read: (key: ExecKey) => Value): Record<ExecKey, Value> 
   ExecStopPost: read('ExecStopPost'),
 })
 
-/** @param inherited what `inherit` means: the stream before it, which for output is the null device */
+/** @param inherited the target for `inherit`: stdout for stderr, and stdin (the null device) for stdout */
 function outputTarget(written: string | undefined, otherwise: OutputTarget, inherited: OutputTarget): OutputTarget {
   if (written === undefined) return otherwise
   if (written === 'inherit') return inherited
@@ -291,6 +291,6 @@ function readTimer(evaluation: UnitEvaluation): TimerDefinition {
   }
 }
 
-/** A condition as it is written: `ConditionPathExists=!/etc/nologin`. */
+/** Renders a condition in unit file syntax: `ConditionPathExists=!/etc/nologin`. */
 export const describeCondition = ({ name, trigger, negate, parameter }: UnitCondition): string =>
   `${name}=${trigger ? '|' : ''}${negate ? '!' : ''}${parameter}`

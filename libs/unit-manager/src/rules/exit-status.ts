@@ -70,11 +70,11 @@ const names: Readonly<Record<string, number>> = {
   EXCEPTION: 255,
 }
 
-/** The number of a name; undefined for a word that is none. */
+/** The number of a symbolic exit status such as `TEMPFAIL`; undefined for an unknown name. */
 export const exitStatusOfName = (name: string): number | undefined => names[name]
 
-/** What systemd's processes end with when they cannot become the program. */
+/** The exit statuses that systemd uses when process setup fails before `execve`. */
 export const spawnExitCodes = { chdir: 200, exec: 203, group: 216, user: 217, output: 209 } as const
 
-/** Whether a signal asks a process to end: SIGHUP, SIGINT, SIGTERM. */
+/** Whether the signal is SIGHUP, SIGINT or SIGTERM. */
 export const isTerminationSignal = (signal: number): boolean => signal === 1 || signal === 2 || signal === 15

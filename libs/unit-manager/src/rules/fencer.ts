@@ -1,13 +1,13 @@
-/** Ends units with `AtMostOne=true` when their permits end, for managers that run units themselves. */
+/** Stops and then kills `AtMostOne=true` units at their fencing deadline. For unit managers that do not use systemd. */
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOne } from '@cluster/unit-file'
 import type { FencingDeadline, UnitRuntime } from '../unit-manager.ts'
 
 export type Fencer = {
-  /** What the file of a unit says now; `undefined`: it needs no permit, or is gone. */
+  /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
   readonly define: (name: string, rules: AtMostOne | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Asked at every start of a unit: whether it may run. */
+  /** Called before every start. Returns false if the unit's deadline has passed or was never set. */
   readonly admit: (name: string) => boolean
   readonly stateOf: (name: string) => UnitRuntime['atMostOne']
 }
@@ -21,7 +21,7 @@ export type FencerOptions = {
 
 type FencedUnit = { rules: AtMostOne; stopAtMs: number; wasInterrupted: boolean; timer?: AbortController }
 
-/** A stop has several commands, one after the other. */
+/** The kill is repeated, because a stopping unit may spawn further `ExecStop=` and `ExecStopPost=` commands. */
 const killEveryMs = 200
 
 export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fencer {
@@ -35,7 +35,7 @@ export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fe
   ): Promise<void> {
     await clock.sleep(stopAtMs - clock.monotonicMs(), signal)
     if (signal.aborted) return
-    // A timer may fire a moment early.
+    // The timer may fire slightly early, so mark the deadline as passed explicitly.
     unit.stopAtMs = Number.NEGATIVE_INFINITY
     if (hasEnded(name)) return
     unit.wasInterrupted = true

@@ -1,6 +1,6 @@
 /**
- * Jobs as systemd has them: what a start, stop or restart of one unit means for the others, in which order they come to
- * pass, and how each ended. Whoever owns the units carries them out and tells what became of them.
+ * A model of systemd's job queue: it propagates a start, stop or restart to dependent units, orders the jobs and
+ * records their results. The caller starts and stops the units and reports their state changes.
  */
 
 import { dependencyFailed } from '../diagnose/job-problem.ts'
@@ -18,16 +18,16 @@ import {
   type UnitGraph,
 } from './transaction.ts'
 
-/** The units that jobs are about. */
+/** The callbacks through which the queue inspects and controls units. */
 export type JobTarget = {
   readonly graph: () => UnitGraph
-  /** `inactive` for a unit that is not there. */
+  /** Returns `inactive` for an unknown unit. */
   readonly activeStateOf: (name: string) => string
-  /** Why a unit that is there cannot be started, if so. */
+  /** The load error that prevents a known unit from starting, if any. */
   readonly problemOf: (name: string) => string | undefined
-  /** Carries out what a job says; `changed` or `finish` tells how it went, now or later. */
+  /** Starts or stops the unit. The implementation reports the outcome with `changed` or `finish`, now or later. */
   readonly begin: (name: string, phase: JobPhase) => void
-  /** A job is over. `why` is in words, where the state of the unit does not tell. */
+  /** Called when a job completes. `why` explains a failure that the unit's state does not show. */
   readonly onFinished: (name: string, result: string, why: string | undefined) => void
 }
 
@@ -35,36 +35,36 @@ export type JobTarget = {
 export type StateChange = {
   readonly was: string
   readonly is: string
-  /** Whether what is over now was a failure. */
+  /** Whether the invocation that just ended failed. */
   readonly hasFailed: boolean
 }
 
 export type JobQueue = {
   /**
-   * What the manager is asked for.
+   * Enqueues a job that a client of the manager requested.
    *
-   * @throws SystemdError `systemd/refused` when nothing at all is begun
+   * @throws SystemdError `systemd/refused` if the transaction is rejected; no job is queued then
    */
   readonly ask: (name: string, kind: JobKind) => void
-  /** A start that comes from another unit: a timer, `OnFailure=`. Throws as `ask`. */
+  /** Enqueues a start triggered by another unit, such as a timer or `OnFailure=`. Throws like `ask`. */
   readonly pull: (name: string) => void
-  /** The unit starts again by itself: what a stop of it would take along goes down, and comes up after it. */
+  /** Handles a restart by `Restart=`: running units that depend on this one are restarted too. */
   readonly autoRestart: (name: string) => void
   readonly changed: (name: string, change: StateChange) => void
-  /** Ends the job of a unit that went nowhere: a condition, a refusal. */
+  /** Completes a job without a state change of its unit, as after an unmet condition. */
   readonly finish: (name: string, result: string, why?: string) => void
-  /** The job that waits for its turn or runs; another object for another job. */
+  /** The unit's pending or running job. Compare by identity to detect that a job was replaced. */
   readonly of: (name: string) => Job | undefined
-  /** The last job that was asked for. */
+  /** The last job requested through `ask`, with its result. */
   readonly lastRequested: (name: string) => UnitJob | undefined
-  /** Why that job failed, where the state of the unit does not tell. */
+  /** Why the last requested job failed, if the unit's state does not show it. */
   readonly failureReasonOf: (name: string) => string | undefined
   readonly forget: (name: string) => void
 }
 
 type RequestedJob = { readonly job: UnitJob; readonly why?: string | undefined }
 
-/** Ends of a start with which those that wait for it fail, too. */
+/** Whether this result of a start job also fails the waiting jobs of units that require it. */
 const isFailure = (result: string): boolean => result !== 'done' && result !== 'skipped' && result !== 'canceled'
 
 export function createJobQueue(target: JobTarget): JobQueue {
@@ -79,7 +79,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     const job = jobs.get(name)
     const isStopOnly = job?.phase === 'stop' && !job.startsAgain
     if (job !== undefined && isStopOnly === (kind === 'stop')) {
-      // of one mind; only a start that runs already gives way to a restart
+      // The jobs have the same goal and are merged, except that a restart replaces a start.
       if (kind !== 'restart' || job.phase === 'stop') return
     } else if (job !== undefined) finish(name, 'canceled')
     const goesDown = kind !== 'start' && (kind === 'stop' || !hasEnded(target.activeStateOf(name)))
@@ -94,7 +94,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     for (const other of planStop(target.graph(), name, isUpOrQueued)) queue(other, 'stop')
   }
 
-  /** @param restarts units that go down before they start */
+  /** @param restarts the units that must be stopped before they are started */
   function queueStart(name: string, verb: string, restarts: readonly string[]): void {
     const plan = planStart(target.graph(), name, { isUp, problemOf: target.problemOf })
     if (!plan.ok) {
@@ -117,7 +117,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
   function run(): void {
     for (;;) {
       const name = readyJobs(target.graph(), jobs).find(
-        // a start waits until the stop that it replaced is over
+        // A start job that replaced a stop job waits until the unit has finished deactivating.
         (ready) => jobs.get(ready)?.phase === 'stop' || activity(ready) !== 'stopping',
       )
       const job = name === undefined ? undefined : jobs.get(name)
@@ -128,7 +128,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
         if (hasEnded(target.activeStateOf(name))) onStopped(name, job)
         else target.begin(name, 'stop')
       } else if (now === 'running') finish(name, 'done')
-      // what comes up by itself is waited for
+      // A unit that is already activating needs no second start; the job waits for it.
       else if (now !== 'starting') target.begin(name, 'start')
     }
   }
@@ -146,7 +146,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     if (last?.job.result === 'running') requested.set(name, { job: { kind: last.job.kind, result }, why })
     target.onFinished(name, result, why)
     if (job.phase !== 'start' || !isFailure(result)) return
-    // a start that failed takes the waiting starts of what requires it along
+    // A failed start also fails the waiting start jobs of the units that require this one.
     for (const other of requiredBy(target.graph(), name)) {
       const waiting = jobs.get(other)
       if (waiting?.phase === 'start' && !waiting.isRunning) {

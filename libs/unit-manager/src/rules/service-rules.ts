@@ -1,4 +1,4 @@
-/** What a unit file says about the life of a service, as values. */
+/** The `[Service]` settings that control the lifecycle of a service. */
 
 /** The commands of a service, by their key in `[Service]`. */
 export const execKeys = [
@@ -26,7 +26,7 @@ export type RestartPolicy = (typeof restartPolicies)[number]
 /** Exit statuses and signals, as `SuccessExitStatus=` lists them. */
 export type ExitSet = { readonly statuses: ReadonlySet<number>; readonly signals: ReadonlySet<number> }
 
-/** What a unit file says about the life of a service. Times in milliseconds; `Infinity` is never. */
+/** The lifecycle settings of a service. Times are in milliseconds; `Infinity` disables a timeout. */
 export type ServiceRules = {
   readonly type: 'simple' | 'exec' | 'oneshot'
   readonly remainAfterExit: boolean
@@ -40,12 +40,12 @@ export type ServiceRules = {
   readonly finalKillSignal: number
   readonly sendSigkill: boolean
   readonly sendSighup: boolean
-  /** What a start that takes too long gets. */
+  /** `TimeoutStartFailureMode=`. */
   readonly startTimeoutMode: 'terminate' | 'kill'
   readonly startLimit: { readonly burst: number; readonly intervalMs: number }
   readonly successExits: ExitSet
   readonly restartPreventExits: ExitSet
   readonly restartForceExits: ExitSet
-  /** For each key its commands in order; all that matters here is whether a failure is ignored. */
+  /** The commands of each key in order. The state machine only needs to know whether they have the `-` prefix. */
   readonly commands: Readonly<Record<ExecKey, readonly { readonly ignoreFailure: boolean }[]>>
 }

@@ -29,12 +29,12 @@ describe('a start', () => {
     expect(startsOf(graph, 'a')).toEqual(['a', 'b', 'c'])
   })
 
-  it('is refused for a requirement that nobody has', () => {
+  it('is refused when a required unit is missing', () => {
     const graph = graphOf({ a: { requires: ['b'] }, b: { requires: ['gone.service'] } })
     expect(startsOf(graph, 'a')).toBe('Unit gone.service not found.')
   })
 
-  it('takes for granted what belongs to the host', () => {
+  it('assumes that host units such as targets exist', () => {
     expect(startsOf(graphOf({ a: { requires: ['network-online.target', 'dbus.service'] } }), 'a')).toEqual(['a'])
     expect([
       isProvidedByHost('-.mount'),
@@ -76,13 +76,13 @@ describe('a start', () => {
     expect(startsOf(graph, 'd')).toEqual(['b', 'd'])
   })
 
-  it('is refused for a circle of required units, and leaves a wanted one out', () => {
+  it('is refused for an ordering cycle of required units, and drops a wanted unit to break one', () => {
     expect(startsOf(graphOf({ a: { requires: ['b'], after: ['b'] }, b: { after: ['a'] } }), 'a')).toContain('cyclic')
     expect(startsOf(graphOf({ a: { wants: ['b'], after: ['b'] }, b: { after: ['a'] } }), 'a')).toEqual(['a'])
   })
 })
 
-it('a stop takes along what requires the unit or is part of it, if it is up', () => {
+it('a stop propagates to running units with Requires= or PartOf=', () => {
   const graph = graphOf({
     a: {},
     b: { requires: ['a'] },
@@ -128,7 +128,7 @@ const anyGraph: fc.Arbitrary<UnitGraph> = fc
   )
   .map((relations) => new Map(names.map((name, index) => [name, relations[index] ?? noRelations])))
 
-it('a planned start has its unit in it, everything that is required, no conflict and no circle', () => {
+it('a planned start contains its unit and all requirements, and has no conflict or cycle', () => {
   fc.assert(
     fc.property(anyGraph, fc.constantFrom(...names), (graph, name) => {
       const plan = planStart(graph, name, idle)
@@ -152,7 +152,7 @@ it('a planned start has its unit in it, everything that is required, no conflict
   )
 })
 
-it('jobs never stand still', () => {
+it('jobs never deadlock', () => {
   const anyJobs = fc.dictionary(fc.constantFrom(...names), fc.constantFrom('start', 'stop'), { minKeys: 1 })
   fc.assert(
     fc.property(anyGraph, anyJobs, (graph, kinds) => {

@@ -4,7 +4,7 @@
  */
 import { err, ok, type Result } from '@cluster/prelude'
 
-/** What one unit says of others; names as written, also of units that are not here. */
+/** The dependencies that a unit declares. They may name units that are not loaded. */
 export type UnitRelations = {
   readonly wants: readonly string[]
   /** `Requires=` and `BindsTo=`. */
@@ -17,7 +17,7 @@ export type UnitRelations = {
   readonly before: readonly string[]
 }
 
-/** A unit that says nothing of others. */
+/** The relations of a unit without dependencies. */
 export const noRelations: UnitRelations = {
   wants: [],
   requires: [],
@@ -32,28 +32,28 @@ export const noRelations: UnitRelations = {
 /** The units of this manager by name. */
 export type UnitGraph = ReadonlyMap<string, UnitRelations>
 
-/** Which way a job takes its unit now; a restart goes down first, then up. */
+/** The current step of a job. A restart is a `stop` phase followed by a `start` phase. */
 export type JobPhase = 'start' | 'stop'
 
-/** Why nothing is started at all. */
+/** The reason why a transaction was rejected as a whole. */
 export type TransactionError = { readonly unit: string; readonly message: string }
 
-/** Units to stop and units to start, the one asked for among them. */
+/** The units to stop and to start, including the requested one. */
 export type Transaction = { readonly stops: readonly string[]; readonly starts: readonly string[] }
 
 /**
- * Whether the host is taken to have a unit that this manager does not: everything that is a state of the machine
- * (targets, mounts, devices, slices, swaps), and systemd's own services and sockets.
+ * Whether a dependency that this manager has not loaded is assumed to exist on the host: targets, mounts, devices,
+ * slices, swaps, scopes, and systemd's own services and sockets.
  */
 export const isProvidedByHost = (name: string): boolean =>
   /\.(?:target|mount|automount|device|slice|swap|scope)$/.test(name) ||
   /^(?:systemd-.*|dbus)\.(?:service|socket)$/.test(name)
 
 /**
- * What a start of a unit pulls in. Wanted units that are not here are passed over.
+ * Computes the transaction for starting a unit. `Wants=` dependencies that are not loaded are skipped.
  *
- * @param isUp whether a unit runs or is about to
- * @param problemOf why a unit here cannot be started, if so
+ * @param isUp whether a unit is active or activating
+ * @param problemOf the load error of a unit, if any
  */
 export function planStart(
   graph: UnitGraph,
@@ -83,7 +83,7 @@ export function planStart(
     }
     starts.add(unit)
     if (isRequired) required.add(unit)
-    // what a wanted unit requires is required for it, not for us
+    // The requirements of a unit that is only wanted are not required by the transaction.
     for (const other of relations.requires) waiting.push({ unit: other, isRequired })
     for (const other of relations.wants) waiting.push({ unit: other, isRequired: false })
   }
@@ -108,7 +108,7 @@ export function planStart(
   return ok({ stops: [...stops], starts: [...starts] })
 }
 
-/** Wanted units of which a requirement is not started with them, until none is left. */
+/** Repeatedly drops optional (`Wants=`) units whose own requirements are not part of the transaction. */
 function dropUnsatisfiedWants(graph: UnitGraph, starts: Set<string>, required: ReadonlySet<string>): void {
   for (let size = -1; size !== starts.size; ) {
     size = starts.size
@@ -138,7 +138,7 @@ function conflictsOf(
   return pairs
 }
 
-/** Takes wanted units out of circles of order; a circle of required ones is the answer. */
+/** Breaks ordering cycles by dropping optional units. Returns a cycle that consists only of required units, if any. */
 function breakCycles(
   graph: UnitGraph,
   starts: Set<string>,
@@ -179,7 +179,9 @@ function findCycle(graph: UnitGraph, units: ReadonlySet<string>): readonly strin
 export const startsAfter = (graph: UnitGraph, unit: string, other: string): boolean =>
   graph.get(unit)?.after.includes(other) === true || graph.get(other)?.before.includes(unit) === true
 
-/** Units that go down when somebody stops this one, itself first: those that require it, are bound to it or part of it. */
+/**
+ * The unit itself, then all running units that a stop propagates to: `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=`.
+ */
 export function planStop(graph: UnitGraph, name: string, isUp: (name: string) => boolean): readonly string[] {
   const stops = new Set([name])
   for (const unit of stops) {
@@ -191,25 +193,25 @@ export function planStop(graph: UnitGraph, name: string, isUp: (name: string) =>
   return [...stops]
 }
 
-/** Units that go down when this one ends by itself. */
+/** The units with `BindsTo=` on this one, which must stop when it exits by itself. */
 export const boundTo = (graph: UnitGraph, name: string): readonly string[] =>
   [...graph].filter(([, { bindsTo }]) => bindsTo.includes(name)).map(([unit]) => unit)
 
-/** Units whose waiting start fails with a failed start of this one. */
+/** The units that require this one; their pending start fails if its start fails. */
 export const requiredBy = (graph: UnitGraph, name: string): readonly string[] =>
   [...graph].filter(([, { requires }]) => requires.includes(name)).map(([unit]) => unit)
 
-/** A job that waits for its turn or runs. */
+/** A pending or running job. */
 export type Job = {
   readonly phase: JobPhase
   readonly isRunning: boolean
-  /** The rest of a restart: up again once it is down. */
+  /** True in the stop phase of a restart: the unit is started once it has stopped. */
   readonly startsAgain: boolean
 }
 
 /**
- * Whether a job must wait for another: a start for the starts of what it comes after, a stop for the stops of what comes
- * after it; between units that are ordered in any way a stop goes before a start.
+ * Whether the job of `unit` must wait for the job of `other`. Starts follow the `After=` order and stops the reverse
+ * order. Between two ordered or conflicting units, a stop always runs before a start.
  */
 export function waitsFor(
   graph: UnitGraph,
@@ -227,7 +229,7 @@ export function waitsFor(
 const conflict = (graph: UnitGraph, one: string, other: string): boolean =>
   graph.get(one)?.conflicts.includes(other) === true || graph.get(other)?.conflicts.includes(one) === true
 
-/** Jobs whose turn it is. Where all wait for one another, all of them: a standstill helps nobody. */
+/** The pending jobs that may run now. If all jobs wait for each other, all are returned, to avoid a deadlock. */
 export function readyJobs(graph: UnitGraph, jobs: ReadonlyMap<string, Job>): readonly string[] {
   const waiting = [...jobs].filter(([, { isRunning }]) => !isRunning)
   const ready = waiting
