@@ -60,42 +60,50 @@ const unitSchema = v.pipe(
   ),
 )
 
+const reasonSchema = v.pipe(
+  v.object({
+    kind: v.string(),
+    text: v.string(),
+    about: text,
+    line: text,
+    hint: text,
+    log: v.optional(v.array(v.string()), []),
+  }),
+  v.transform(
+    ({ kind, text, about, line, hint, log }): UnitReason => ({
+      kind,
+      text,
+      about: unlessEmpty(about),
+      line: unlessEmpty(line),
+      hint: unlessEmpty(hint),
+      log: log.length === 0 ? undefined : log,
+    }),
+  ),
+)
+
 const reportSchema = v.pipe(
   v.object({
     invocation: text,
     job: v.optional(v.object({ kind: v.picklist(['start', 'stop', 'restart']), result: v.string() })),
     order: text,
     hasEnded: v.optional(v.boolean(), false),
-    reason: v.optional(
-      v.pipe(
-        v.object({
-          kind: v.string(),
-          text: v.string(),
-          about: text,
-          line: text,
-          hint: text,
-          log: v.optional(v.array(v.string()), []),
-        }),
-        v.transform(
-          ({ kind, text, about, line, hint, log }): UnitReason => ({
-            kind,
-            text,
-            about: unlessEmpty(about),
-            line: unlessEmpty(line),
-            hint: unlessEmpty(hint),
-            log: log.length === 0 ? undefined : log,
-          }),
-        ),
-      ),
+    reason: v.optional(reasonSchema),
+    start: v.optional(
+      v.object({
+        status: v.picklist(['pending', 'succeeded', 'failed']),
+        outcome: v.optional(v.picklist(['up', 'ended', 'skipped'])),
+        reason: v.optional(reasonSchema),
+      }),
     ),
   }),
   v.transform(
-    ({ invocation, job, order, hasEnded, reason }): UnitReport => ({
+    ({ invocation, job, order, hasEnded, reason, start }): UnitReport => ({
       invocation: unlessEmpty(invocation),
       job,
       order: unlessEmpty(order),
       hasEnded: hasEnded || undefined,
       reason,
+      start,
     }),
   ),
 )
@@ -416,22 +424,22 @@ export const encodeUnit = ({
 })
 
 /** A report as it stands in the API and in the registry. */
-export const encodeReport = ({ invocation, job, order, hasEnded, reason }: UnitReport): JsonValue => ({
+export const encodeReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): JsonValue => ({
   hasEnded,
   invocation,
   job: job === undefined ? undefined : { kind: job.kind, result: job.result },
   order,
-  reason:
-    reason === undefined
-      ? undefined
-      : {
-          about: reason.about,
-          hint: reason.hint,
-          kind: reason.kind,
-          line: reason.line,
-          log: reason.log,
-          text: reason.text,
-        },
+  reason: reason && encodeReason(reason),
+  start: start && { outcome: start.outcome, reason: start.reason && encodeReason(start.reason), status: start.status },
+})
+
+const encodeReason = ({ about, hint, kind, line, log, text }: UnitReason): JsonValue => ({
+  about,
+  hint,
+  kind,
+  line,
+  log,
+  text,
 })
 
 /** The other way; `undefined` for what is no report. */

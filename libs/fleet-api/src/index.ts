@@ -27,6 +27,7 @@ export {
   type UnitOrder,
   type UnitReason,
   type UnitReport,
+  type UnitStart,
   type WhatIfQuestion,
   type WhatIfResult,
 } from './schema.ts'

@@ -54,6 +54,24 @@ export type UnitReport = {
    */
   readonly hasEnded?: true | undefined
   readonly reason?: UnitReason | undefined
+  /** Absent: the unit is only loaded, was stopped, or the agent has not begun to start it yet. */
+  readonly start?: UnitStart | undefined
+}
+
+/**
+ * The agent's verdict on the latest start of a unit. It applies to the text with the `hash` of the same state, and to
+ * the `order` of the same report or a later start.
+ */
+export type UnitStart = {
+  /**
+   * `succeeded` is final for this start; a service without readiness notification (`Type=simple`) must first stay active
+   * for one second. `failed` changes to `succeeded` if a retry or `Restart=` brings the unit up after all.
+   */
+  readonly status: 'pending' | 'succeeded' | 'failed'
+  /** With `succeeded`: the unit became active, exited with status 0, or was skipped because a condition was not met. */
+  readonly outcome?: 'up' | 'ended' | 'skipped' | undefined
+  /** With `failed`: the last known reason, present only while the report has no `reason` of its own. */
+  readonly reason?: UnitReason | undefined
 }
 
 /**

@@ -67,6 +67,7 @@ export function createAgent(options: AgentOptions): Agent {
   const records = createUnitRecords(memory.record().orders)
   const lostData = createLostData(memory, events)
   let refusedBefore: ReadonlySet<string> = new Set()
+  let stepsDone = 0
   let isReloadPending = true
   /** After a reload that failed. */
   let reloadWait: Wait | undefined
@@ -201,7 +202,7 @@ export function createAgent(options: AgentOptions): Agent {
         else {
           const record = records.of(step.unit)
           if (isStart(step.kind)) record.isBeingStarted = false
-          noteDone(record, step, target.get(step.unit), view.units.get(step.unit)?.hash)
+          noteDone(record, step, target.get(step.unit), view.units.get(step.unit)?.hash, ++stepsDone)
         }
         seen.changed()
         events.agentTask(step)

@@ -14,6 +14,7 @@ export function noteDone(
   { kind, order }: Step,
   wanted: TargetUnit | undefined,
   hash: string | undefined,
+  stepNumber: number,
 ): void {
   const before = record.progress
   record.failure = undefined
@@ -21,6 +22,7 @@ export function noteDone(
   switch (kind) {
     case 'unload':
       record.progress = undefined
+      record.startId = undefined
       record.wait = undefined
       break
     case 'load':
@@ -29,6 +31,7 @@ export function noteDone(
       } else record.progress = before?.state === 'launched' ? { ...before, hash } : { state: 'loaded', hash }
       break
     case 'stop':
+      record.startId = undefined
       record.wait = undefined
       // An order does not change what is wanted: the unit is not started again because somebody stopped it.
       if (order === undefined || wanted?.targetState !== 'launched') {
@@ -38,6 +41,7 @@ export function noteDone(
     case 'start':
     case 'restart':
       record.hasStartJob = true
+      record.startId = stepNumber
       // What is only wanted loaded is left alone when it runs, whoever started it.
       if (wanted?.targetState === 'launched') {
         record.progress = { state: 'launched', hash: before?.hash, launchedHash: wanted.hash }

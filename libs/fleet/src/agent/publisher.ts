@@ -16,8 +16,10 @@ import { endToKeep, type Here } from './ended.ts'
 import { failedRuns } from './failed-runs.ts'
 import { createLastWords } from './last-words.ts'
 import type { Standing } from './presence.ts'
-import { stateOf } from './report.ts'
+import { stateOf, withStart } from './report.ts'
 import type { SeenUnits } from './seen-units.ts'
+import { checkStart, type StartCheck } from './start-check.ts'
+import { mayBelongHere } from './target.ts'
 import type { KnownUnit } from './unit-record.ts'
 import {
   afterChange,
@@ -68,6 +70,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const lastWords = createLastWords(units, clock, doorbell.notify)
   let failed: ReadonlyMap<string, UnitRuntime> = new Map()
+  let startChecks: ReadonlyMap<string, StartCheck> = new Map()
   const published = new Map<string, Published>()
   /** Ends as they were last written here, until the registry shows them. */
   const writtenEnds = new Map<string, string>()
@@ -178,6 +181,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
   ): Picture => {
     const states = new Map<string, UnitState>()
     const undecided = new Set<string>()
+    const checks = new Map<string, StartCheck>()
     const ends = new Map<string, EndedRun | undefined>()
     for (const unit of new Set([...runtimes.keys(), ...all.keys()])) {
       const runtime = runtimes.get(unit)
@@ -187,6 +191,8 @@ export function createPublisher(options: PublisherOptions): Publisher {
       const diagnosis = run === undefined ? {} : diagnosed(unit, run, view, knownUnit?.order)
       if (diagnosis === undefined) {
         undecided.add(unit)
+        const check = startChecks.get(unit)
+        if (check !== undefined) checks.set(unit, check)
         continue
       }
       const isLaunched = knownUnit?.isLaunched === true
@@ -205,9 +211,20 @@ export function createPublisher(options: PublisherOptions): Publisher {
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
       const state = stateOf({ machine, runtime, known: knownUnit, diagnosis: reason, hasEnded, nowMs })
-      if (state !== undefined) states.set(unit, state)
+      if (state === undefined) continue
+      const check = checkStart(startChecks.get(unit), {
+        state,
+        options: stored?.options ?? [],
+        isTargetLaunched: stored?.targetState === 'launched' && mayBelongHere(stored, machine),
+        launchedHash: knownUnit?.launchedHash,
+        startId: knownUnit?.startId,
+        hasStepFailed: knownUnit?.hasStepFailed === true,
+        nowMs,
+      })
+      if (check !== undefined) checks.set(unit, check)
+      states.set(unit, check === undefined ? state : withStart(state, check.start))
     }
-    return { states, undecided, ends }
+    return { states, undecided, ends, checks }
   }
 
   const keepEnd = async (unit: string, end: EndedRun | undefined, signal: AbortSignal): Promise<void> => {
@@ -226,7 +243,8 @@ export function createPublisher(options: PublisherOptions): Publisher {
     lastWords.keepOnly(runtimes)
     failed = failedRuns(failed, runtimes)
     const nowMs = clock.monotonicMs()
-    const { states, undecided, ends } = picture(view, runtimes, all, nowMs)
+    const { states, undecided, ends, checks } = picture(view, runtimes, all, nowMs)
+    startChecks = checks
     const launched = new Set(
       [...all].flatMap(([unit, { isLaunched }]) => (isLaunched && runtimes.has(unit) ? [unit] : [])),
     )
@@ -255,6 +273,9 @@ export function createPublisher(options: PublisherOptions): Publisher {
     for (const { pendingUntilMs = 0 } of all.values()) {
       if (pendingUntilMs > nowMs) nextMs = Math.min(nextMs, pendingUntilMs - nowMs)
     }
+    for (const { recheckAtMs = 0 } of checks.values()) {
+      if (recheckAtMs > nowMs) nextMs = Math.min(nextMs, recheckAtMs - nowMs)
+    }
     for (const [unit, said] of published) {
       if (said.state === undefined && said.heartbeatAtMs === undefined) published.delete(unit)
       const oldestMs = Math.min(said.state?.atMs ?? nowMs, said.heartbeatAtMs ?? nowMs)
@@ -282,6 +303,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
 type Picture = Pick<PublicationInput, 'states' | 'undecided'> & {
   /** Ends to keep, and units that have none. */
   readonly ends: ReadonlyMap<string, EndedRun | undefined>
+  readonly checks: ReadonlyMap<string, StartCheck>
 }
 
 const textOfEnd = (end: EndedRun | undefined): string => (end === undefined ? '' : encodeEndedRun(end))

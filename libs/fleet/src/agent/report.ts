@@ -1,5 +1,5 @@
 /** What this machine publishes about a unit beyond systemd's three states. Pure. */
-import type { UnitReason, UnitReport } from '@cluster/fleet-api'
+import type { UnitReason, UnitReport, UnitStart } from '@cluster/fleet-api'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
 import type { KnownUnit } from './unit-record.ts'
@@ -33,6 +33,12 @@ export function stateOf(input: ReportInput): UnitState | undefined {
   }
   return { loadState, activeState, subState, machine, hash, report }
 }
+
+/** Adds the verdict on the latest start. Its reason is left out while the report has one, to keep the value small. */
+export const withStart = (state: UnitState, start: UnitStart): UnitState => ({
+  ...state,
+  report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },
+})
 
 /** A unit that could not be loaded at all. */
 const notLoaded = { loadState: 'error', activeState: 'inactive', subState: 'dead' } as const

@@ -43,6 +43,7 @@ export function takeStock(records: UnitRecords, input: StockInput): boolean {
     record.invocation = runtime?.invocationId
     if (runtime === undefined) {
       record.progress = undefined
+      record.startId = undefined
       record.hasStartJob = false
       if (!view.orders.has(name)) record.order = undefined
       if (!view.units.has(name)) record.wait = undefined

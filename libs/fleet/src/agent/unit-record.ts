@@ -26,6 +26,8 @@ export type UnitRecord = {
   isBeingStarted: boolean
   /** systemd took a start, whose job has not been seen to end. */
   hasStartJob: boolean
+  /** Identifies the last start that systemd accepted; a stop clears it. */
+  startId: number | undefined
   /** Since when systemd refuses to start what is wanted of the unit. */
   refusal: { readonly wish: string; readonly sinceMs: number } | undefined
   /** Its stop takes long and goes on beside the rounds: the unit is left alone. */
@@ -63,6 +65,7 @@ export function createUnitRecords(orders: Readonly<Record<string, string>>): Uni
       aloneSinceMs: undefined,
       isBeingStarted: false,
       hasStartJob: false,
+      startId: undefined,
       refusal: undefined,
       isStopping: false,
       isResumed: false,
@@ -91,6 +94,12 @@ export const isKnownHere = (record: UnitRecord | undefined): boolean =>
 export type KnownUnit = {
   /** Started, and not stopped since. */
   readonly isLaunched: boolean
+  /** Hash of the text that the unit was launched with. */
+  readonly launchedHash: string | undefined
+  /** Changes with every start that systemd accepts. */
+  readonly startId: number | undefined
+  /** Whether the last call to systemd for this unit has failed. */
+  readonly hasStepFailed: boolean
   /** Of the text that the machine should have, or has. */
   readonly hash: string | undefined
   /** ID of the last order that was taken. */
@@ -112,6 +121,9 @@ export function knownUnitOf(record: UnitRecord, wantedHash: string | undefined):
   const { progress, order, failure, heldBy, isBeingStarted, refusal } = record
   return {
     isLaunched: progress?.state === 'launched',
+    launchedHash: progress?.state === 'launched' ? progress.launchedHash : undefined,
+    startId: record.startId,
+    hasStepFailed: failure !== undefined,
     hash: progress?.hash ?? wantedHash,
     order,
     trouble: heldBy === undefined ? failure : { reason: heldBy, job: waitingStart },

@@ -137,6 +137,11 @@ export const schemas: Readonly<Record<SchemaName, JsonValue>> = {
     job: object({ 'kind!': text, 'result!': text }),
     order: about(text, 'The last order that was taken'),
     reason: one('Reason'),
+    start: object({
+      outcome: about(text, 'With succeeded: up, ended or skipped'),
+      reason: one('Reason'),
+      'status!': about(text, 'Result of the latest start: pending, succeeded or failed'),
+    }),
   }),
   State: object({
     hash: text,

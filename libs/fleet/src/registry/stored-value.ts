@@ -3,7 +3,7 @@
  * values get limits of size and depth, the types and ranges that readers rely on, and lose control characters. A value
  * that cannot be used is reported as damaged or left out; nothing throws.
  */
-import { decodeReport, type UnitReport } from '@cluster/fleet-api'
+import { decodeReport, type UnitReason, type UnitReport } from '@cluster/fleet-api'
 import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
 
 /** Why a stored value cannot be used. */
@@ -82,19 +82,22 @@ export function reportOr(value: unknown): UnitReport | undefined {
 }
 
 /** The report as everybody reads it. Written so, too: it is compared with what stands there. */
-export const plainReport = ({ invocation, job, order, hasEnded, reason }: UnitReport): UnitReport => ({
+export const plainReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
   invocation: lineOf(invocation),
   job: job && { kind: job.kind, result: lineOr(job.result) },
   order: order !== undefined && isOrderId(order) ? order : undefined,
   hasEnded,
-  reason: reason && {
-    kind: lineOr(reason.kind),
-    text: lineOr(reason.text),
-    about: lineOf(reason.about),
-    line: lineOf(reason.line),
-    hint: lineOf(reason.hint),
-    log: reason.log?.slice(0, logLinesMax).map(lineOr),
-  },
+  reason: reason && plainReason(reason),
+  start: start && { status: start.status, outcome: start.outcome, reason: start.reason && plainReason(start.reason) },
+})
+
+const plainReason = (reason: UnitReason): UnitReason => ({
+  kind: lineOr(reason.kind),
+  text: lineOr(reason.text),
+  about: lineOf(reason.about),
+  line: lineOf(reason.line),
+  hint: lineOf(reason.hint),
+  log: reason.log?.slice(0, logLinesMax).map(lineOr),
 })
 
 const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : lineOr(text))

@@ -1,0 +1,139 @@
+/**
+ * Decides whether the latest start of a unit has succeeded, so that clients need no timers of their own. systemd's job
+ * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
+ */
+import type { UnitReason, UnitStart } from '@cluster/fleet-api'
+import type { UnitOption } from '@cluster/unit-file'
+import { activityOf, hasEnded } from '@cluster/unit-manager'
+import type { UnitState } from '../registry/codec.ts'
+
+/** The result of a check, and the history that the next check of the same start needs. */
+export type StartCheck = {
+  /** Identifies the start. The check begins again when it changes. */
+  readonly key: string
+  readonly start: UnitStart
+  /** Monotonic time at which the result may change without an event from systemd. */
+  readonly recheckAtMs?: number | undefined
+  /** The invocation that was last seen active, and since when. */
+  readonly run?: { readonly invocation: string | undefined; readonly sinceMs: number } | undefined
+  /** When the first invocation of this start was seen to be over. */
+  readonly firstExitAtMs?: number | undefined
+}
+
+export type StartCheckInput = {
+  /** The state that is about to be published. */
+  readonly state: UnitState
+  readonly options: readonly UnitOption[]
+  /** Whether the target state on this machine is `launched`. */
+  readonly isTargetLaunched: boolean
+  /** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+  readonly launchedHash: string | undefined
+  /** Changes with every start that systemd accepts; `undefined` if this process has made none since the last stop. */
+  readonly startId: number | undefined
+  /** Whether the agent's last call to systemd for this unit has failed. */
+  readonly hasStepFailed: boolean
+  readonly nowMs: number
+}
+
+/** A service without readiness notification must stay active this long: many exit right after they are forked. */
+const minUptimeMs = 1000
+/** The same after a restart. One restart is no failure: a service is restarted behind a socket that arrives after it. */
+const minUptimeAfterRestartMs = 3000
+/** A service that keeps restarting for this long has failed, even if systemd gives no reason. */
+const restartLoopMs = 8000
+
+const restartLoop: UnitReason = {
+  kind: 'restarts',
+  text: 'it ends in its first moments, and is started again and again',
+}
+
+/**
+ * Checks the latest start again. `succeeded` is final for a start; `failed` holds until the unit comes up after all.
+ *
+ * @returns `undefined` if there is no start: the unit is only loaded, was stopped, or the agent has not got to it yet
+ */
+export function checkStart(previous: StartCheck | undefined, input: StartCheckInput): StartCheck | undefined {
+  const { state, isTargetLaunched, launchedHash, startId, hasStepFailed } = input
+  const { job, order, reason } = state.report ?? {}
+  const isStartFailure = hasStepFailed && job !== undefined && job.kind !== 'stop'
+  if (!isTargetLaunched && startId === undefined && !isStartFailure) return undefined
+
+  const isAwaited = isTargetLaunched && launchedHash !== state.hash
+  const key = `${state.hash} ${order} ${isAwaited ? 'awaited' : startId}`
+  const before = previous?.key === key ? previous : { key, start: pending }
+  if (before.start.status === 'succeeded') return before
+  const check = isAwaited ? checkRequest(key, input) : checkJob(before, input)
+  if (check === undefined) return undefined
+  const isFailed =
+    check.start.status === 'failed' || (check.start.status === 'pending' && before.start.status === 'failed')
+  if (!isFailed) return check
+  // systemd forgets the reason when it begins the next run.
+  return { ...check, start: { status: 'failed', reason: reason ?? before.start.reason ?? check.start.reason } }
+}
+
+const pending: UnitStart = { status: 'pending' }
+const failed: UnitStart = { status: 'failed' }
+const succeeded = (outcome: UnitStart['outcome']): UnitStart => ({ status: 'succeeded', outcome })
+
+/** The check before systemd has accepted the start. Its states still describe an earlier run. */
+function checkRequest(key: string, { state, hasStepFailed }: StartCheckInput): StartCheck | undefined {
+  const job = state.report?.job
+  if (job?.result === 'running') return job.kind === 'stop' ? undefined : { key, start: pending }
+  // The agent is about to send the start. Publishing `pending` for that moment would cost a write.
+  return hasStepFailed ? { key, start: failed } : undefined
+}
+
+/** The check after systemd has accepted the start. */
+function checkJob(before: StartCheck, input: StartCheckInput): StartCheck | undefined {
+  const { loadState, activeState, report: { job, reason, hasEnded: hasRunToEnd } = {} } = input.state
+  const result = (start: UnitStart): StartCheck => ({ ...before, start, recheckAtMs: undefined })
+  const isActive = activityOf(activeState) === 'running'
+  if (job?.kind === 'stop') return isActive && job.result !== 'running' ? result(succeeded('up')) : undefined
+  if (job?.result === 'running') return result(pending)
+  if (job?.result === 'skipped') return result(succeeded('skipped'))
+  if (isActive) {
+    // systemd has refused the restart, and the old run goes on.
+    if (job !== undefined && job.result !== 'done' && reason !== undefined) return result(failed)
+    // An earlier fleetd process has started the unit.
+    if (input.startId === undefined) return result(succeeded('up'))
+    return lacksReadiness(input.options) ? checkUptime(before, input) : result(succeeded('up'))
+  }
+  if (activeState === 'inactive' && loadState === 'loaded' && job?.result === 'done') return result(succeeded('ended'))
+  if (reason !== undefined || activeState === 'failed' || loadState !== 'loaded') return result(failed)
+  if (job === undefined) {
+    if (!hasEnded(activeState)) return result(pending)
+    return hasRunToEnd ? result(succeeded('ended')) : undefined
+  }
+  if (job.result !== 'done') return hasEnded(activeState) ? result(failed) : awaitReason(before, input.nowMs)
+  // `Restart=always` after a clean exit.
+  return result(activeState === 'activating' ? succeeded('up') : pending)
+}
+
+/** The job has failed and systemd has already begun the next run. The reason shows up when that run ends, too. */
+function awaitReason(before: StartCheck, nowMs: number): StartCheck {
+  const { firstExitAtMs = nowMs } = before
+  const failAtMs = firstExitAtMs + restartLoopMs
+  return nowMs >= failAtMs
+    ? { ...before, start: failed, recheckAtMs: undefined }
+    : { ...before, start: pending, firstExitAtMs, recheckAtMs: failAtMs }
+}
+
+function checkUptime({ key, run: earlier, firstExitAtMs: exitAtMs }: StartCheck, input: StartCheckInput): StartCheck {
+  const { nowMs } = input
+  const invocation = input.state.report?.invocation
+  const run = earlier !== undefined && earlier.invocation === invocation ? earlier : { invocation, sinceMs: nowMs }
+  const firstExitAtMs = exitAtMs ?? (earlier === undefined || earlier === run ? undefined : nowMs)
+  const upAtMs = run.sinceMs + (firstExitAtMs === undefined ? minUptimeMs : minUptimeAfterRestartMs)
+  if (nowMs >= upAtMs) return { key, start: succeeded('up') }
+  const failAtMs = (firstExitAtMs ?? Number.POSITIVE_INFINITY) + restartLoopMs
+  return nowMs >= failAtMs
+    ? { key, run, firstExitAtMs, start: { status: 'failed', reason: restartLoop }, recheckAtMs: upAtMs }
+    : { key, run, firstExitAtMs, start: pending, recheckAtMs: Math.min(upAtMs, failAtMs) }
+}
+
+/** Whether systemd calls the service active as soon as its process exists: see `Type=` in systemd.service(5). */
+function lacksReadiness(options: readonly UnitOption[]): boolean {
+  const service = options.filter(({ section }) => section === 'Service')
+  const type = service.findLast(({ name }) => name === 'Type')?.value ?? ''
+  return service.length > 0 && ['', 'simple', 'exec', 'idle'].includes(type)
+}
