@@ -1,58 +1,25 @@
-/** Several fleetds in one process: one model store, one fake systemd each, one clock that moves when told to. */
-import { setImmediate } from 'node:timers/promises'
+/** The cluster of `@cluster/testing`, with raw requests to the API and a view of the registry's keys. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
-import type { Conflict, Kv, Revision } from '@cluster/kv'
-import { err, type Logger, type Result, seededRandom, silentMeter } from '@cluster/prelude'
-import {
-  createFakeSystemd,
-  createManualClock,
-  createModelKv,
-  type FakeSystemd,
-  type ManualClock,
-  type ModelKv,
-} from '@cluster/testing'
-import { type AuditEntry, createFleet, type Fleet, type FleetConfig, type RecordStore } from '../src/index.ts'
+import * as testing from '@cluster/testing'
+import type { AuditEntry, FleetConfig } from '../src/index.ts'
 
-export type LogLine = { readonly level: string; readonly message: string; readonly fields: object }
+export type LogLine = testing.LogLine
 
-export type TestMachine = {
-  readonly id: string
-  readonly systemd: FakeSystemd
-  /** This machine's connection to the store. */
-  readonly kv: ModelKv
-  /** The first half of `systemctl restart`. */
-  readonly stopForRestart: () => Promise<void>
-  /** Another store from the next start on. */
-  readonly use: (store: Pick<ModelKv, 'connect'>) => void
-  readonly fleet: () => Fleet
-  readonly log: LogLine[]
+type Recorded = {
   readonly audited: AuditEntry[]
-  /** Who keeps the store, as this machine's fleetd finds it. */
+  /** The store's membership as this machine's fleetd sees it. */
   readonly storeMembers: FleetStoreMember[]
-  /** Starts fleetd, on whatever systemd runs and the record says. */
-  readonly start: (config?: FleetConfig) => Promise<void>
-  /** An orderly stop of fleetd. */
-  readonly stop: () => Promise<void>
-  /** fleetd is gone from one moment to the next; units go on. */
-  readonly kill: () => Promise<void>
-  /** The record of what fleetd did is gone. */
-  readonly forget: () => void
-  /** The whole machine is gone. */
-  readonly powerOff: () => Promise<void>
 }
 
-export type TestCluster = AsyncDisposable & {
-  readonly clock: ManualClock
-  /** A connection that is never cut. */
-  readonly store: ModelKv
+export type TestMachine = testing.TestMachine & Recorded
+
+export type TestCluster = Omit<testing.TestCluster, 'machine' | 'machines'> & {
   readonly machines: readonly TestMachine[]
   readonly machine: (index: number) => TestMachine
   /** A request to the API of one machine (default: the first). */
   readonly ask: (method: string, target: string, body?: unknown, machine?: TestMachine) => Promise<Answer>
   readonly put: (unit: string, text: string, targetState?: string) => Promise<Answer>
-  /** Machines on which systemd runs the unit, by index. */
-  readonly runsOn: (unit: string) => readonly number[]
   /** Value of a key under fleet's prefix. */
   readonly value: (key: string) => Promise<string | undefined>
   readonly keys: () => Promise<readonly string[]>
@@ -67,7 +34,7 @@ export type Answer = {
 // Bodies of answers are looked into freely in tests.
 export type Json = Readonly<Record<string, unknown>>
 
-export const idOf = (index: number): string => `${index + 1}`.padEnd(8, 'abcdef0').padEnd(32, `${index}`)
+export const idOf = testing.testMachineId
 
 export type TestClusterOptions = {
   readonly size?: number
@@ -81,17 +48,11 @@ export async function startCluster({
   metadata = [],
   config = {},
 }: TestClusterOptions = {}): Promise<TestCluster> {
-  const clock = createManualClock()
-  const store = createModelKv({ clock })
-  const machines = Array.from({ length: size }, (_, index) =>
-    createMachine({ clock, kv: store.connect(), index, metadata: metadata[index] ?? {}, config }),
-  )
-  for (const machine of machines) await machine.start()
-  await clock.advance(100)
-
+  const settings = Array.from({ length: size }, (_, index) => ({ metadata: metadata[index], ...fakePorts(index) }))
+  const base = await testing.createTestCluster({ machines: settings, config })
+  const machines = settings.map(({ recorded }, index) => Object.assign(base.machine(index), recorded))
   const cluster: TestCluster = {
-    clock,
-    store,
+    ...base,
     machines,
     machine: (index) => {
       const found = machines[index]
@@ -99,30 +60,17 @@ export async function startCluster({
       return found
     },
     async ask(method, target, body, machine = cluster.machine(0)) {
-      const answering = machine.fleet().api(requestOf(method, target, body))
-      let answer: HttpResponse | undefined
-      const settled = Promise.resolve(answering).then((found) => {
-        answer = found
-      })
-      // The store may be slow on purpose: let time pass until there is an answer.
-      for (let turn = 0; turn < 20 && answer === undefined; turn++) await clock.advance(turn === 0 ? 0 : 500)
-      await settled
-      return readAnswer(answer ?? { status: 0 })
+      return readAnswer(await base.wait(Promise.resolve(machine.fleet().api(requestOf(method, target, body)))))
     },
     put: (unit, text, targetState = 'launched') =>
       cluster.ask('PUT', `/fleet/v1/units/${unit}`, { options: optionsOf(text), desiredState: targetState }),
-    runsOn: (unit) => machines.flatMap(({ systemd }, index) => (systemd.upNames().includes(unit) ? [index] : [])),
-    value: async (key) => (await store.get(`/_coreos.com/fleet/${key}`))?.value,
-    keys: async () => (await store.range('/_coreos.com/fleet')).entries.map(({ key }) => key.slice(19)),
-    async [Symbol.asyncDispose]() {
-      await Promise.all(machines.map((machine) => machine.kill()))
-      await store[Symbol.asyncDispose]()
-    },
+    value: async (key) => (await base.store.get(`/_coreos.com/fleet/${key}`))?.value,
+    keys: async () => (await base.store.range('/_coreos.com/fleet')).entries.map(({ key }) => key.slice(19)),
   }
   return cluster
 }
 
-/** One that votes and has everything, unless told otherwise. */
+/** By default a voter that has caught up with the leader. */
 export const storeMember = (id: string, more: Partial<FleetStoreMember> = {}): FleetStoreMember => ({
   id,
   name: `node-${id}`,
@@ -133,79 +81,16 @@ export const storeMember = (id: string, more: Partial<FleetStoreMember> = {}): F
   ...more,
 })
 
-type MachineOptions = {
-  readonly clock: ManualClock
-  readonly kv: ModelKv
-  readonly index: number
-  readonly metadata: Readonly<Record<string, string>>
-  readonly config: FleetConfig
-  /** Another machine's, whose fleetd does not run; default: one of its own. */
-  readonly systemd?: FakeSystemd
+export function createMachine(options: testing.TestMachineOptions): TestMachine {
+  const { ports, recorded } = fakePorts(options.index)
+  return Object.assign(testing.createTestMachine({ ...options, ports }), recorded)
 }
 
-export function createMachine({
-  clock,
-  kv: firstKv,
-  index,
-  metadata,
-  config,
-  systemd = createFakeSystemd({ clock }),
-}: MachineOptions): TestMachine {
+function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & { readonly recorded: Recorded } {
   const id = idOf(index)
-  const log: LogLine[] = []
   const audited: AuditEntry[] = []
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
-  let kv = firstKv
-  let boot = 1
-  let isRestarting = false
-  let record: string | undefined
-  let fleet: Fleet | undefined
-  let running: { readonly abort: AbortController; readonly ended: Promise<void> } | undefined
-
-  const halt = async (): Promise<void> => {
-    const { abort, ended } = running ?? {}
-    running = undefined
-    abort?.abort()
-    let hasEnded = ended === undefined
-    void ended?.then(() => {
-      hasEnded = true
-    })
-    // A stop may wait for a store that is away.
-    for (let turn = 0; turn < 40 && !hasEnded; turn++) await clock.advance(turn === 0 ? 0 : 500)
-    await ended
-  }
-  return {
-    id,
-    systemd,
-    get kv() {
-      return kv
-    },
-    use(store) {
-      kv = store.connect()
-    },
-    log,
-    audited,
-    storeMembers,
-    fleet: () => {
-      if (fleet === undefined) throw new Error('not started')
-      return fleet
-    },
-    async start(extra) {
-      const isCurrent = boot
-      const records: RecordStore = {
-        read: async () => record,
-        write: async (text) => {
-          if (boot === isCurrent) record = text
-        },
-      }
-      fleet = await createFleet({
-        kv: withoutFound(kv),
-        units: systemd.open(),
-        machine: { id, bootId: `boot-${boot}`, publicIp: `10.0.0.${index + 1}`, metadata },
-        version: '1.0.0',
-        config: { ...config, ...extra },
-        records,
-        isRestarting: async () => isRestarting,
+  const ports: testing.TestMachineOptions['ports'] = {
         readLog: async function* ({ unit, lines }) {
           yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
             timeMs: at,
@@ -228,62 +113,8 @@ export function createMachine({
           },
         },
         audit: (entry) => audited.push(entry),
-        clock,
-        random: seededRandom(index + 1),
-        log: recordingLogger(log),
-        meter: silentMeter,
-      })
-      const abort = new AbortController()
-      running = { abort, ended: fleet.run(abort.signal) }
-      // A large registry is read in slices, each in a turn of the event loop, which the clock knows nothing of.
-      for (let turn = 0; turn < 20; turn++) await setImmediate()
-    },
-    stop: halt,
-    async stopForRestart() {
-      isRestarting = true
-      await halt()
-      isRestarting = false
-    },
-    async kill() {
-      // Its connection goes first, so that nothing it does in dying reaches the store.
-      kv.setUnavailable(true)
-      await halt()
-      kv.setUnavailable(false)
-    },
-    forget() {
-      record = undefined
-    },
-    async powerOff() {
-      kv.setUnavailable(true)
-      await halt()
-      kv.setUnavailable(false)
-      systemd.reboot()
-      boot += 1
-    },
   }
-}
-
-/** etcd's v2 API does not say what stood in the way of a write; nothing may rely on it. */
-function withoutFound(kv: Kv): Kv {
-  const strip = (outcome: Result<Revision, Conflict>): Result<Revision, Conflict> =>
-    outcome.ok ? outcome : err({ ...outcome.error, found: undefined })
-  return {
-    range: (prefix, signal) => kv.range(prefix, signal),
-    get: (key, signal) => kv.get(key, signal),
-    put: async (key, value, options) => strip(await kv.put(key, value, options)),
-    delete: async (key, options) => strip(await kv.delete(key, options)),
-    deletePrefix: (prefix, signal) => kv.deletePrefix(prefix, signal),
-    watch: (prefix, after, signal) => kv.watch(prefix, after, signal),
-  }
-}
-
-function recordingLogger(lines: LogLine[]): Logger {
-  const at =
-    (level: string) =>
-    (message: string, fields: object = {}) => {
-      lines.push({ level, message, fields })
-    }
-  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+  return { ports, recorded: { audited, storeMembers } }
 }
 
 export function requestOf(

@@ -6,3 +6,6 @@
 export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
 export { createManualClock, type ManualClock } from './manual-clock.ts'
+export { createTestCluster, type MachineRef, type TestCluster, type TestClusterOptions } from './cluster.ts'
+export { startTestDaemon, type TestDaemon, type TestDaemonOptions } from './daemon.ts'
+export { createTestMachine, type LogLine, type TestMachine, type TestMachineOptions, testMachineId } from './machine.ts'

@@ -1,0 +1,121 @@
+/** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
+import type { FleetConfig } from '@cluster/fleet'
+import { type FleetClient, fetchFleet } from '@cluster/fleet-api/browser'
+import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
+import { fetchFromHandler } from './handler-fetch.ts'
+import { createTestMachine, type TestMachine, type TestMachineOptions } from './machine.ts'
+import { createManualClock, type ManualClock } from './manual-clock.ts'
+import { advanceUntilSettled, flushTasks, virtualTimeoutMs } from './virtual-time.ts'
+
+/** A machine of the cluster: its index from 0, its ID, or the machine itself. */
+export type MachineRef = number | string | TestMachine
+
+export type TestClusterOptions = {
+  /** How many machines there are (default 3), or the settings of each. */
+  readonly machines?: number | readonly Pick<TestMachineOptions, 'metadata' | 'config' | 'ports'>[] | undefined
+  /** fleetd's settings on every machine. */
+  readonly config?: FleetConfig | undefined
+}
+
+export type TestCluster = AsyncDisposable & {
+  readonly clock: ManualClock
+  /** A connection to the store that is never cut. */
+  readonly store: ModelKv
+  readonly machines: readonly TestMachine[]
+  /** The real API client. Each request goes to the first machine that is running and not cut off. */
+  readonly client: FleetClient
+  /** @throws RangeError if the cluster has no such machine */
+  readonly machine: (machine: MachineRef) => TestMachine
+  /** Indexes of the machines on which systemd runs the unit. */
+  readonly runsOn: (unit: string) => readonly number[]
+  /** Ends the machine's fleetd and all its units, without notice to the store. */
+  readonly powerOff: (machine: MachineRef) => Promise<void>
+  /** Boots a machine that was powered off. */
+  readonly powerOn: (machine: MachineRef) => Promise<void>
+  /** Partitions the machine from the store. Its units keep running, unless they have `AtMostOne=true`. */
+  readonly cut: (machine: MachineRef) => void
+  /** Ends the partition. */
+  readonly heal: (machine: MachineRef) => void
+  /**
+   * Advances time until no unit has started or stopped, and no machine has joined or left, for `quietMs`. The default is
+   * 30 s plus twice the machines' TTL, which outlasts a failover and a change of the engine's leader.
+   *
+   * @throws Error if the cluster still changes after 30 minutes of virtual time
+   */
+  readonly settle: (quietMs?: number) => Promise<void>
+  /** Advances time until `work` has settled: for calls that sleep on {@link TestCluster.clock}. */
+  readonly wait: <T>(work: Promise<T>) => Promise<T>
+}
+
+const settleStepMs = 1000
+
+/** Starts a cluster. When this resolves, every machine is registered and the engine has a leader. */
+export async function createTestCluster({ machines: wanted = 3, config }: TestClusterOptions = {}): Promise<TestCluster> {
+  const clock = createManualClock()
+  const store = createModelKv({ clock })
+  const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
+  const machines = settings.map((own, index) =>
+    createTestMachine({ ...own, config: { ...config, ...own.config }, clock, kv: store.connect(), index }),
+  )
+  const ttlMs = 1000 * Math.max(5, ...settings.map((own) => (own.config ?? config)?.agentTtlSeconds ?? 0))
+  const partitioned = new Set<TestMachine>()
+  for (const machine of machines) await machine.start()
+  await clock.advance(100)
+
+  const machine = (ref: MachineRef): TestMachine => {
+    const found = machines.find((one, index) => ref === one || ref === index || ref === one.id)
+    if (found !== undefined) return found
+    const name = typeof ref === 'object' ? ref.id : ref
+    throw new RangeError(`the cluster has no machine ${name}; use an ID or an index from 0 to ${machines.length - 1}`)
+  }
+  const fetch = fetchFromHandler((request) => {
+    const running = machines.filter((one) => one.isRunning())
+    const serving = running.find((one) => !partitioned.has(one)) ?? running[0]
+    if (serving === undefined) throw new Error('no machine of the test cluster is running')
+    return serving.fleet().api(request)
+  })
+  const observe = (): string =>
+    JSON.stringify(machines.map((one) => [one.isRunning() && one.fleet().isServing(), one.systemd.upNames()]))
+
+  return {
+    clock,
+    store,
+    machines,
+    machine,
+    client: fetchFleet({ url: 'http://test-cluster', fetch }),
+    runsOn: (unit) => machines.flatMap(({ systemd }, index) => (systemd.upNames().includes(unit) ? [index] : [])),
+    async powerOff(ref) {
+      await machine(ref).powerOff()
+      machine(ref).kv.setUnavailable(partitioned.has(machine(ref)))
+    },
+    powerOn: (ref) => machine(ref).start(),
+    cut(ref) {
+      partitioned.add(machine(ref))
+      machine(ref).kv.setUnavailable(true)
+    },
+    heal(ref) {
+      partitioned.delete(machine(ref))
+      machine(ref).kv.setUnavailable(false)
+    },
+    settle: (quietMs = 30_000 + 2 * ttlMs) => advanceUntilStable(clock, observe, quietMs),
+    wait: (work) => advanceUntilSettled(clock, work),
+    async [Symbol.asyncDispose]() {
+      await Promise.all(machines.map((one) => one.kill()))
+      await store[Symbol.asyncDispose]()
+    },
+  }
+}
+
+async function advanceUntilStable(clock: ManualClock, observe: () => string, quietMs: number): Promise<void> {
+  const startMs = clock.monotonicMs()
+  let [last, changedMs] = [observe(), startMs]
+  while (clock.monotonicMs() - changedMs < quietMs) {
+    if (changedMs - startMs > virtualTimeoutMs) {
+      throw new Error('the cluster has not settled after 30 minutes of virtual time; look at the `log` of its machines')
+    }
+    await flushTasks(2)
+    await clock.advance(settleStepMs)
+    const current = observe()
+    if (current !== last) [last, changedMs] = [current, clock.monotonicMs()]
+  }
+}

@@ -1,0 +1,34 @@
+/** One fleetd inside this process, with defaults for every port that a test does not care about. */
+import { createFleet, type Fleet, type FleetMachine, type FleetOptions } from '@cluster/fleet'
+import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+
+/** The options of `createFleet`. Logs and metrics are discarded by default, and randomness is seeded. */
+export type TestDaemonOptions = Pick<FleetOptions, 'kv' | 'units' | 'clock'> &
+  Partial<Omit<FleetOptions, 'machine'>> & { readonly machine: Pick<FleetMachine, 'id'> & Partial<FleetMachine> }
+
+export type TestDaemon = {
+  readonly fleet: Fleet
+  /** Shuts the daemon down in order. The shutdown may sleep: with a manual clock, advance it meanwhile. */
+  readonly stop: () => Promise<void>
+}
+
+/** Starts a fleetd on any store and any clock. It registers its machine in the background. */
+export async function startTestDaemon({ machine, ...options }: TestDaemonOptions): Promise<TestDaemon> {
+  const fleet = await createFleet({
+    version: '1.0.0',
+    random: seededRandom(1),
+    log: silentLogger,
+    meter: silentMeter,
+    ...options,
+    machine: { bootId: 'boot-1', publicIp: '', metadata: {}, ...machine },
+  })
+  const abort = new AbortController()
+  const ended = fleet.run(abort.signal)
+  return {
+    fleet,
+    stop() {
+      abort.abort()
+      return ended
+    },
+  }
+}

@@ -1,0 +1,163 @@
+/** A machine of a test cluster: a fake systemd, a connection to the store, and a fleetd that can be stopped and killed. */
+import type { Fleet, FleetConfig, FleetOptions, RecordStore } from '@cluster/fleet'
+import type { Kv } from '@cluster/kv'
+import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
+import { startTestDaemon, type TestDaemon } from './daemon.ts'
+import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
+import type { ModelKv } from './fakes/model-kv.ts'
+import type { ManualClock } from './manual-clock.ts'
+import { advanceUntilSettled, flushTasks } from './virtual-time.ts'
+
+/** One line of fleetd's log. */
+export type LogLine = { readonly level: keyof Logger; readonly message: string; readonly fields: LogFields }
+
+export type TestMachine = {
+  readonly id: string
+  readonly systemd: FakeSystemd
+  /** This machine's connection to the store. Faults that are set on it affect no other machine. */
+  readonly kv: ModelKv
+  /** Everything that fleetd has logged on this machine, across restarts. */
+  readonly log: LogLine[]
+  /** The fleetd that was started last. */
+  readonly fleet: () => Fleet
+  /** Whether fleetd has been started and not stopped since. */
+  readonly isRunning: () => boolean
+  /** Starts fleetd. `config` overrides the machine's settings for this run. */
+  readonly start: (config?: FleetConfig) => Promise<void>
+  /** Stops fleetd in order, as `systemctl stop` does. */
+  readonly stop: () => Promise<void>
+  /** Stops fleetd as the first half of `systemctl restart`: the cluster waits for its return. */
+  readonly stopForRestart: () => Promise<void>
+  /** Ends fleetd as SIGKILL does: it writes nothing more to the store, and its units keep running. */
+  readonly kill: () => Promise<void>
+  /** Ends fleetd and all units. The next `start` is a new boot. */
+  readonly powerOff: () => Promise<void>
+  /** Deletes the agent's local record, which otherwise survives a restart of fleetd. */
+  readonly forget: () => void
+  /** Connects to another store from the next `start` on. */
+  readonly use: (store: Pick<ModelKv, 'connect'>) => void
+}
+
+export type TestMachineOptions = {
+  readonly clock: ManualClock
+  /** A connection of its own, from `ModelKv.connect`. */
+  readonly kv: ModelKv
+  /** Position in the cluster, from 0. The machine's ID, address and random seed follow from it. */
+  readonly index: number
+  readonly metadata?: Readonly<Record<string, string>> | undefined
+  readonly config?: FleetConfig | undefined
+  /** Default: a new one. Pass another machine's to run two daemons on one systemd. */
+  readonly systemd?: FakeSystemd | undefined
+  /** Further ports of fleetd, such as `audit` or `readLog`. */
+  readonly ports?: Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'meter' | 'readLog' | 'store'>> | undefined
+}
+
+/** The ID of the machine at `index`: 32 hex digits, of which the first eight already differ between machines. */
+export const testMachineId = (index: number): string =>
+  index < 9
+    ? `${index + 1}abcdef0`.padEnd(32, `${index}`)
+    : `f${(index + 1).toString(16).padStart(7, '0')}`.padEnd(32, '0')
+
+/** A machine whose fleetd has not been started yet. */
+export function createTestMachine(options: TestMachineOptions): TestMachine {
+  const { clock, index, metadata = {}, config, ports, systemd = createFakeSystemd({ clock }) } = options
+  const id = testMachineId(index)
+  const log: LogLine[] = []
+  let { kv } = options
+  let boot = 1
+  let isRestarting = false
+  let record: string | undefined
+  let fleet: Fleet | undefined
+  let daemon: TestDaemon | undefined
+
+  const stop = async (): Promise<void> => {
+    const stopping = daemon?.stop()
+    daemon = undefined
+    if (stopping !== undefined) await advanceUntilSettled(clock, stopping)
+  }
+  const kill = async (): Promise<void> => {
+    // The connection is cut first, so that the daemon's orderly shutdown does not reach the store.
+    kv.setUnavailable(true)
+    await stop()
+    kv.setUnavailable(false)
+  }
+  return {
+    id,
+    systemd,
+    log,
+    get kv() {
+      return kv
+    },
+    fleet() {
+      if (fleet === undefined) throw new Error(`fleetd of machine ${index} has never been started; call start() first`)
+      return fleet
+    },
+    isRunning: () => daemon !== undefined,
+    async start(overrides) {
+      if (daemon !== undefined) throw new Error(`fleetd of machine ${index} is running already`)
+      const startedInBoot = boot
+      const records: RecordStore = {
+        read: async () => record,
+        write: async (text) => {
+          if (boot === startedInBoot) record = text
+        },
+      }
+      daemon = await startTestDaemon({
+        ...ports,
+        kv: withoutFound(kv),
+        units: systemd.open(),
+        machine: { id, bootId: `boot-${boot}`, publicIp: addressOf(index), metadata },
+        config: { ...config, ...overrides },
+        records,
+        isRestarting: async () => isRestarting,
+        clock,
+        random: seededRandom(index + 1),
+        log: recordingLogger(log),
+      })
+      fleet = daemon.fleet
+      await flushTasks(20)
+    },
+    stop,
+    async stopForRestart() {
+      isRestarting = true
+      await stop()
+      isRestarting = false
+    },
+    kill,
+    async powerOff() {
+      await kill()
+      systemd.reboot()
+      boot += 1
+    },
+    forget() {
+      record = undefined
+    },
+    use(store) {
+      kv = store.connect()
+    },
+  }
+}
+
+const addressOf = (index: number): string => `10.0.${(index + 1) >> 8}.${(index + 1) & 255}`
+
+/** etcd's v2 API does not return the entry that made a conditional write fail, so fleetd must not rely on it. */
+function withoutFound(kv: Kv): Kv {
+  const strip = (outcome: Awaited<ReturnType<Kv['put']>>): typeof outcome =>
+    outcome.ok ? outcome : { ok: false, error: { ...outcome.error, found: undefined } }
+  return {
+    range: (prefix, signal) => kv.range(prefix, signal),
+    get: (key, signal) => kv.get(key, signal),
+    put: async (key, value, options) => strip(await kv.put(key, value, options)),
+    delete: async (key, options) => strip(await kv.delete(key, options)),
+    deletePrefix: (prefix, signal) => kv.deletePrefix(prefix, signal),
+    watch: (prefix, after, signal) => kv.watch(prefix, after, signal),
+  }
+}
+
+function recordingLogger(lines: LogLine[]): Logger {
+  const at =
+    (level: keyof Logger) =>
+    (message: string, fields: LogFields = {}) =>
+      void lines.push({ level, message, fields })
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}
