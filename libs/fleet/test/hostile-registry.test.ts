@@ -67,7 +67,7 @@ it('of 1,000 hostile values the log tells each kind once, and units run and move
 
   for (const machine of cluster.machines) {
     const kinds = machine.log.flatMap(({ fields }) =>
-      'key' in fields && 'problem' in fields ? [createKeyspace().parse(`${fields.key}`).kind] : [],
+      'key' in fields && 'problem' in fields ? [createKeyspace().parse(`${fields['key']}`).kind] : [],
     )
     expect(kinds.length).toBeGreaterThan(3)
     expect(new Set(kinds).size).toBe(kinds.length)

@@ -91,28 +91,28 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
   const audited: AuditEntry[] = []
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
   const ports: testing.TestMachineOptions['ports'] = {
-        readLog: async function* ({ unit, lines }) {
-          yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
-            timeMs: at,
-            message: `line ${at}`,
-            unit,
-            pid: index,
-          }))
-        },
-        certificates: async () => [{ machineId: id, notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false }],
-        store: {
-          list: async () => storeMembers,
-          add: async (peerUrl) => {
-            storeMembers.push(storeMember('d4', { name: '', peerUrls: [peerUrl], votes: false, behind: undefined }))
-          },
-          remove: async (member) => {
-            storeMembers.splice(
-              storeMembers.findIndex((one) => one.id === member),
-              1,
-            )
-          },
-        },
-        audit: (entry) => audited.push(entry),
+    readLog: async function* ({ unit, lines }) {
+      yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
+        timeMs: at,
+        message: `line ${at}`,
+        unit,
+        pid: index,
+      }))
+    },
+    certificates: async () => [{ machineId: id, notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false }],
+    store: {
+      list: async () => storeMembers,
+      add: async (peerUrl) => {
+        storeMembers.push(storeMember('d4', { name: '', peerUrls: [peerUrl], votes: false, behind: undefined }))
+      },
+      remove: async (member) => {
+        storeMembers.splice(
+          storeMembers.findIndex((one) => one.id === member),
+          1,
+        )
+      },
+    },
+    audit: (entry) => audited.push(entry),
   }
   return { ports, recorded: { audited, storeMembers } }
 }

@@ -50,7 +50,10 @@ export type TestCluster = AsyncDisposable & {
 const settleStepMs = 1000
 
 /** Starts a cluster. When this resolves, every machine is registered and the engine has a leader. */
-export async function createTestCluster({ machines: wanted = 3, config }: TestClusterOptions = {}): Promise<TestCluster> {
+export async function createTestCluster({
+  machines: wanted = 3,
+  config,
+}: TestClusterOptions = {}): Promise<TestCluster> {
   const clock = createManualClock()
   const store = createModelKv({ clock })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted

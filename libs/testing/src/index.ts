@@ -3,9 +3,10 @@
  * contract suites for implementers of a port are `@cluster/testing/contracts/kv` and `…/contracts/unit-manager`.
  * @packageDocumentation
  */
-export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
-export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
-export { createManualClock, type ManualClock } from './manual-clock.ts'
+
 export { createTestCluster, type MachineRef, type TestCluster, type TestClusterOptions } from './cluster.ts'
 export { startTestDaemon, type TestDaemon, type TestDaemonOptions } from './daemon.ts'
+export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
+export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
 export { createTestMachine, type LogLine, type TestMachine, type TestMachineOptions, testMachineId } from './machine.ts'
+export { createManualClock, type ManualClock } from './manual-clock.ts'
