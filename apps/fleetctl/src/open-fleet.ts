@@ -1,7 +1,7 @@
 /** From global flags to a client of the daemon. Source: docs/rules/fleet.md §10.1. */
 import type { FlagValues } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import type { Context } from './context.ts'
 import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'
@@ -105,7 +105,7 @@ async function readPath(path: string | undefined): Promise<string | undefined> {
 }
 
 /** What the flags name, as texts. @throws SettingsError for files that cannot be read */
-export async function readTls(settings: FlagValues): Promise<TlsOptions | undefined> {
+export async function readTls(settings: FlagValues): Promise<ClientTls | undefined> {
   const [caFile, crlFile] = [pathIn(settings, 'ca-file', 'etcd-cafile'), pathIn(settings, 'crl-file')]
   if (caFile === undefined && crlFile !== undefined)
     throw new SettingsError('fleetctl/invalid-settings', '--crl-file needs --ca-file')

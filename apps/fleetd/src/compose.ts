@@ -21,8 +21,8 @@ import {
   machineCrlFile,
   parseListenAddress,
   renderListenAddress,
+  type ServerTls,
   serve,
-  type TlsOptions,
   tlsWarnings,
 } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
@@ -117,11 +117,11 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const chosen = choosePeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Whoever gets in has the whole cluster: agents and people have certificates of the same authority.
-  const tls = isSecure === true ? { ...(await listenerTls(config)), onlyPeers: true } : undefined
+  const tls = isSecure === true ? { ...(await listenerTls(config)), allowedClients: 'peers' as const } : undefined
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
 
-const listenerTls = ({ apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig): Promise<TlsOptions> =>
+const listenerTls = ({ apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig): Promise<ServerTls> =>
   followTlsFiles({
     certFile: unlessEmpty(apiCertfile),
     keyFile: unlessEmpty(apiKeyfile),
@@ -216,8 +216,8 @@ export async function composeFleetd(
   }
   for (const { isSecure, ...listen } of listeners) {
     // The authority in trust_dir makes no certificates for people: they come with a token or a password.
-    const admitsGuests = given.apiCafile === ''
-    const tls = isSecure === true ? { ...(await listenerTls(config)), admitsGuests } : undefined
+    const clientAuth: ServerTls['clientAuth'] = given.apiCafile === '' ? 'optional' : 'required'
+    const tls = isSecure === true ? { ...(await listenerTls(config)), clientAuth } : undefined
     const listener = await serve(fleet.api, { listen, tls, access: accessOf(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
@@ -265,7 +265,7 @@ async function openJoinPort(
     revoked: await readFile(files.crlFile, 'utf8'),
   })
   const handler = createJoinPort({ authority, readTrusted, store: urls, lifetimeMs: config.certificateLife, audit })
-  const tls = { ...(await listenerTls(config)), admitsEverybody: true }
+  const tls = { ...(await listenerTls(config)), clientAuth: 'none' as const }
   const listener = await serve(handler, { listen, tls, access: accessOf(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
@@ -350,7 +350,8 @@ async function openKv(
     const { openEmbeddedStore } = await import('./embedded-store.ts')
     const listen = chooseStoreListener(config)
     // People stay out: roles for the API do not hold there.
-    const tls = listen?.isSecure === true ? { ...(await listenerTls(config)), onlyMachines: true } : undefined
+    const tls =
+      listen?.isSecure === true ? { ...(await listenerTls(config)), allowedClients: 'machines' as const } : undefined
     const access = accessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
     const hostName = config.hostName === '' ? hostname() : config.hostName

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { DaemonContext, Metrics } from '@cluster/daemon'
 import { type AuditEntry, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
-import { type BrowserAccess, createHttpClient, type ListenAddress, type TlsOptions } from '@cluster/http'
+import { type BrowserAccess, createHttpClient, type ListenAddress, type ServerTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
@@ -17,7 +17,7 @@ export type EmbeddedStoreSettings = {
   readonly listen: ListenAddress | undefined
   /** What its clients are told; as it listens when this is not given. */
   readonly clientUrls: readonly string[] | undefined
-  readonly tls: TlsOptions | undefined
+  readonly tls: ServerTls | undefined
   readonly access: BrowserAccess
   /** Of fleet's keys. */
   readonly prefix: string

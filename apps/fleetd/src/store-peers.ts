@@ -2,7 +2,7 @@
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
-import { createHttpClient, hostOf, type ListenAddress, type TlsOptions } from '@cluster/http'
+import { createHttpClient, hostOf, type ListenAddress, type PeerTls } from '@cluster/http'
 import {
   type EmbeddedMembers,
   findCluster,
@@ -20,7 +20,7 @@ export type StorePeers = {
   /** All of them, as URLs. */
   readonly urls: readonly string[]
   readonly listen: ListenAddress
-  readonly tls: TlsOptions | undefined
+  readonly tls: PeerTls | undefined
   /** It never founds a store, even if none of the others answers. */
   readonly onlyJoins: boolean
 }

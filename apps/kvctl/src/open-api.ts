@@ -1,7 +1,7 @@
 /** From the global flags to a client: endpoints, TLS, credentials, who the members are. */
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
-import { machineCrlFile, readTlsFiles, type TlsOptions } from '@cluster/http'
+import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
 import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
@@ -80,7 +80,7 @@ async function discover({ resolveService }: Context, domain: string): Promise<re
 }
 
 /** The files that the flags name. */
-export async function tlsOf({ globals, io }: Context): Promise<TlsOptions> {
+export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
   const setting = (flag: string, variable: string): string | undefined =>
     settingOf(globals, io.env, flag, variable) || undefined
   const caFile = setting('ca-file', 'ETCDCTL_CA_FILE')

@@ -5,8 +5,9 @@ import {
   followTlsFiles,
   hostOf,
   type ListenAddress,
+  type PeerTls,
   parseListenAddress,
-  type TlsOptions,
+  type ServerTls,
   tlsWarnings,
 } from '@cluster/http'
 import { findRole, openProxy, openServer, type Server, type ServerOptions, type StoreProxy } from '@cluster/kv-server'
@@ -106,11 +107,11 @@ const readTls = ({ certFile, keyFile, crlFile, trustedCaFile, isClientCertRequir
   followTlsFiles({ certFile, keyFile, crlFile, caFile: isClientCertRequired ? trustedCaFile : undefined })
 
 /** Members also connect to each other: they need the authority, whether it is asked for or not. */
-const readPeerTls = async (files: KvdConfig['tls']) => ({
+const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
   ...(await readTls({ ...files, isClientCertRequired: true })),
-  admitsEverybody: !files.isClientCertRequired,
-  trustsEverybody: files.isAuto,
-  onlyPeers: true,
+  clientAuth: files.isClientCertRequired ? 'required' : 'none',
+  insecureSkipVerify: files.isAuto,
+  allowedClients: 'peers',
 })
 
 /** By what clients ask over https: what the member list names, and where it listens but for "everywhere". */
@@ -119,7 +120,7 @@ const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): reado
   return [...new Set(urls.map(hostOf))].filter((name) => name !== '0.0.0.0' && name !== '::')
 }
 
-const listenOn = (urls: readonly string[], tls: TlsOptions | undefined) =>
+const listenOn = (urls: readonly string[], tls: ServerTls | undefined) =>
   urls.map((url) => ({ address: addressOf(url), tls: url.startsWith('https:') ? tls : undefined }))
 
 /** The address in a URL whose form the configuration has checked. */

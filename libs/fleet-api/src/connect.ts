@@ -1,5 +1,5 @@
 /** The client over HTTP: unix sockets and TCP, with a bound on every wait. */
-import { createHttpClient, errnoOf, type HttpClient, HttpError, readText, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient, errnoOf, type HttpClient, HttpError, readText } from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 import { FleetApiError } from './errors.ts'
@@ -13,7 +13,7 @@ export type ConnectFleetOptions = FleetClientOptions & {
   readonly shownAs?: string | undefined
   /** From sending a request to the head of its answer. Default 10 s. */
   readonly timeoutMs?: number | undefined
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   /** Shown to the daemon as a bearer token. Over plain HTTP it is not sent. */
   readonly token?: string | undefined
   /** Shown in the place of a token, and also only over HTTPS. */

@@ -1,6 +1,6 @@
 /** Calls to one server: with one message and one answer, or with many of both. */
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { receive } from './call.ts'
 import { afterReading, Connection } from './connection.ts'
@@ -14,7 +14,7 @@ export type GrpcClientOptions = {
   readonly url: string
   /** Connect to this unix socket; `url` then only names the server. */
   readonly socketPath?: string | undefined
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   /** Told when files of `tls` have changed. */
   readonly log?: Logger | undefined
   /** Default 5000. */

@@ -5,11 +5,11 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
 import {
+  type ClientTls,
   errnoOf,
   HttpError,
-  leaveIssuersUnread,
   openConnectionTls,
-  type TlsOptions,
+  skipIssuerDetails,
   toHttpError,
   wasNotSent,
 } from '@cluster/http'
@@ -19,7 +19,7 @@ import { GrpcError } from './errors.ts'
 export type ConnectionOptions = {
   readonly url: string
   readonly socketPath: string | undefined
-  readonly tls: TlsOptions
+  readonly tls: ClientTls
   readonly log: Logger | undefined
   readonly connectTimeoutMs: number
   readonly keepAliveMs: number
@@ -124,7 +124,7 @@ export class Connection {
         // In megabytes. Node refuses answers beyond it; what a message may have is checked elsewhere.
         maxSessionMemory: 1024,
       })
-      leaveIssuersUnread(session.socket)
+      skipIssuerDetails(session.socket)
       const timer = setTimeout(() => {
         const text = `${url} took more than ${connectTimeoutMs} ms to connect`
         const hint = 'check the address, firewalls, and that the machine runs'

@@ -8,7 +8,7 @@ import type { BrowserAccess } from './browser-guard.ts'
 import type { Capacity } from './capacity.ts'
 import type { HttpHeaders, HttpPeer } from './handler.ts'
 import { exchangeLimits } from './limits.ts'
-import type { TlsOptions } from './tls.ts'
+import type { ServerTls } from './tls.ts'
 
 export interface Exchange {
   /** As sent; not always upper case, not always a known one. */
@@ -91,7 +91,7 @@ export type ExchangeLimits = {
 export type ExchangeServeOptions = {
   readonly listen: ListenAddress
   /** Serves HTTPS. With `ca`, clients must show a certificate signed by it. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ServerTls | undefined
   /** What web pages may ask; by default nothing, and on this machine's own addresses only under names that are known. */
   readonly access?: BrowserAccess
   readonly limits?: ExchangeLimits

@@ -14,8 +14,8 @@ import type { Logger } from '@cluster/prelude'
 import { hostOf } from './address.ts'
 import { errnoOf, HttpError, toHttpError } from './errors.ts'
 import type { HttpHeaders } from './handler.ts'
-import type { SecureWays } from './secure-ways.ts'
-import type { TlsOptions } from './tls.ts'
+import type { HttpsAgents } from './https-agents.ts'
+import type { ClientTls } from './tls.ts'
 
 export type FetchRequest = {
   /** `http://…` or `https://…`; with `socketPath` the host is only a header. */
@@ -67,7 +67,7 @@ export type HttpClient = AsyncDisposable & {
 }
 
 export type HttpClientOptions = {
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   /** Told when files of `tls` have changed. */
   readonly log?: Logger | undefined
 }
@@ -79,9 +79,9 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
   const lookedUp = new Map<string, readonly string[]>()
   const http: Way = { request: httpRequest, agent: new HttpAgent(plain), lookedUp }
   // Read when it is first needed: TLS costs every program a few milliseconds.
-  let https: Promise<SecureWays> | undefined
+  let https: Promise<HttpsAgents> | undefined
   const secureWay = async (): Promise<Way> => {
-    https ??= import('./secure.ts').then(({ openSecureWays }) => openSecureWays(tls, log))
+    https ??= import('./secure.ts').then(({ openHttpsAgents }) => openHttpsAgents(tls, log))
     return { ...(await https).current(), lookedUp }
   }
   return {

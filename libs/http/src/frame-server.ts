@@ -15,8 +15,8 @@ import { createFrameSender, FrameReader, type FrameSender } from './frame-stream
 import { boundAddress, listenOn, urlOf } from './listen-on.ts'
 import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
-import { leaveIssuersUnread } from './server-certificates.ts'
-import type { TlsOptions } from './tls.ts'
+import { skipIssuerDetails } from './server-certificates.ts'
+import type { ClientTls, ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 
 /** By name; of a request, names are in lower case. */
@@ -34,7 +34,7 @@ export type FrameReception =
 
 export type FrameServerOptions = {
   readonly listen: ListenAddress
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ServerTls | undefined
   /** The name of what is spoken, as in the header `Upgrade`. */
   readonly protocol: string
   readonly frameBytesMax: number
@@ -52,7 +52,7 @@ const handshakeTimeoutMs = 10_000
 export async function serveFrames(options: FrameServerOptions): Promise<HttpListener> {
   const { listen, tls, protocol, frameBytesMax, receive, answer, log = silentLogger } = options
   const refusals = createRefusalLog(log, () => renderListenAddress(listen))
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createTlsClients(tls, refusals, log)
+  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
   // Otherwise a stream from a machine that lost its power would stay open for ever.
   const alive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
   const server =
@@ -103,7 +103,7 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
 export type FrameClientOptions = {
   /** `http://HOST:PORT` or `https://HOST:PORT`. */
   readonly url: string
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   readonly protocol: string
   readonly headers: FrameHeaders
   readonly timeoutMs: number
@@ -136,7 +136,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
     })
     const timer = setTimeout(() => request.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs)
     request.on('close', () => clearTimeout(timer))
-    request.on('socket', leaveIssuersUnread)
+    request.on('socket', skipIssuerDetails)
     request.on('error', fail)
     request.on('response', (response) => {
       response.setEncoding('utf8')
@@ -200,6 +200,6 @@ const greet = (url: string, options: ConnectionOptions, timeoutMs: number): Prom
       resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
       socket.destroy()
     })
-    request.on('socket', leaveIssuersUnread)
+    request.on('socket', skipIssuerDetails)
     request.on('error', () => resolve(undefined)).end()
   })

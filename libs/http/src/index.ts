@@ -49,7 +49,17 @@ export {
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'
-export { followTlsFiles, machineCrlFile, readTlsFiles, type TlsFiles, type TlsOptions, tlsWarnings } from './tls.ts'
+export {
+  type ClientTls,
+  followTlsFiles,
+  machineCrlFile,
+  type PeerTls,
+  readTlsFiles,
+  type ServerTls,
+  type TlsCredentials,
+  type TlsFiles,
+  tlsWarnings,
+} from './tls.ts'
 export { throughWebProxy } from './web-proxy.ts'
 
 // For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.
@@ -69,4 +79,4 @@ export type { FrameSender } from './frame-stream.ts'
 export { statusText } from './handler.ts'
 export { exchangeLimits, processLimits, serveLimits } from './limits.ts'
 export { createRefusalLog, type RefusalLog } from './refusal-log.ts'
-export { leaveIssuersUnread } from './server-certificates.ts'
+export { skipIssuerDetails } from './server-certificates.ts'

@@ -73,7 +73,7 @@ export async function serveExchanges(
     keepAlive: true,
     keepAliveInitialDelay: tcpKeepAliveMs,
   }
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createTlsClients(tls, refusals, log)
+  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
   const server: Server =
     clients === undefined
       ? createServer(socketOptions, onConnection)

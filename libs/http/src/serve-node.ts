@@ -24,7 +24,7 @@ import type { MemoryHolder } from './memory-budget.ts'
 import { tooMuchIncoming } from './parse-head.ts'
 import { peerOf } from './peer.ts'
 import { createRefusalLog, type RefusalLog } from './refusal-log.ts'
-import type { TlsOptions } from './tls.ts'
+import type { ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 import { refusalBody, refusalText } from './write-answer.ts'
 
@@ -49,7 +49,7 @@ export type ServeLimits = {
 export type ServeOptions = {
   readonly listen: ListenAddress
   /** Serves HTTPS. With `ca`, clients must show a certificate signed by it. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ServerTls | undefined
   /** What web pages may ask; by default nothing, and on this machine's own addresses only under names that are known. */
   readonly access?: BrowserAccess
   readonly limits?: ServeLimits
@@ -115,7 +115,7 @@ export async function serve(
     })
     void answer(handler, incoming, outgoing, context)
   }
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createTlsClients(tls, refusals, log)
+  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
   const server: Server =
     clients === undefined
       ? createHttpServer(options, onRequest)

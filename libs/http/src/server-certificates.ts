@@ -5,11 +5,11 @@ import type { Duplex } from 'node:stream'
 import { connect, type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
 import { hostOf } from './address.ts'
 import { HttpError, toHttpError } from './errors.ts'
-import type { TlsOptions } from './tls.ts'
+import type { ClientTls } from './tls.ts'
 
 export type ServerCertificatesOptions = {
   /** Shown to servers that want to know their clients. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   readonly timeoutMs?: number | undefined
 }
 
@@ -63,7 +63,7 @@ export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
  * came with it, also those that nobody has signed, and Node 20 crashes at some: a purpose with a very long number is enough.
  * From now on it describes only the server's own certificate, and issuers have nothing but `raw`.
  */
-export function leaveIssuersUnread(socket: Duplex): void {
+export function skipIssuerDetails(socket: Duplex): void {
   if (!(socket instanceof TLSSocket)) return
   const describeOwn = socket.getPeerCertificate.bind(socket, false)
   let shown: object | undefined

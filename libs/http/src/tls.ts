@@ -6,26 +6,38 @@ import { isIP } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { HttpError } from './errors.ts'
 
-/** PEM texts. `key` and `cert` belong together; `ca` replaces the system's authorities. Plain data: threads can share it. */
-export type TlsOptions = {
+/** Keys and certificates as PEM text. All TLS options are plain data, so that they can be passed to worker threads. */
+export type TlsCredentials = {
   readonly key?: string
+  /** The certificate of `key`, followed by its intermediates. */
   readonly cert?: string
+  /** The trusted CAs. They replace Node's root certificates. */
   readonly ca?: string
-  /** Revocation lists. If given, each authority on the way to a root in `ca` needs a current one. */
+  /** CRLs. If given, each CA in the peer's chain needs a current one. */
   readonly crl?: string
-  /** For listeners: clients need no certificate, and `ca` is for connections of our own. */
-  readonly admitsEverybody?: boolean
-  /** For listeners: clients may come without a certificate. One that is shown is checked. */
-  readonly admitsGuests?: boolean
-  /** For clients: the connection is encrypted, but whoever answers is believed. */
-  readonly trustsEverybody?: boolean
-  /** For a listener: take only certificates that are for servers as well (profiles `peer` and `member`). */
-  readonly onlyPeers?: boolean | undefined
-  /** For a listener: take only those, and certificates with the profile `agent`. People stay out. */
-  readonly onlyMachines?: boolean | undefined
-  /** Where the texts came from. If given, changes of these files are followed. */
+  /** The files that the texts came from. If given, they are reloaded when they change. */
   readonly files?: TlsFiles
 }
+
+/** TLS options of a listener. Client certificates are requested only if `ca` is given. */
+export type ServerTls = TlsCredentials & {
+  /** Whether clients must present a certificate. With `optional`, one that is presented must be valid. Default: `required`. */
+  readonly clientAuth?: 'none' | 'optional' | 'required' | undefined
+  /**
+   * Which valid certificates are authorized. `peers`: those that are also valid for a server (profiles `peer` and `member`).
+   * `machines`: those, and the profile `agent`. Default: `any`.
+   */
+  readonly allowedClients?: 'any' | 'machines' | 'peers' | undefined
+}
+
+/** TLS options of a client. */
+export type ClientTls = TlsCredentials & {
+  /** Encrypts the connection, but accepts any server certificate. */
+  readonly insecureSkipVerify?: boolean | undefined
+}
+
+/** TLS options of a cluster member, which both accepts connections from its peers and connects to them. */
+export type PeerTls = ServerTls & ClientTls
 
 export type TlsFiles = {
   readonly keyFile?: string | undefined
@@ -39,10 +51,10 @@ export type TlsFiles = {
  *
  * @throws HttpError `http/tls-file` naming the file and what is wrong with it
  */
-export const readTlsFiles = async (files: TlsFiles): Promise<TlsOptions> => loadTlsFiles(files)
+export const readTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => loadTlsFiles(files)
 
 /** The same for daemons: listeners and clients with these options use what the files hold later. Errors as `readTlsFiles`. */
-export const followTlsFiles = async (files: TlsFiles): Promise<TlsOptions> => ({ ...loadTlsFiles(files), files })
+export const followTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => ({ ...loadTlsFiles(files), files })
 
 /**
  * For clients that were given no revocation list: the one beside `ca.crt` in the folder of a cluster's machine, which fleetd
@@ -55,7 +67,7 @@ export function machineCrlFile(caFile: string | undefined): string | undefined {
 }
 
 /** All files at one moment, so that they belong together. Errors as `readTlsFiles`. */
-export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): TlsOptions {
+export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): TlsCredentials {
   if ((keyFile === undefined) !== (certFile === undefined)) {
     const given = keyFile ?? certFile
     throw new HttpError('http/tls-file', `${given} is not enough: TLS needs both a key and a certificate`, {

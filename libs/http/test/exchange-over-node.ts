@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream'
 import { assert, type Logger, silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from '../src/address.ts'
 import { createBrowserGuard } from '../src/browser-guard.ts'
+import { createClientAuth } from '../src/client-auth.ts'
 import { errnoOf } from '../src/errors.ts'
 import {
   type AnswerStream,
@@ -27,7 +28,6 @@ import { peerOf } from '../src/peer.ts'
 import { createRefusalLog } from '../src/refusal-log.ts'
 import { BodyBytes } from '../src/request-body.ts'
 import type { HttpListener } from '../src/serve-node.ts'
-import { createTlsClients } from '../src/tls-clients.ts'
 import { mayHaveBody, refusalBody, refusalText } from '../src/write-answer.ts'
 
 /** How long a connection that has had its last answer may still send. */
@@ -110,7 +110,7 @@ export async function serveExchangesOverNode(
     })
   }
   const refusalLog = createRefusalLog(log, () => '')
-  const clients = tls === undefined ? undefined : createTlsClients(tls, refusalLog, log)
+  const clients = tls === undefined ? undefined : createClientAuth(tls, refusalLog, log)
   const server: Server =
     clients === undefined
       ? createHttpServer(options)

@@ -48,7 +48,7 @@ async function until(isSo: () => boolean): Promise<void> {
 
 it.each([
   ['in clear', undefined],
-  ['over TLS', { ...selfSigned('server.test'), admitsEverybody: true }],
+  ['over TLS', { ...selfSigned('server.test'), clientAuth: 'none' as const }],
 ])('a client that resets its connection is not taken for one of a unix socket: %s', async (_, tls) => {
   const kinds: string[] = []
   const answer: Handler = ({ peer }) => {

@@ -75,12 +75,12 @@ const log: Logger = {
   error: () => undefined,
 }
 
-async function start(files: TlsFiles, only?: 'onlyPeers' | 'onlyMachines'): Promise<HttpListener> {
+async function start(files: TlsFiles, only?: 'peers' | 'machines'): Promise<HttpListener> {
   const listener = await serve(
     ({ peer }) => textResponse(200, (peer.kind === 'tcp' && peer.certificate?.commonName) || 'nobody'),
     {
       listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
-      tls: { ...(await followTlsFiles(files)), ...(only && { [only]: true }) },
+      tls: { ...(await followTlsFiles(files)), ...(only && { allowedClients: only }) },
       log,
     },
   )
@@ -138,15 +138,15 @@ it('a client that is revoked is out, also with a connection that it has; the oth
   expect(await bob.ask()).toBe('bob\n')
 })
 
-it.each<['onlyPeers' | 'onlyMachines', ProfileName, string]>([
-  ['onlyPeers', 'peer', 'ann'],
-  ['onlyPeers', 'member', 'ann'],
-  ['onlyPeers', 'agent', 'refused'],
-  ['onlyPeers', 'client', 'refused'],
-  ['onlyMachines', 'peer', 'ann'],
-  ['onlyMachines', 'agent', 'ann'],
-  ['onlyMachines', 'operator', 'refused'],
-])('a listener with %s decides on a certificate of the profile %s: %s', async (only, profile, answer) => {
+it.each<['peers' | 'machines', ProfileName, string]>([
+  ['peers', 'peer', 'ann'],
+  ['peers', 'member', 'ann'],
+  ['peers', 'agent', 'refused'],
+  ['peers', 'client', 'refused'],
+  ['machines', 'peer', 'ann'],
+  ['machines', 'agent', 'ann'],
+  ['machines', 'operator', 'refused'],
+])('a listener that allows only %s decides on a certificate of the profile %s: %s', async (only, profile, answer) => {
   const { url } = await start(await place('peer', 'member'), only)
   const client = createHttpClient({ tls: await followTlsFiles(await place(profile, 'ann')) })
   toStop.push(() => client[Symbol.asyncDispose]())

@@ -1,5 +1,5 @@
 /** From endpoints and credentials to a store. */
-import { createHttpClient, type HttpClient, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient, type HttpClient } from '@cluster/http'
 import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -18,7 +18,7 @@ export type EtcdConnectOptions = {
   readonly username?: string | undefined
   readonly password?: string | undefined
   /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   /** Every connection goes to this socket, the near end of a tunnel to the endpoint. */
   readonly socketPath?: string | undefined
   /**

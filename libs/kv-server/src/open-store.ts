@@ -1,5 +1,5 @@
 /** A durable store in this process, as a `Kv`; with the etcd v2 API for others, if you ask for it. */
-import type { HttpListener, ListenAddress, TlsOptions } from '@cluster/http'
+import type { HttpListener, ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { byteStringOf, isClusterError, textOf } from '@cluster/prelude'
 import { WalError } from '@cluster/wal'
@@ -14,7 +14,7 @@ export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
   /** Serves the v2 API there as well, for other processes; port 0 finds a free one. */
   readonly serve?: ListenAddress | undefined
   /** Serves it as HTTPS. With `ca`, clients must show a certificate signed by it. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ServerTls | undefined
 }
 
 /** Those that keep the store together, this one included. */

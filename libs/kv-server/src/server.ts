@@ -15,8 +15,8 @@ import {
   type ListenAddress,
   type RefusalLog,
   renderListenAddress,
+  type ServerTls,
   serveExchanges,
-  type TlsOptions,
 } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import {
@@ -65,7 +65,7 @@ export type ServerOptions = {
   /** The data directory; made when it does not exist. Its parent must. */
   readonly directory: string
   /** Where to listen; may be empty: then the store is only for this process. */
-  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: TlsOptions | undefined }[]
+  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: ServerTls | undefined }[]
   /** Default: name `default`, etcd's default peer URLs and token, client URLs as listened on. */
   readonly member?: Partial<MemberSettings> | undefined
   /** Where to listen for other members. Without it, the member is alone and stays so. */

@@ -1,6 +1,6 @@
 /** Checks who a member is and where the others are, and derives what its log and its peer port need. */
 import { createHash } from 'node:crypto'
-import { isLocalOnly, type ListenAddress, type TlsOptions } from '@cluster/http'
+import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
 import { encodeFounders } from './founding.ts'
 import type { PeerPort } from './threads/consensus-worker.ts'
@@ -18,7 +18,7 @@ export type ClusterSettings = {
   /** Where to listen; default: host and port of this member's URL. */
   readonly listen?: ListenAddress | undefined
   /** For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: PeerTls | undefined
   /** Allows listening beyond loopback without `tls.ca`. Whoever reaches the port can then change the state. */
   readonly trustsNetwork?: boolean | undefined
 }
@@ -60,11 +60,7 @@ export function placeOf({ id, members, joins, listen, tls, trustsNetwork = false
 type Addressed = { readonly id: string; readonly url: string }
 
 /** @throws ReplicaError `replica/invalid-member` */
-export function checkNewMember(
-  { id, url }: Addressed,
-  others: readonly Addressed[],
-  tls: TlsOptions | undefined,
-): void {
+export function checkNewMember({ id, url }: Addressed, others: readonly Addressed[], tls: PeerTls | undefined): void {
   if (!/^[\w.-]{1,64}$/.test(id))
     throw invalidMember(id, 'this is no id', 'use up to 64 letters, digits, dots, dashes and underscores')
   const scheme = tls === undefined ? 'http' : 'https'

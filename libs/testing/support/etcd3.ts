@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import { connectEtcd3 } from '@cluster/kv-client'
 import { isClusterError, seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -20,7 +20,7 @@ export type Etcd3Options = {
   readonly count?: 1 | 3
   readonly flags?: readonly string[]
   /** With it members speak TLS; the flags name their files. */
-  readonly tls?: TlsOptions
+  readonly tls?: ClientTls
   /** Whether members speak TLS with each other, too. */
   readonly isTlsBetweenMembers?: boolean
 }
@@ -78,7 +78,7 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
 }
 
 /** Any answer of a member that has a leader; with users it may be that it wants to know who asks. */
-async function untilItServes(url: string, tls: TlsOptions | undefined): Promise<void> {
+async function untilItServes(url: string, tls: ClientTls | undefined): Promise<void> {
   const options = { endpoints: [url], tls, requestTimeoutMs: 5000, clock: systemClock, random: seededRandom(1) }
   await using kv = connectEtcd3(options)
   for (;;) {

@@ -38,7 +38,7 @@ async function run(line: string, exit: number, given?: ProgramInput): Promise<st
 }
 
 async function ask(status: number, request: FetchRequest): Promise<string> {
-  await using client = createHttpClient({ tls: { trustsEverybody: true } })
+  await using client = createHttpClient({ tls: { insecureSkipVerify: true } })
   const answer = await client.fetch({ timeToHeadersMs: 120_000, ...request })
   const text = await readText(answer.body)
   expect([request.url, answer.status], text).toEqual([request.url, status])

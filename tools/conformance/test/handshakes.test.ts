@@ -6,10 +6,10 @@ import {
   createHttpClient,
   fetchServerCertificates,
   openFrames,
+  type PeerTls,
   serve,
   serveExchanges,
   serveFrames,
-  type TlsOptions,
   textResponse,
 } from '@cluster/http'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
@@ -36,18 +36,15 @@ afterEach(async () => {
 })
 
 describe.each([
-  [
-    'serve, as in fleetd',
-    (tls: TlsOptions, log: Logger) => serve(() => textResponse(200, 'in'), { ...local, tls, log }),
-  ],
+  ['serve, as in fleetd', (tls: PeerTls, log: Logger) => serve(() => textResponse(200, 'in'), { ...local, tls, log })],
   [
     'serveExchanges, as in kvd',
-    (tls: TlsOptions, log: Logger) =>
+    (tls: PeerTls, log: Logger) =>
       serveExchanges((exchange) => exchange.respond(200, '', 'in'), { ...local, tls, log }),
   ],
   [
     'serveFrames, as between members of kvd',
-    (tls: TlsOptions, log: Logger) =>
+    (tls: PeerTls, log: Logger) =>
       serveFrames({
         ...local,
         ...{ tls, log, protocol: 'test', frameBytesMax: 1024 },
@@ -100,7 +97,7 @@ describe.each([
   })
 
   it('takes clients without a certificate if its authority is only for connections of its own', async () => {
-    const listener = await start({ ...ours.server, ...trusted, admitsEverybody: true }, logTo([]))
+    const listener = await start({ ...ours.server, ...trusted, clientAuth: 'none' as const }, logTo([]))
     toStop.push(() => listener.close(0))
     expect(await knock(listener.url, {})).toBe('in')
   })
@@ -109,19 +106,19 @@ describe.each([
 describe.each([
   [
     'the client for HTTP',
-    async (url: string, tls: TlsOptions) => {
+    async (url: string, tls: PeerTls) => {
       await using client = createHttpClient({ tls })
       return (await client.fetch({ url })).status
     },
   ],
   [
     'the client for streams between members',
-    (url: string, tls: TlsOptions) =>
+    (url: string, tls: PeerTls) =>
       openFrames({ url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose: ignore }),
   ],
   [
     'the client for gRPC, as for the v3 API',
-    async (url: string, tls: TlsOptions) => {
+    async (url: string, tls: PeerTls) => {
       await using client = createGrpcClient({ url, tls })
       const method = { path: '/a/b', encode: () => Buffer.alloc(0), decode: () => undefined }
       return await client.call(method, undefined)
@@ -136,7 +133,7 @@ describe.each([
 
   it.each([
     ['behind a good certificate', withEndlessPurpose.issuer, trusted],
-    ['of a stranger whom it believes', withEndlessPurpose.stranger, { trustsEverybody: true }],
+    ['of a stranger whom it believes', withEndlessPurpose.stranger, { insecureSkipVerify: true }],
   ])('survives an endless purpose %s', async (_what, shown, tls) => {
     const { url, requests } = await startHostile(shown)
     // The server speaks no gRPC.
@@ -179,7 +176,7 @@ it('a client refuses a second handshake, in which the server could show another 
 })
 
 it('a stream between members that believe everybody survives an endless purpose', async () => {
-  const stream = { protocol: 'test', tls: { ...withEndlessPurpose.stranger, trustsEverybody: true } }
+  const stream = { protocol: 'test', tls: { ...withEndlessPurpose.stranger, insecureSkipVerify: true } }
   await using listener = await serveFrames({
     ...{ ...local, ...stream, frameBytesMax: 1024, answer: () => undefined },
     receive: () => ({ kind: 'accept', onFrame: ignore, onClose: ignore }),

@@ -1,6 +1,6 @@
 /** `fleetctl doctor`: what is wrong with this machine; `doctor tls HOST`: with a connection, from both sides. Ours. */
 import { exitCodes, type Invocation, outputForm, printJson } from '@cluster/cli'
-import { createHttpClient, fetchServerCertificates, HttpError, hostOf, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
 import {
   type Certificate,
   check,
@@ -99,7 +99,7 @@ function judge(
   about: Purpose,
   certificate: Certificate,
   intermediates: readonly Certificate[],
-  { ca, crl }: TlsOptions,
+  { ca, crl }: ClientTls,
   name?: string,
 ): readonly Finding[] {
   const authorities = ca === undefined ? [] : readCertificates(ca)
@@ -117,13 +117,13 @@ function judge(
   )
 }
 
-async function judgeOwn(tls: TlsOptions): Promise<readonly Finding[]> {
+async function judgeOwn(tls: ClientTls): Promise<readonly Finding[]> {
   const [own, ...intermediates] = tls.cert === undefined ? [] : readCertificates(tls.cert)
   return own === undefined ? [] : judge('client', own, intermediates, tls)
 }
 
 /** Whether a request gets an answer, whatever it is. */
-async function dial(url: URL, tls: TlsOptions): Promise<readonly Finding[]> {
+async function dial(url: URL, tls: ClientTls): Promise<readonly Finding[]> {
   await using client = createHttpClient({ tls })
   try {
     ;(await client.fetch({ url: url.href })).discard()

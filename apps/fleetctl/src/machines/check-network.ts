@@ -1,5 +1,5 @@
 /** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import { machineFilesIn } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import { settingsIn } from '../files/fleet-conf.ts'
@@ -69,7 +69,7 @@ async function checkStore(computer: Computer, setting: Setting): Promise<readonl
 }
 
 /** A machine that has joined uses the files of its cluster, as its fleetd does. */
-async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api'): Promise<TlsOptions> {
+async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api'): Promise<ClientTls> {
   const joined = setting('trust_dir') === '' ? undefined : machineFilesIn(setting('trust_dir'))
   const tls: { ca?: string; cert?: string; key?: string } = {}
   for (const name of ['ca', 'cert', 'key'] as const) {
@@ -82,7 +82,7 @@ async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api
 /** An answer has its time in whole seconds, and may be three seconds on its way. */
 const skewMsMax = 5000
 
-async function dial({ ask }: Computer, url: string, path: string, tls: TlsOptions): Promise<readonly CheckedPart[]> {
+async function dial({ ask }: Computer, url: string, path: string, tls: ClientTls): Promise<readonly CheckedPart[]> {
   const answer = await ask(`${url}${path}`, tls)
   if (answer instanceof Error) return [explainSilence(url, answer)]
   const { status, aheadMs } = answer

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { lookup } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { createHttpClient, headerOf, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient, headerOf } from '@cluster/http'
 
 /** Keys are API. */
 export type CheckedPart = {
@@ -35,7 +35,7 @@ export type Computer = {
   /** Bytes that are left where a path is. */
   readonly freeBytes: (path: string) => Promise<number | undefined>
   /** Status of a GET, and how far the other side's clock is ahead; or why there is none. */
-  readonly ask: (url: string, tls: TlsOptions) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
+  readonly ask: (url: string, tls: ClientTls) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
   /** Of the members of the store, as the fleetd here knows them. */
   readonly peerUrls: () => Promise<readonly string[] | undefined>
   /** How many machines the fleetd here lists; why it does not answer. */

@@ -3,7 +3,7 @@
  * that the token names.
  */
 
-import { createHttpClient, fetchServerCertificates, type HttpClient, readText, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient, fetchServerCertificates, type HttpClient, readText } from '@cluster/http'
 import { createV2Api, type V2Api } from '@cluster/kv-client'
 import { type JoinToken, readCertificate } from '@cluster/pki'
 import { systemRandom } from '@cluster/prelude/system'
@@ -46,7 +46,7 @@ export async function askToJoin(
 export type StoreMembers = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
 
 /** Those that keep the store; with `peerUrl`, this machine is one of them from now on. @throws V2ApiError */
-export async function storeMembers(store: string, tls: TlsOptions, peerUrl?: string): Promise<StoreMembers> {
+export async function storeMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMembers> {
   await using api = apiOf(store, tls)
   const all = await api.members.list()
   const peerUrls = all.flatMap((member) => member.peerUrls)
@@ -57,13 +57,13 @@ export async function storeMembers(store: string, tls: TlsOptions, peerUrl?: str
 }
 
 /** Takes a machine out of those that keep the store. It may be none of them. @throws V2ApiError */
-export async function removeFromStore(store: string, tls: TlsOptions, machine: string): Promise<void> {
+export async function removeFromStore(store: string, tls: ClientTls, machine: string): Promise<void> {
   await using api = apiOf(store, tls)
   const member = (await api.members.list()).find(({ name }) => name === machine)
   if (member !== undefined) await api.members.remove(member.id)
 }
 
-const apiOf = (store: string, tls: TlsOptions): V2Api =>
+const apiOf = (store: string, tls: ClientTls): V2Api =>
   createV2Api({ endpoints: [store], tls, requestTimeoutMs: patienceMs, random: systemRandom })
 
 /** What the cluster says to a request to join. */

@@ -4,7 +4,7 @@
  */
 import { createStoreApi } from '@cluster/fleet'
 import { createFleetClient, FleetApiError, type FleetClient, handlerTransport } from '@cluster/fleet-api'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { type Clock, isClusterError } from '@cluster/prelude'
@@ -15,7 +15,7 @@ export type StorePlace = {
   readonly endpoints: readonly string[]
   /** Of a tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
 }
 
 /** Nothing is sent yet. @throws KvClientError `kv-client/invalid-endpoint` */

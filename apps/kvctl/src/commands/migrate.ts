@@ -1,6 +1,6 @@
 /** Moves the state of a cluster to another store, whatever API the two speak. */
 import { type Copied, copyState, createKeyspace, finishMigration, type Migration, switchStore } from '@cluster/fleet'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, connectEtcd3, type EtcdStore } from '@cluster/kv-client'
 import { type Context, exitCode, type Run } from '../command.ts'
 import { parseLenientEndpoint, settingOf } from '../endpoints.ts'
@@ -87,7 +87,7 @@ function contextOfTarget(context: Context, flags: FlagValues): Context {
   }
 }
 
-type Access = Credentials & { readonly tls: TlsOptions }
+type Access = Credentials & { readonly tls: ClientTls }
 
 function connect({ globals, random, clock }: Context, words: string, access: Access): EtcdStore {
   const [, api, list = ''] = /^(?:(v[23])\+)?(.*)$/s.exec(words) ?? []

@@ -1,7 +1,7 @@
 /**
  * The whole v2 API of an etcd as typed calls: what a program like etcdctl needs, and more than the `Kv` port offers.
  */
-import { createHttpClient, type TlsOptions } from '@cluster/http'
+import { type ClientTls, createHttpClient } from '@cluster/http'
 import type { Random } from '@cluster/prelude'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
@@ -16,7 +16,7 @@ export type V2ApiOptions = {
   readonly username?: string | undefined
   readonly password?: string | undefined
   /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: ClientTls | undefined
   /** How long one endpoint may take to begin its answer, and to stay silent inside it. Default 1000. */
   readonly requestTimeoutMs?: number
   /** Mixes the endpoints that `sync` finds, so that many clients spread out. */

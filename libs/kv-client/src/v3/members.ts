@@ -3,7 +3,7 @@
  * that fails. While the members choose a leader it waits, so that a change of leaders is a delay and no outage.
  */
 import { createGrpcClient, type GrpcClient, GrpcError, type GrpcStream, type Method } from '@cluster/grpc'
-import type { TlsOptions } from '@cluster/http'
+import type { ClientTls } from '@cluster/http'
 import { KvError } from '@cluster/kv'
 import { type Clock, isClusterError, type Logger, type Random } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from '../endpoints.ts'
@@ -15,7 +15,7 @@ import { authenticate, range } from './messages.ts'
 export type MembersOptions = {
   readonly endpoints: Endpoints
   readonly socketPath?: string | undefined
-  readonly tls: TlsOptions | undefined
+  readonly tls: ClientTls | undefined
   readonly username: string | undefined
   readonly password: string
   readonly requestTimeoutMs: number

@@ -3,7 +3,7 @@
  * its settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
  */
 import { join } from 'node:path'
-import { createHttpClient, type TlsOptions, throughWebProxy } from '@cluster/http'
+import { type ClientTls, createHttpClient, throughWebProxy } from '@cluster/http'
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { MemberSettings } from '../bootstrap.ts'
@@ -34,7 +34,7 @@ export type RoleOptions = {
   readonly source: ClusterSource
   /** `join`: the cluster runs, and this member was added to it. */
   readonly intent: 'found' | 'join' | 'proxy'
-  readonly peerTls?: TlsOptions | undefined
+  readonly peerTls?: ClientTls | undefined
   readonly log?: Logger | undefined
   /** Gives up waiting for the other members. */
   readonly signal: AbortSignal

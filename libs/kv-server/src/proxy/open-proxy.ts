@@ -5,12 +5,12 @@
 import { setMaxListeners } from 'node:events'
 import { cleanGoPath } from '@cluster/go-text'
 import {
+  type ClientTls,
   createHttpClient,
   type ExchangeHandler,
   type HttpClient,
   type HttpListener,
   serveExchanges,
-  type TlsOptions,
 } from '@cluster/http'
 import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
@@ -47,7 +47,7 @@ export type ProxyOptions = ProxySettings &
     /** Of members; one that answers is enough. */
     readonly peerUrls: readonly string[]
     /** For connections to members, at their peer URLs and their client URLs. */
-    readonly peerTls?: TlsOptions | undefined
+    readonly peerTls?: ClientTls | undefined
   }
 
 /** A proxy at work. Disposing of it is `close` without grace. */

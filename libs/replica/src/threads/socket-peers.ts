@@ -10,8 +10,8 @@ import {
   type HttpListener,
   type ListenAddress,
   openFrames,
+  type PeerTls,
   serveFrames,
-  type TlsOptions,
 } from '@cluster/http'
 import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
 import type { Findings } from '../problems.ts'
@@ -19,7 +19,7 @@ import { decodePeerMessage, encodePeerMessage, spokenVersions, versionOf } from 
 import type { Exclusion, MemberStatus, MembersNews, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
-  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: TlsOptions | undefined }[]
+  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: PeerTls | undefined }[]
   /** For a member that joins: where the others are, until its own store says so. */
   readonly members?: MembersNews['members'] | undefined
   /** Told of each change that an operator should know, once. */

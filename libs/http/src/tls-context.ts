@@ -22,7 +22,7 @@ import {
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
 import { HttpError } from './errors.ts'
 import { chainOf } from './server-certificates.ts'
-import { loadTlsFiles, type TlsFiles, type TlsOptions } from './tls.ts'
+import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles } from './tls.ts'
 
 /** Why the other side is refused. */
 export type PeerRefusal = {
@@ -38,7 +38,7 @@ export type PeerVerdict =
   | { readonly kind: 'accepted'; readonly certificate: Certificate }
   | { readonly kind: 'refused'; readonly refusal: PeerRefusal }
 
-export type PeerQuestion = {
+export type VerifyPeerOptions = {
   readonly purpose: Purpose
   /** What was dialled. */
   readonly name?: string | undefined
@@ -47,11 +47,11 @@ export type PeerQuestion = {
 }
 
 /** How often files are looked at. Less than a second, so that whoever asks each second never gets the old answer. */
-const lookEveryMs = 900
+const reloadIntervalMs = 900
 
-export class TlsInUse {
+export class TlsContext {
   readonly #log: Logger
-  #options: TlsOptions
+  #options: TlsCredentials
   #authorities: readonly Certificate[] = []
   #revocationLists: readonly RevocationList[] | undefined
   #context: SecureContextOptions = {}
@@ -60,7 +60,7 @@ export class TlsInUse {
   #failure: string | undefined
 
   /** @throws HttpError `http/tls-file` when something in the options cannot be used */
-  constructor(options: TlsOptions, log: Logger = silentLogger) {
+  constructor(options: TlsCredentials, log: Logger = silentLogger) {
     this.#options = options
     this.#log = log
     this.#take(options)
@@ -70,7 +70,7 @@ export class TlsInUse {
   context(): SecureContextOptions {
     const { files } = this.#options
     const nowMs = performance.now()
-    if (files !== undefined && nowMs - this.#lookedMs >= lookEveryMs) {
+    if (files !== undefined && nowMs - this.#lookedMs >= reloadIntervalMs) {
       this.#lookedMs = nowMs
       this.#follow(files)
     }
@@ -82,16 +82,12 @@ export class TlsInUse {
     return this.#options.ca !== undefined
   }
 
-  get trustsEverybody(): boolean {
-    return this.#options.trustsEverybody === true
-  }
-
   /**
    * Decides on what the other side has shown.
    *
    * @param chain DER: its own certificate, then issuers as far as it sent them
    */
-  judge(chain: readonly Uint8Array[], { purpose, name, opensslError }: PeerQuestion): PeerVerdict {
+  verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerVerdict {
     let shown: readonly Certificate[]
     try {
       shown = chain.map((one) => readCertificate(one))
@@ -140,7 +136,7 @@ export class TlsInUse {
   }
 
   /** All of it, or nothing. */
-  #take(options: TlsOptions): void {
+  #take(options: TlsCredentials): void {
     const { key, cert, ca, crl, files } = options
     const authorities = ca === undefined ? [] : readFrom(files?.caFile ?? 'ca', () => readCertificates(ca))
     const lists = crl === undefined ? undefined : readFrom(files?.crlFile ?? 'crl', () => readRevocationLists(crl))
@@ -202,7 +198,7 @@ const stampOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): string =>
     })
     .join()
 
-const isSame = (one: TlsOptions, other: TlsOptions): boolean =>
+const isSame = (one: TlsCredentials, other: TlsCredentials): boolean =>
   one.key === other.key && one.cert === other.cert && one.ca === other.ca && one.crl === other.crl
 
 function readFrom<Value>(place: string, read: () => Value): Value {
@@ -221,14 +217,14 @@ export const describeCertificate = ({ subject, issuer, serial }: Certificate) =>
 })
 
 /** What a client tells Node for its next connection. Who has no authorities of their own believes those of Node. */
-export function connectionOptions(tls: TlsInUse): ConnectionOptions {
+export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false }: ClientTls): ConnectionOptions {
   const context = tls.context()
-  if (tls.trustsEverybody) return { ...context, rejectUnauthorized: false }
+  if (insecureSkipVerify) return { ...context, rejectUnauthorized: false }
   if (!tls.hasAuthorities) return context
   return {
     ...context,
     checkServerIdentity: (name, shown) => {
-      const verdict = tls.judge(chainOf(shown), { purpose: 'server', name })
+      const verdict = tls.verifyPeer(chainOf(shown), { purpose: 'server', name })
       if (verdict.kind === 'accepted') return undefined
       const { message, hint } = verdict.refusal
       // As Node's own: `toHttpError` makes one error of both.

@@ -2,35 +2,36 @@
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { chainOf, leaveIssuersUnread } from './server-certificates.ts'
-import type { TlsOptions } from './tls.ts'
-import { connectionOptions, TlsInUse } from './tls-in-use.ts'
+import { chainOf, skipIssuerDetails } from './server-certificates.ts'
+import type { ClientTls } from './tls.ts'
+import { connectionOptions, TlsContext } from './tls-context.ts'
 
-export type SecureWays = {
+export type HttpsAgents = {
   readonly current: () => { readonly request: typeof request; readonly agent: Agent }
   readonly close: () => void
 }
 
-class CarefulAgent extends Agent {
+class HardenedAgent extends Agent {
   override createConnection(...given: Parameters<Agent['createConnection']>): ReturnType<Agent['createConnection']> {
     const socket = super.createConnection(...given)
-    if (socket) leaveIssuersUnread(socket)
+    if (socket) skipIssuerDetails(socket)
     return socket
   }
 }
 
 /** @throws HttpError `http/tls-file` when something in the options cannot be used */
-export function openSecureWays(options: TlsOptions, log: Logger | undefined): SecureWays {
-  const tls = new TlsInUse(options, log)
+export function openHttpsAgents(options: ClientTls, log: Logger | undefined): HttpsAgents {
+  const tls = new TlsContext(options, log)
   // A session that is taken up again is not checked again.
-  const openAgent = (): Agent => new CarefulAgent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls) })
+  const openAgent = (): Agent =>
+    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls, options) })
   let used = tls.context()
   let agent = openAgent()
   /** What is under way there goes on to its end, unless the server is revoked. */
   let retired: readonly Agent[] = []
   const isRevoked = (socket: TLSSocket): boolean => {
     if (!socket.authorized || socket.destroyed) return false
-    const verdict = tls.judge(chainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
+    const verdict = tls.verifyPeer(chainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
     return verdict.kind === 'refused' && verdict.refusal.kind === 'revoked'
   }
   return {
