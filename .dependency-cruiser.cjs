@@ -94,7 +94,7 @@ module.exports = {
         path: sources('service'),
         pathNot: [
           tests,
-          '^libs/replica/src/(threads/|open-replica\\.ts$|worker\\.ts$)',
+          '^libs/replica/src/(threads/|transport/socket-peers\\.ts$|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
           // The data directory, for findRole and openProxy.
           '^libs/kv-server/src/discovery/notes\\.ts$',

@@ -23,7 +23,7 @@ export type ClusterSettings = {
   readonly trustsNetwork?: boolean | undefined
 }
 
-export type Place = {
+export type ResolvedSettings = {
   readonly url: string
   /** For a log that is new, as is `founding`. */
   readonly clusterId: string
@@ -32,7 +32,14 @@ export type Place = {
 }
 
 /** @throws ReplicaError `replica/invalid-member` */
-export function placeOf({ id, members, joins, listen, tls, trustsNetwork = false }: ClusterSettings): Place {
+export function resolveSettings({
+  id,
+  members,
+  joins,
+  listen,
+  tls,
+  trustsNetwork = false,
+}: ClusterSettings): ResolvedSettings {
   const all = Object.entries(members)
     .map(([id, url]) => ({ id, url }))
     .sort((left, right) => (left.id < right.id ? -1 : 1))

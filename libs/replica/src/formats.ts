@@ -11,4 +11,4 @@ export {
   timeOfEntry,
 } from './entry.ts'
 export { decodeFounders } from './founding.ts'
-export { decodeMembersChange } from './member-changes.ts'
+export { decodeMembershipChange } from './member-changes.ts'

@@ -3,12 +3,13 @@
  * and `restore`. `openReplica` brings Raft, the log on the disk, snapshots, membership and the connections between members.
  * @packageDocumentation
  */
+
+export type { SnapshotLimits } from './apply/snapshotter.ts'
 export type { ClusterSettings } from './cluster-settings.ts'
+export type { ElectionTiming } from './consensus/consensus-part.ts'
+export type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export { NotCommitted, ReplicaError, type ReplicaErrorCode } from './errors.ts'
 export { type OpenReplicaOptions, openReplica, type Replica } from './open-replica.ts'
 export type { ProposalFailure, ReplicaStatus } from './replica.ts'
-export type { SnapshotLimits } from './snapshotter.ts'
 export type { AppliedAt, Deadlines, StateContent, StateMachine } from './state-machine.ts'
-export type { ElectionTiming } from './threads/consensus-part.ts'
-export type { FollowerFigures } from './threads/heartbeat-figures.ts'
-export type { Codec, Member } from './with-roster.ts'
+export type { Codec, Member } from './with-membership.ts'

@@ -4,9 +4,9 @@
  */
 import { type ConfigurationChange, decodeChange, type MemberId } from '@cluster/raft'
 import type { Founder } from './founding.ts'
-import type { MembersNews } from './threads/peers.ts'
+import type { MembershipView } from './transport/peers.ts'
 
-export type MembersChange =
+export type MembershipChange =
   | {
       readonly kind: 'add'
       readonly id: MemberId
@@ -22,10 +22,10 @@ export type MembersChange =
   | { readonly kind: 'keep' | 'forget'; readonly id: MemberId }
 
 /** A change that somebody waits for, by its ticket. */
-type Ticketed = { readonly ticket: string; readonly change: MembersChange }
+type Ticketed = { readonly ticket: string; readonly change: MembershipChange }
 
 const usualEffects = { add: 'add-learner', keep: 'add-voter', remove: 'remove', forget: 'remove' } as const
-const effectOf = (change: MembersChange) =>
+const effectOf = (change: MembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** What goes through the log. */
@@ -39,15 +39,15 @@ export const ticketedChangeOf = ({ context }: ConfigurationChange): Ticketed | u
   context === undefined ? undefined : JSON.parse(context)
 
 /** The same from the data of an entry. */
-export const decodeMembersChange = (data: Uint8Array): MembersChange | undefined =>
+export const decodeMembershipChange = (data: Uint8Array): MembershipChange | undefined =>
   ticketedChangeOf(decodeChange(data))?.change
 
 /** The list of members and their addresses. It is part of the replicated state: the machine's snapshots must contain it. */
-export interface Roster {
+export interface MembershipStore {
   /** Applies entry 1. It names nobody if one member founds the cluster alone. */
   found(founders: readonly Founder[]): void
   /** Applies the entry at `index`. */
-  change(change: MembersChange, index: number): void
+  change(change: MembershipChange, index: number): void
   /** The list as of the last applied entry. */
-  read(clusterId: string): Pick<MembersNews, 'members' | 'removed' | 'rendered' | 'headers'>
+  read(clusterId: string): Pick<MembershipView, 'members' | 'removed' | 'rendered' | 'headers'>
 }

@@ -3,13 +3,19 @@ import { existsSync } from 'node:fs'
 import { assert, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
-import { type ClusterSettings, checkNewMember, invalidMember, type Place, placeOf } from './cluster-settings.ts'
+import { type RunningReplica, startReplica } from './apply/replica-loop.ts'
+import { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
+import {
+  type ClusterSettings,
+  checkNewMember,
+  invalidMember,
+  type ResolvedSettings,
+  resolveSettings,
+} from './cluster-settings.ts'
+import type { ElectionTiming } from './consensus/consensus-part.ts'
 import { NotCommitted } from './errors.ts'
 import { type ReplicaStatus, recordForcedCluster } from './replica.ts'
-import { type RunningReplica, startReplica } from './replica-loop.ts'
-import { fullSnapshotLimits, type SnapshotLimits } from './snapshotter.ts'
 import type { StateMachine } from './state-machine.ts'
-import type { ElectionTiming } from './threads/consensus-part.ts'
 import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
 import { processTimers } from './timers.ts'
 import {
@@ -20,9 +26,9 @@ import {
   json,
   type Member,
   type Result,
-  type WithRoster,
-  withRoster,
-} from './with-roster.ts'
+  type WithMembership,
+  withMembership,
+} from './with-membership.ts'
 
 export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   /** For log and snapshots; made when it does not exist. Its parent must. One process at a time. */
@@ -76,8 +82,8 @@ export async function openReplica<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
 ): Promise<Replica<Command, Outcome>> {
   const codec: Codec<Command> = options.codec ?? json
-  const place = placeOf(options)
-  const state = withRoster(options.machine, codec)
+  const place = resolveSettings(options)
+  const state = withMembership(options.machine, codec)
   const running = await start(options, place, state)
   const catchUp = async (): Promise<void> => {
     await commit(running, { kind: envelopeKind.barrier, content: new Uint8Array(0) })
@@ -133,8 +139,8 @@ export async function openReplica<Command, Outcome>(
 
 async function start<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
-  { clusterId, founding, peerPort }: Place,
-  { machine, roster }: WithRoster<Outcome>,
+  { clusterId, founding, peerPort }: ResolvedSettings,
+  { machine, roster }: WithMembership<Outcome>,
 ): Promise<RunningReplica<Envelope, Result<Outcome>>> {
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
   const pipeline = await openPipeline({

@@ -3,9 +3,14 @@
  * commands without a copy, and for simulations that bring their own disk, network and time.
  * @packageDocumentation
  */
+
+export { type ReplicaOptions, type RunningReplica, startReplica } from './apply/replica-loop.ts'
+export { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
+export type { ElectionTiming, Part } from './consensus/consensus-part.ts'
+export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export { foreignData } from './errors.ts'
 export { encodeFounders, type Founder } from './founding.ts'
-export type { MembersChange, Roster } from './member-changes.ts'
+export type { MembershipChange, MembershipStore } from './member-changes.ts'
 export {
   type ProposalFailure,
   type ReplicaPort,
@@ -13,17 +18,13 @@ export {
   recordForcedCluster,
   type Settled,
 } from './replica.ts'
-export { type ReplicaOptions, type RunningReplica, startReplica } from './replica-loop.ts'
-export { fullSnapshotLimits, type SnapshotLimits } from './snapshotter.ts'
 export type { InPlaceCodec, StateMachine } from './state-machine.ts'
-export type { ElectionTiming, Part } from './threads/consensus-part.ts'
 export type { PeerPort } from './threads/consensus-worker.ts'
-export { type FollowerFigures, noFollowerFigures } from './threads/heartbeat-figures.ts'
 export { createLocalPipeline, type Schedule } from './threads/local-pipeline.ts'
 export { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
-export { decodePeerMessage, encodePeerMessage } from './threads/peer-wire.ts'
-export type { MemberStatus, MembersNews, PeerMessage, Peers } from './threads/peers.ts'
 export type { Pipeline } from './threads/pipeline.ts'
 export { runReplicaWorker } from './threads/run-worker.ts'
-export { openSocketPeers, type SocketPeers } from './threads/socket-peers.ts'
 export { processTimers, type Timers } from './timers.ts'
+export { decodePeerMessage, encodePeerMessage } from './transport/peer-wire.ts'
+export type { MemberStatus, MembershipView, PeerMessage, Peers } from './transport/peers.ts'
+export { openSocketPeers, type SocketPeers } from './transport/socket-peers.ts'

@@ -1,6 +1,7 @@
 /** A member as its program sees it: a way to apply commands, and the position of the log. */
-import type { MembersChange } from './member-changes.ts'
-import type { FollowerFigures } from './threads/heartbeat-figures.ts'
+
+import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
+import type { MembershipChange } from './member-changes.ts'
 
 /** What became of a proposal. A failed one may still be applied later. */
 export type Settled<Outcome> =
@@ -38,7 +39,7 @@ export type ReplicaStatus = {
   /** The last entry after which a majority had the same hash of the state as this member; 0: none since its start. */
   readonly comparedIndex: number
   /** At the leader: how each member that it has sent heartbeats to answers them. Up to a second old. */
-  readonly followers: Readonly<Record<string, FollowerFigures>>
+  readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
 export interface ReplicaPort<Command, Outcome> {
@@ -62,7 +63,7 @@ export interface ReplicaPort<Command, Outcome> {
    *
    * @throws ReplicaError `replica/not-committed`
    */
-  changeMembers(change: MembersChange): Promise<void>
+  changeMembers(change: MembershipChange): Promise<void>
 }
 
 /** Writes into the log whom a forced new cluster has left behind. Otherwise the next start would look for them. */

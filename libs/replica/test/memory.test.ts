@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
+import { PendingProposals } from '../src/consensus/pending-proposals.ts'
 import { Outbox } from '../src/threads/outbox.ts'
-import { OwnProposals } from '../src/threads/own-proposals.ts'
 import { createRingMemory, RingWriter } from '../src/threads/ring.ts'
 
 setFlagsFromString('--expose-gc')
@@ -25,7 +25,7 @@ async function heldOf(add: (data: Uint8Array) => void, work: () => void): Promis
 }
 
 it('a proposal that is committed is freed while others wait', async () => {
-  const own = new OwnProposals()
+  const own = new PendingProposals()
   const held = await heldOf(
     (data) => own.add(data),
     () => own.settle(new Uint8Array(8)),

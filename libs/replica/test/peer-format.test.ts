@@ -1,6 +1,6 @@
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { expect, it } from 'vitest'
-import { decodePeerMessage, encodePeerMessage } from '../src/threads/peer-wire.ts'
+import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'
 
 it('the example in docs/formats/peer.md is what members read and write', () => {
   const lines = blocksOf('formats/peer.md').get('example:append-entries')?.split('\n') ?? []

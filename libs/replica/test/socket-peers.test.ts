@@ -1,9 +1,9 @@
 import { type FrameReception, openFrames, serveFrames } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft'
 import { afterEach, expect, it } from 'vitest'
-import { decodePeerMessage, encodePeerMessage } from '../src/threads/peer-wire.ts'
-import type { MembersNews, PeerMessage } from '../src/threads/peers.ts'
-import { openSocketPeers, type SocketPeers } from '../src/threads/socket-peers.ts'
+import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'
+import type { MembershipView, PeerMessage } from '../src/transport/peers.ts'
+import { openSocketPeers, type SocketPeers } from '../src/transport/socket-peers.ts'
 
 const listen = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
 const closers: (() => Promise<void>)[] = []
@@ -18,7 +18,7 @@ async function open(patienceMs?: number): Promise<SocketPeers> {
 }
 
 /** What a member knows: itself, and others by their URLs. */
-const newsOf = (self: string, urls: Readonly<Record<string, string>>): MembersNews => ({
+const newsOf = (self: string, urls: Readonly<Record<string, string>>): MembershipView => ({
   self,
   clusterId: 'c1',
   configuration: emptyConfiguration,

@@ -20,7 +20,7 @@ const log = 'libs/raft/src/raft-log.ts'
 const members = 'libs/raft/src/members.ts'
 const server = 'libs/sim/src/server.ts'
 const disk = 'libs/sim/src/disk.ts'
-const replica = 'libs/replica/src/replica-loop.ts'
+const replica = 'libs/replica/src/apply/replica-loop.ts'
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -217,7 +217,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'hard-state-unwritten',
     about: 'the log gets no votes and terms, only the commit now and then',
-    file: 'libs/replica/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
     find: 'if (isPromise || hardState.commit',
     replace: 'if (hardState.commit',
   },
@@ -231,35 +231,35 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'clock-goes-back',
     about: 'a late message sets the time back, and what is written then ends early',
-    file: 'libs/replica/src/store-time.ts',
+    file: 'libs/replica/src/cluster-time.ts',
     find: 'timeMs + withinMs',
     replace: 'timeMs',
   },
   {
     name: 'written-twice',
     about: 'a leader takes a write again that was passed to it twice',
-    file: 'libs/replica/src/threads/own-proposals.ts',
+    file: 'libs/replica/src/consensus/pending-proposals.ts',
     find: 'let next = Math.max(this.#next.get(origin) ?? 0, oldest)',
     replace: 'let next = oldest',
   },
   {
     name: 'passed-too-early',
     about: 'writes are passed to a new leader before it is known which ones the old one committed',
-    file: 'libs/replica/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
     find: 'if (leader === undefined || term !== settledTerm) return',
     replace: 'if (leader === undefined) return',
   },
   {
     name: 'served-too-early',
     about: 'a member serves clients before it has caught up',
-    file: 'libs/replica/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
     find: 'if (appliedIndex < startIndex) return',
     replace: '',
   },
   {
     name: 'snapshot-name-off',
     about: 'a snapshot of the store holds one entry more than its name says',
-    file: 'libs/replica/src/snapshotter.ts',
+    file: 'libs/replica/src/apply/snapshotter.ts',
     find: 'working = run(applied).finally',
     replace: 'working = run({ ...applied, index: applied.index - 1 }).finally',
   },
@@ -378,21 +378,21 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'sent-before-flush',
     about: 'a member of the store answers others without waiting for its log',
-    file: 'libs/replica/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
     find: 'if (writes.length > 0 || recordCount !== countBefore)',
     replace: 'if (writes.length > 0)',
   },
   {
     name: 'tail-applied-at-start',
     about: 'a start applies entries that are not committed',
-    file: 'libs/replica/src/threads/past.ts',
+    file: 'libs/replica/src/consensus/recovered-log.ts',
     find: 'if (index > this.#committed) return false',
     replace: '',
   },
   {
     name: 'origin-ignored',
     about: 'a member takes the write of another one for its own',
-    file: 'libs/replica/src/threads/own-proposals.ts',
+    file: 'libs/replica/src/consensus/pending-proposals.ts',
     find: 'let at = 0; at < 8',
     replace: 'let at = 4; at < 8',
   },
@@ -414,7 +414,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'never-promoted',
     about: 'a new member never gets its vote',
-    file: 'libs/replica/src/threads/consensus-part.ts',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
     find: '    promote(current)\n',
     replace: '',
   },

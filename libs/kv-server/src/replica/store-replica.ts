@@ -4,9 +4,9 @@ import type { Latin1Codec } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/parts'
 import { fromReplicaError } from '../errors.ts'
 import { serverLimits } from '../limits.ts'
+import { createMembershipStore } from './membership-store.ts'
 import type { Replica } from './replica.ts'
 import { createCommandCodec, createStoreMachine } from './store-machine.ts'
-import { createStoreRoster } from './store-roster.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<Command, Outcome>,
@@ -36,7 +36,7 @@ export async function startStoreReplica({
     ...options,
     machine: createStoreMachine(store, storeOptions),
     codec: createCommandCodec(codec),
-    roster: createStoreRoster(store),
+    roster: createMembershipStore(store),
     waitingLimits: serverLimits,
     metricsPrefix: 'kv',
     measure: () => nodes.set(store.nodeCount),

@@ -3,7 +3,7 @@ import { escapeGoJson, renderGoDuration, renderGoTime } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { StoreStats } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
-import { type FollowerFigures, noFollowerFigures, type ReplicaStatus } from '@cluster/replica/parts'
+import { emptyFollowerMetrics, type FollowerMetrics, type ReplicaStatus } from '@cluster/replica/parts'
 import { respondJson, respondMessage, respondMethodNotAllowed } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 
@@ -33,7 +33,7 @@ export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): 
       const followers = replica.members
         .filter((id) => id !== status.memberId)
         .sort()
-        .map((id) => `"${id}":${renderFollower(status.followers[id] ?? noFollowerFigures)}`)
+        .map((id) => `"${id}":${renderFollower(status.followers[id] ?? emptyFollowerMetrics)}`)
       respondJson(exchange, 200, `{"leader":"${status.memberId}","followers":{${followers.join()}}}`)
     }),
     store: onGet((exchange) => respondJson(exchange, 200, renderStore(replica.store.stats))),
@@ -54,7 +54,7 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
 }
 
 /** Of heartbeats, where etcd measures appends: docs/compatibility/etcd-v2.md. */
-function renderFollower(figures: FollowerFigures): string {
+function renderFollower(figures: FollowerMetrics): string {
   return JSON.stringify({
     latency: {
       current: figures.latestMs,

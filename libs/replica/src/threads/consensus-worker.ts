@@ -1,9 +1,9 @@
 /** The consensus part in a thread of its own; with an event loop if it talks to other members. */
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createConsensusPart, type ElectionTiming, type Part } from './consensus-part.ts'
-import { noPeers } from './peers.ts'
+import { createConsensusPart, type ElectionTiming, type Part } from '../consensus/consensus-part.ts'
+import { noPeers } from '../transport/peers.ts'
+import { openSocketPeers, type SocketPeersOptions } from '../transport/socket-peers.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
-import { openSocketPeers, type SocketPeersOptions } from './socket-peers.ts'
 import { createWake, sleep, sleepAsync } from './wake.ts'
 
 export type ConsensusWorkerData = {

@@ -5,15 +5,15 @@
 import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import type { Log, Recovered } from '@cluster/wal'
-import { createConsensusPart, type ElectionTiming, type Part } from './consensus-part.ts'
+import { createConsensusPart, type ElectionTiming, type Part } from '../consensus/consensus-part.ts'
+import { noPeers, type Peers } from '../transport/peers.ts'
 import { createLogPart } from './log-part.ts'
-import { noPeers, type Peers } from './peers.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
+  controlWord,
   createFlushReader,
   createPipelineMemory,
   defaultPipelineSizes,
-  figureWord,
   type PipelineSizes,
 } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
@@ -126,7 +126,7 @@ export function createLocalPipeline({
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(figures, figureWord.hasRoom) === 1
+      return Atomics.load(figures, controlWord.hasRoom) === 1
     },
     takeFlushes: createFlushReader(memory),
     expectEnd: () => undefined,
@@ -141,7 +141,7 @@ export function createLocalPipeline({
     end: async () => {
       cancelTurn?.()
       if (failure !== undefined || log.isOver) return
-      Atomics.store(figures, figureWord.stop, 1)
+      Atomics.store(figures, controlWord.stop, 1)
       for (let turns = 0; turns < 3 && !log.isOver; turns++) log.step()
     },
   }

@@ -4,9 +4,9 @@
  */
 import { assert, isClusterError } from '@cluster/prelude'
 import type { HardState, Log, LogEntry, Recovered } from '@cluster/wal'
-import type { Part } from './consensus-part.ts'
+import type { Part } from '../consensus/consensus-part.ts'
 import type { Opened, Release } from './opened.ts'
-import { figureWord, type PipelineMemory, writeFlush } from './pipeline-memory.ts'
+import { controlWord, type PipelineMemory, writeFlush } from './pipeline-memory.ts'
 import { decodeText, encodeText, entryHeadBytes, MessageReceiver, MessageSender, recordKind } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { Wake } from './wake.ts'
@@ -67,7 +67,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     const hasRoom = !isOutOfSpace && log.hasRoom()
     if (hasRoom === hadRoom) return
     hadRoom = hasRoom
-    Atomics.store(figures, figureWord.hasRoom, hasRoom ? 1 : 0)
+    Atomics.store(figures, controlWord.hasRoom, hasRoom ? 1 : 0)
   }
 
   /** Sends on what the log held. False: the ring is full. */
@@ -182,7 +182,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
 
   const reportDurable = (count: number): void => {
     durableCount = (durableCount + count) | 0
-    Atomics.store(figures, figureWord.durableCount, durableCount)
+    Atomics.store(figures, controlWord.durableCount, durableCount)
     wakes.consensus.signal()
   }
 
@@ -198,7 +198,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     stage = 'closing'
   }
 
-  const hasStop = (): boolean => Atomics.load(figures, figureWord.stop) === 1
+  const hasStop = (): boolean => Atomics.load(figures, controlWord.stop) === 1
 
   const step = (): boolean => {
     if (stage === 'closed') return false

@@ -1,9 +1,9 @@
 /** Opens the log in a directory and the peer port, in worker threads or in this one. */
 import { randomInt } from 'node:crypto'
 import { openLog } from '@cluster/wal'
+import { openSocketPeers } from '../transport/socket-peers.ts'
 import { createLocalPipeline } from './local-pipeline.ts'
 import type { Pipeline } from './pipeline.ts'
-import { openSocketPeers } from './socket-peers.ts'
 import { startWorkerPipeline, type WorkerPipelineOptions } from './worker-pipeline.ts'
 
 export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'workerFile'> & {

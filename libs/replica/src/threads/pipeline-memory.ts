@@ -33,13 +33,13 @@ export type PipelineMemory = {
   readonly storeWord: SharedArrayBuffer
   readonly consensusWord: SharedArrayBuffer
   readonly logWord: SharedArrayBuffer
-  /** See `figureWord`. */
+  /** See `controlWord`. */
   readonly figures: SharedArrayBuffer
   readonly flushes: SharedArrayBuffer
 }
 
 /** Where what stands in the words of `PipelineMemory.figures`, a cache line apart. */
-export const figureWord = {
+export const controlWord = {
   /** Records from the consensus part that are durable, since the start, modulo 2^32. */
   durableCount: 0,
   /** 1: the disk has room for client writes. */
@@ -73,11 +73,11 @@ export type Flush = { readonly seconds: number; readonly entries: number }
 
 /** Keeps the figures of a flush where the other side finds them. */
 export function writeFlush(flushes: Float32Array, figures: Int32Array, flush: Flush): void {
-  const count = Atomics.load(figures, figureWord.flushCount)
+  const count = Atomics.load(figures, controlWord.flushCount)
   const at = (count & (flushesKept - 1)) * 2
   flushes[at] = flush.seconds
   flushes[at + 1] = flush.entries
-  Atomics.store(figures, figureWord.flushCount, (count + 1) | 0)
+  Atomics.store(figures, controlWord.flushCount, (count + 1) | 0)
 }
 
 /** Gives each flush since the last call, at most the last `flushesKept`. */
@@ -86,7 +86,7 @@ export function createFlushReader({ flushes, figures }: PipelineMemory): (each: 
   const words = new Int32Array(figures)
   let taken = 0
   return (each) => {
-    const count = Atomics.load(words, figureWord.flushCount)
+    const count = Atomics.load(words, controlWord.flushCount)
     const waiting = Math.min((count - taken) >>> 0, flushesKept)
     for (let left = waiting; left > 0; left--) {
       const at = ((count - left) & (flushesKept - 1)) * 2

@@ -1,17 +1,17 @@
 /** Runs consensus and log in a worker thread each. The store stays in this thread. */
 import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
+import type { ElectionTiming } from '../consensus/consensus-part.ts'
 import { ReplicaError } from '../errors.ts'
-import type { ElectionTiming } from './consensus-part.ts'
 import type { ConsensusWorkerData, PeerPort } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
 import type { LogLocation, LogWorkerData } from './log-worker.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
+  controlWord,
   createFlushReader,
   createPipelineMemory,
   defaultPipelineSizes,
-  figureWord,
   type PipelineSizes,
 } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
@@ -90,7 +90,7 @@ export function startWorkerPipeline({
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(figures, figureWord.hasRoom) === 1
+      return Atomics.load(figures, controlWord.hasRoom) === 1
     },
     takeFlushes: createFlushReader(memory),
     expectEnd: () => {
@@ -104,7 +104,7 @@ export function startWorkerPipeline({
     end: async () => {
       isClosing = true
       isEnded = true
-      Atomics.store(figures, figureWord.stop, 1)
+      Atomics.store(figures, controlWord.stop, 1)
       consensusWake.signal()
       logWake.signal()
       const ended = Promise.all(workers.map(({ exited }) => exited))

@@ -4,10 +4,10 @@
  */
 import { describeError, type Logger } from '@cluster/prelude'
 import type { Configuration, MemberId } from '@cluster/raft'
-import { decodeSnapshotHead, encodeSnapshotHead } from './entry.ts'
-import { alone } from './founding.ts'
+import { decodeSnapshotHead, encodeSnapshotHead } from '../entry.ts'
+import { alone } from '../founding.ts'
+import type { SnapshotPart, SnapshotRequest, StoredSnapshot } from '../threads/snapshot-records.ts'
 import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
-import type { SnapshotPart, SnapshotRequest, StoredSnapshot } from './threads/snapshot-records.ts'
 
 export type SnapshotExchangeOptions = {
   readonly snapshots: SnapshotFiles

@@ -1,7 +1,7 @@
 /** Has the disk space for writes of clients? Logs each change once. */
 import type { Logger } from '@cluster/prelude'
 
-export type DiskRoomOptions = {
+export type DiskSpaceCheckOptions = {
   readonly hasRoom: () => boolean
   /** Before and after, nobody asks for a write. */
   readonly isServing: () => boolean
@@ -11,7 +11,7 @@ export type DiskRoomOptions = {
 }
 
 /** Returns the check. */
-export function createDiskRoom({ hasRoom, isServing, log, directory }: DiskRoomOptions): () => boolean {
+export function createDiskSpaceCheck({ hasRoom, isServing, log, directory }: DiskSpaceCheckOptions): () => boolean {
   let isFull = false
   return () => {
     const has = hasRoom()

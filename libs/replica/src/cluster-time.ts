@@ -1,7 +1,7 @@
 /** The store's time: the wall clock is read once at the start, then a clock that never jumps counts on. */
 import type { Clock } from '@cluster/prelude'
 
-export interface StoreTime {
+export interface ClusterTime {
   nowMs(): number
   /** The latest time found in the log or a snapshot; 0: none. */
   readonly loggedMs: number
@@ -18,7 +18,7 @@ const toleranceMs = 250
  * Time that no setting of the wall clock moves. Across a restart it goes on by the wall clock, unless that stands before
  * the last time in the log: then time goes on from there.
  */
-export function createStoreTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): StoreTime {
+export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): ClusterTime {
   let offsetMs = clock.nowMs() - clock.monotonicMs()
   let loggedMs = 0
   const nowMs = (): number => offsetMs + clock.monotonicMs()

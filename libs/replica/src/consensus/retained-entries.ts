@@ -9,7 +9,7 @@ const entryBytes = 200
 /** Nothing is kept for a member that is silent for so long. */
 const silentTicksMax = 40
 
-export class KeptEntries {
+export class RetainedEntries {
   readonly #bytesMax: number
   /** When each of these members was heard last. */
   readonly #heardTicks = new Map<MemberId, number>()

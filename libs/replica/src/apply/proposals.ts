@@ -3,12 +3,12 @@
  * ring is full, commands wait here; if they wait for too long, they fail.
  */
 import { assert, describeError, type Logger } from '@cluster/prelude'
-import { entryDataHeadBytes, writeEntryDataHead } from './entry.ts'
-import type { ProposalFailure, Settled } from './replica.ts'
-import type { InPlaceCodec } from './state-machine.ts'
-import type { Pipeline } from './threads/pipeline.ts'
-import { recordKind } from './threads/records.ts'
-import type { Timers } from './timers.ts'
+import { entryDataHeadBytes, writeEntryDataHead } from '../entry.ts'
+import type { ProposalFailure, Settled } from '../replica.ts'
+import type { InPlaceCodec } from '../state-machine.ts'
+import type { Pipeline } from '../threads/pipeline.ts'
+import { recordKind } from '../threads/records.ts'
+import type { Timers } from '../timers.ts'
 import { type Waiter, Waiters } from './waiters.ts'
 
 /** Beyond either, a proposal fails with `too-many`. */

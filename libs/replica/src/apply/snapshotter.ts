@@ -10,9 +10,9 @@
 
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import type { Configuration } from '@cluster/raft'
-import { encodeSnapshotHead } from './entry.ts'
-import type { StateMachine } from './state-machine.ts'
-import type { Timers } from './timers.ts'
+import { encodeSnapshotHead } from '../entry.ts'
+import type { StateMachine } from '../state-machine.ts'
+import type { Timers } from '../timers.ts'
 
 /** Where snapshots go, as the replica needs it; `openSnapshots` of `@cluster/wal` gives it. */
 export type SnapshotFiles = {

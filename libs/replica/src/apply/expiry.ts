@@ -2,7 +2,7 @@
  * Ends what is due: proposes an entry with the current time, and every member ends what has expired by then. Looks every
  * 500 ms. While nothing has a deadline, it writes no entries.
  */
-import type { Timers } from './timers.ts'
+import type { Timers } from '../timers.ts'
 
 export type ExpiryOptions = {
   readonly nextDeadlineMs: () => number | undefined

@@ -3,7 +3,7 @@
  * is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
 import { assert } from '@cluster/prelude'
-import type { Roster } from './member-changes.ts'
+import type { MembershipStore } from './member-changes.ts'
 import type { InPlaceCodec, StateMachine } from './state-machine.ts'
 
 /** Commands as bytes. Every member applies what `decode` gives, also the one that proposed the command. */
@@ -34,9 +34,9 @@ export type Envelope = { readonly kind: number; readonly content: Uint8Array }
 /** What an envelope gives; undefined if it was not for the state machine. */
 export type Result<Outcome> = { readonly outcome: Outcome } | undefined
 
-export type WithRoster<Outcome> = {
+export type WithMembership<Outcome> = {
   readonly machine: StateMachine<Envelope, Result<Outcome>>
-  readonly roster: Roster
+  readonly roster: MembershipStore
   readonly members: () => readonly Member[]
 }
 
@@ -69,10 +69,10 @@ export const envelopeCodec: InPlaceCodec<Envelope> = {
 
 type Listed = { readonly members: readonly Member[]; readonly removed: readonly string[] }
 
-export function withRoster<Command, Outcome>(
+export function withMembership<Command, Outcome>(
   inner: StateMachine<Command, Outcome>,
   codec: Codec<Command>,
-): WithRoster<Outcome> {
+): WithMembership<Outcome> {
   let listed: Listed = { members: [], removed: [] }
   const allBut = (id: string): readonly Member[] => listed.members.filter((member) => member.id !== id)
   const put = (member: Member): void => {
@@ -83,7 +83,7 @@ export function withRoster<Command, Outcome>(
     if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
   }
 
-  const roster: Roster = {
+  const roster: MembershipStore = {
     found: (founders) => founders.forEach(add),
     change: (change) => {
       if (change.kind === 'add') add(change)

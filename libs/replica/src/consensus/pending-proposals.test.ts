@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { OwnProposals } from './own-proposals.ts'
+import { PendingProposals } from './pending-proposals.ts'
 
 const proposal = (number: number, sizeBytes: number): Uint8Array => new Uint8Array(sizeBytes).fill(number, 4, 8)
 
 it('knows how much is under way to the leader', () => {
-  const own = new OwnProposals()
+  const own = new PendingProposals()
   const all = [1, 2, 3, 4].map((number) => proposal(number, number * 100))
   for (const one of all) own.add(one)
   for (let count = 0; count < 3; count += 1) own.passed()

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { HeartbeatFigures } from './heartbeat-figures.ts'
+import { HeartbeatMetrics } from './heartbeat-metrics.ts'
 
 it('measures the time from each heartbeat to its answer', () => {
-  const figures = new HeartbeatFigures(1000)
+  const figures = new HeartbeatMetrics(1000)
   for (const [round, tookMs] of [2, 4, 4, 4, 5, 5, 9, 7].entries()) {
     figures.noteSent('b2', round, round * 100)
     figures.noteAnswer('b2', round, round * 100 + tookMs)
@@ -12,7 +12,7 @@ it('measures the time from each heartbeat to its answer', () => {
 })
 
 it('counts each heartbeat once: skipped, too late, or answered twice', () => {
-  const figures = new HeartbeatFigures(1000)
+  const figures = new HeartbeatMetrics(1000)
   for (const round of [1, 2, 3]) figures.noteSent('b2', round, round * 100)
   for (const round of [2, 2, 1]) figures.noteAnswer('b2', round, 350)
   figures.noteSent('b2', 4, 1300)

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { createStoreTime } from './store-time.ts'
+import { createClusterTime } from './cluster-time.ts'
 
 const startMs = Date.UTC(2026, 10, 21)
 
 /** A clock that the test sets, and the store's time by it, relative to the start. */
 function timeAt() {
   let elapsedMs = 0
-  const time = createStoreTime({ nowMs: () => startMs + elapsedMs, monotonicMs: () => elapsedMs })
+  const time = createClusterTime({ nowMs: () => startMs + elapsedMs, monotonicMs: () => elapsedMs })
   return {
     pass: (ms: number) => {
       elapsedMs += ms

@@ -1,17 +1,17 @@
 /** The other members, as the consensus part sees them. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
+import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
 import type { Findings } from '../problems.ts'
-import type { PassedProposals } from './own-proposals.ts'
-import type { SnapshotPart, SnapshotRequest } from './snapshot-records.ts'
+import type { SnapshotPart, SnapshotRequest } from '../threads/snapshot-records.ts'
 
 export type PeerMessage =
   | Message
-  | PassedProposals
+  | ForwardedProposals
   /** Another member says that this one cannot take part, for good. */
   | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
   /** See time-exchange.ts. */
-  | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & TimeQuestion)
-  | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & TimeAnswer)
+  | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & ClockRequest)
+  | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
   /** Once a second to every other member. So each knows whom it reaches, and its streams are open when an election needs them. */
   | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
   /** See snapshot-records.ts. */
@@ -19,16 +19,16 @@ export type PeerMessage =
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
 
 /** The life of the process that asks, and its monotonic clock at that moment. */
-export type TimeQuestion = { readonly origin: number; readonly askedMs: number }
+export type ClockRequest = { readonly origin: number; readonly askedMs: number }
 
 /** The question, and the store's time. Without one: this member does not know it yet. */
-export type TimeAnswer = TimeQuestion & { readonly timeMs?: number | undefined }
+export type ClockResponse = ClockRequest & { readonly timeMs?: number | undefined }
 
 /** The hash of the state after the entry at `index`. */
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
 
 /** What the store's thread tells consensus once a second. */
-export type Report = { readonly problems: readonly string[]; readonly hash?: StateHash | undefined }
+export type HealthReport = { readonly problems: readonly string[]; readonly hash?: StateHash | undefined }
 
 export type Exclusion =
   /** It was removed from the cluster. */
@@ -46,7 +46,7 @@ export interface Peers {
   /** Calls back whenever a message comes in. */
   readonly onMessage: (callback: () => void) => void
   /** Who this member is, how it is, and where the others are. Before the first call nobody is reached. */
-  readonly know: (news: MembersNews, status: () => MemberStatus) => void
+  readonly know: (news: MembershipView, status: () => MemberStatus) => void
   /** Who is not reached, and who was turned away. */
   readonly problems?: () => Findings
 }
@@ -66,7 +66,7 @@ export type MemberStatus = {
 }
 
 /** Who belongs to the cluster: what the store knows as of the last entry it has applied. */
-export type MembersNews = {
+export type MembershipView = {
   /** This member. */
   readonly self: MemberId
   readonly clusterId: string

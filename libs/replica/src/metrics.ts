@@ -2,7 +2,7 @@
 import type { Meter } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
 
-export interface ReplicaFigures {
+export interface ReplicaMetrics {
   readonly flushed: (seconds: number, entries: number) => void
   readonly snapshotEnded: (outcome: 'written' | 'failed', seconds: number) => void
   readonly proposalFailed: (failure: ProposalFailure) => void
@@ -18,7 +18,7 @@ export interface ReplicaFigures {
   }) => void
 }
 
-export function createReplicaFigures(meter: Meter, prefix: string): ReplicaFigures {
+export function createReplicaMetrics(meter: Meter, prefix: string): ReplicaMetrics {
   const flushSeconds = meter.histogram(`${prefix}_log_flush_seconds`, 'How long one fdatasync of the log took')
   const batchEntries = meter.histogram(`${prefix}_log_batch_entries`, 'Entries made durable by one flush')
   const snapshotSeconds = meter.histogram(`${prefix}_snapshot_seconds`, 'How long a snapshot took', ['outcome'])

@@ -1,6 +1,6 @@
 import type { Logger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { createDiskRoom } from './disk-room.ts'
+import { createDiskSpaceCheck } from './disk-space.ts'
 
 it('tells of a full disk once, and once that it has room again, while writes are asked for', () => {
   const told: string[] = []
@@ -12,7 +12,7 @@ it('tells of a full disk once, and once that it has room again, while writes are
     error: (message) => void told.push(message),
   }
   let [room, isServing] = [false, false]
-  const hasRoom = createDiskRoom({ hasRoom: () => room, isServing: () => isServing, log, directory: '/data' })
+  const hasRoom = createDiskSpaceCheck({ hasRoom: () => room, isServing: () => isServing, log, directory: '/data' })
   expect([hasRoom(), told]).toEqual([false, []])
   isServing = true
   expect([hasRoom(), hasRoom(), told.length]).toEqual([false, false, 1])

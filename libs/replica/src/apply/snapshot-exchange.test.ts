@@ -1,10 +1,10 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { encodeSnapshotHead } from './entry.ts'
-import { alone } from './founding.ts'
+import { encodeSnapshotHead } from '../entry.ts'
+import { alone } from '../founding.ts'
+import type { SnapshotPart } from '../threads/snapshot-records.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import type { SnapshotFiles } from './snapshotter.ts'
-import type { SnapshotPart } from './threads/snapshot-records.ts'
 
 /** Its snapshot has entry 5, and breaks off behind three parts. It cannot make a newer one. */
 function sender() {

@@ -2,7 +2,7 @@
  * Who waits for which proposal? Proposals are numbered, and each answer finds its caller here. The command stays here
  * too, so it does not have to be decoded again.
  */
-import type { ProposalFailure, Settled } from './replica.ts'
+import type { ProposalFailure, Settled } from '../replica.ts'
 
 export type Waiter<Command, Outcome> = {
   readonly command: Command

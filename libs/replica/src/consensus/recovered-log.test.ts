@@ -1,6 +1,6 @@
 import { emptyConfiguration, Raft } from '@cluster/raft'
 import { expect, it } from 'vitest'
-import { Past } from './past.ts'
+import { RecoveredLog } from './recovered-log.ts'
 
 it('goes on after a death between the first entry of a term and the hard state that says so', () => {
   const opened = {
@@ -10,7 +10,7 @@ it('goes on after a death between the first entry of a term and the hard state t
     warnings: [],
     hardState: { term: 2, votedFor: 'b2', commit: 1 },
   }
-  const past = new Past(opened, 10)
+  const past = new RecoveredLog(opened, 10)
   const data = new Uint8Array(0)
   expect(past.add({ index: 1, term: 1, kind: 'empty', data })).toBe(true)
   expect(past.add({ index: 2, term: 3, kind: 'empty', data })).toBe(false)

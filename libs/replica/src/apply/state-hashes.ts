@@ -6,11 +6,11 @@
  */
 import { crc32 } from 'node:zlib'
 import type { MemberId } from '@cluster/raft'
-import { ReplicaError } from './errors.ts'
-import type { Findings } from './problems.ts'
-import type { StateContent } from './state-machine.ts'
-import type { StateHash } from './threads/peers.ts'
-import type { Timers } from './timers.ts'
+import { ReplicaError } from '../errors.ts'
+import type { Findings } from '../problems.ts'
+import type { StateContent } from '../state-machine.ts'
+import type { Timers } from '../timers.ts'
+import type { StateHash } from '../transport/peers.ts'
 
 const periodMs = 5 * 60_000
 

@@ -3,17 +3,17 @@
  * latest ones before them, which members that were away for a moment will ask for.
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
-import type { Opened } from './opened.ts'
+import type { Opened } from '../threads/opened.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** What a `Raft` starts from. */
-export type Start = {
+export type RaftStart = {
   readonly snapshot: Snapshot | undefined
   readonly hardState: HardState
   readonly entries: readonly Entry[]
 }
 
-export class Past {
+export class RecoveredLog {
   readonly self: string
   readonly #hardState: HardState
   /** Entries up to here go to the store at once. Entry 1 is the same on all founding members. */
@@ -48,7 +48,7 @@ export class Past {
   }
 
   /** @param configuration who belonged to the cluster at the last entry that went to the store */
-  start(configuration: Configuration): Start {
+  start(configuration: Configuration): RaftStart {
     // A snapshot can be of a term in which this member has neither voted nor heard a leader. And the process may have died
     // between the first entries of a term and the hard state behind them: then it had promised nothing in that term.
     const { term } = this.#entries[this.#entries.length - 1] ?? this.#passed

@@ -11,7 +11,7 @@ import type { MemberId, Message, Raft } from '@cluster/raft'
 const ticksPerTry = 2
 
 /** The voter that should lead next; undefined: there is no other, or this member does not lead. */
-export function heirOf({ status: { configuration, peers } }: Raft): MemberId | undefined {
+export function pickTransferee({ status: { configuration, peers } }: Raft): MemberId | undefined {
   return peers
     .filter(({ member }) => configuration.voters.includes(member))
     .sort((left, right) => Number(right.isActive) - Number(left.isActive) || right.match - left.match)[0]?.member
@@ -25,7 +25,7 @@ export class QuickElections {
 
   /** Returns a message to be sent. */
   tick(raft: Raft): Message | undefined {
-    const heir = heirOf(raft)
+    const heir = pickTransferee(raft)
     raft.tick()
     const { kind, leader, term } = raft.role
     if (leader !== undefined) {

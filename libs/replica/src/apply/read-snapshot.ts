@@ -1,8 +1,8 @@
 /** Restores a state machine from a snapshot, one part per turn of the event loop. */
-import { decodeSnapshotHead, type SnapshotHead } from './entry.ts'
+import { decodeSnapshotHead, type SnapshotHead } from '../entry.ts'
+import type { StateMachine } from '../state-machine.ts'
+import type { Timers } from '../timers.ts'
 import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
-import type { StateMachine } from './state-machine.ts'
-import type { Timers } from './timers.ts'
 
 export type ReadSnapshotOptions = {
   readonly snapshots: Pick<SnapshotFiles, 'read'>

@@ -1,12 +1,12 @@
 /**
  * The proposals of this process that are not committed yet, in order. They can be passed to a leader again without being
- * applied twice: the leader takes each once (`TakenProposals`), and the first committed entry of a term settles what was
+ * applied twice: the leader takes each once (`ProposalDeduplicator`), and the first committed entry of a term settles what was
  * passed on in earlier ones. Why this holds: docs/decisions/013-replication.md.
  */
 import type { MemberId } from '@cluster/raft'
 
 /** Proposals on their way from a member to the leader of `term`. */
-export type PassedProposals = {
+export type ForwardedProposals = {
   readonly type: 'proposals'
   readonly from: MemberId
   readonly to: MemberId
@@ -20,7 +20,7 @@ export type PassedProposals = {
   readonly data: readonly Uint8Array[]
 }
 
-export class OwnProposals {
+export class PendingProposals {
   #waiting: (Uint8Array | undefined)[] = []
   /** Where in `#waiting` the oldest one is, and the first that was not passed on in this term. */
   #oldestAt = 0
@@ -104,13 +104,13 @@ export class OwnProposals {
 }
 
 /** What a leader has taken from other members in its term: each proposal once, and none before those that precede it. */
-export class TakenProposals {
+export class ProposalDeduplicator {
   #term = 0
   /** For each origin the place of the next one. */
   readonly #next = new Map<number, number>()
 
   /** @param propose puts one into the log; false: it cannot now, and the member passes it on again */
-  take({ term, origin, oldest, first, data }: PassedProposals, propose: (data: Uint8Array) => boolean): void {
+  take({ term, origin, oldest, first, data }: ForwardedProposals, propose: (data: Uint8Array) => boolean): void {
     if (term !== this.#term) {
       this.#term = term
       this.#next.clear()

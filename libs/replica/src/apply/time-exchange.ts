@@ -3,12 +3,12 @@
  * be, wherever it has waited. See docs/decisions/013-replication.md.
  */
 import type { MemberId } from '@cluster/raft'
-import type { StoreTime } from './store-time.ts'
-import type { TimeAnswer, TimeQuestion } from './threads/peers.ts'
-import type { Timers } from './timers.ts'
+import type { ClusterTime } from '../cluster-time.ts'
+import type { Timers } from '../timers.ts'
+import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 
 export type TimeExchangeOptions = {
-  readonly time: StoreTime
+  readonly time: ClusterTime
   /** Marks this life of the process. */
   readonly origin: number
   readonly monotonicMs: () => number
@@ -17,7 +17,7 @@ export type TimeExchangeOptions = {
   /** Whether this member and those are most of the voters. */
   readonly isMajorityWith: (others: ReadonlySet<MemberId>) => boolean
   /** To the leader; from a leader, to all others. It may get lost. */
-  readonly send: (question: TimeQuestion) => void
+  readonly send: (question: ClockRequest) => void
   /** Told again and again when a start has waited for long. */
   readonly onWaiting: () => void
 }
@@ -83,11 +83,11 @@ export class TimeExchange {
     if (!this.#isSource) send({ origin, askedMs: monotonicMs() })
   }
 
-  answer({ origin, askedMs }: TimeQuestion): TimeAnswer {
+  answer({ origin, askedMs }: ClockRequest): ClockResponse {
     return { origin, askedMs, timeMs: this.#isKnown ? this.#options.time.nowMs() : undefined }
   }
 
-  hear(member: MemberId, { origin, askedMs, timeMs }: TimeAnswer): void {
+  hear(member: MemberId, { origin, askedMs, timeMs }: ClockResponse): void {
     const { time, monotonicMs } = this.#options
     if (origin !== this.#options.origin || this.#isSource) return
     if (timeMs === undefined) {

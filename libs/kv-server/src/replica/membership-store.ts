@@ -1,8 +1,8 @@
 /** The replica's list of members, kept as records in the store, where etcd keeps it. */
 import type { Command, Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
-import { decodeFounders, decodeMembersChange, entryKind } from '@cluster/replica/formats'
-import type { Founder, MembersChange, Roster } from '@cluster/replica/parts'
+import { decodeFounders, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
+import type { Founder, MembershipChange, MembershipStore } from '@cluster/replica/parts'
 import {
   addMemberCommand,
   buryMemberCommand,
@@ -12,7 +12,7 @@ import {
   renderMembersForPeers,
 } from '../membership.ts'
 
-export function createStoreRoster(store: Store): Roster {
+export function createMembershipStore(store: Store): MembershipStore {
   const applyAll = (commands: readonly Command[], index: number): void => {
     for (const command of commands) store.apply(command, { index, timeMs: 0 })
   }
@@ -30,7 +30,7 @@ export function createStoreRoster(store: Store): Roster {
 const foundingCommand = ({ id, peerUrls }: Founder): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
 
 /** What the change does to the list of members in the store. */
-function commandsOf(change: MembersChange): readonly Command[] {
+function commandsOf(change: MembershipChange): readonly Command[] {
   switch (change.kind) {
     case 'add':
       return [addMemberCommand(change.id, change.peerUrls)]
@@ -55,7 +55,7 @@ export function memberCommandsOf({
   readonly data: Uint8Array
 }): readonly Command[] {
   if (kind === entryKind.configuration) {
-    const asked = decodeMembersChange(data)
+    const asked = decodeMembershipChange(data)
     return asked === undefined ? [] : commandsOf(asked)
   }
   if (kind !== entryKind.empty || index !== 1) return []

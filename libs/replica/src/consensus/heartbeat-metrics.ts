@@ -2,7 +2,7 @@
 import type { MemberId } from '@cluster/raft'
 
 /** Since this member began to lead. Times are from a heartbeat to its answer; 0 before the first answer. */
-export type FollowerFigures = {
+export type FollowerMetrics = {
   readonly answered: number
   /** Skipped by the follower, or without an answer for an election timeout. */
   readonly missed: number
@@ -13,9 +13,9 @@ export type FollowerFigures = {
   readonly maximumMs: number
 }
 
-type Follower = { figures: FollowerFigures; waiting: { readonly round: number; readonly sentMs: number }[] }
+type Follower = { figures: FollowerMetrics; waiting: { readonly round: number; readonly sentMs: number }[] }
 
-export const noFollowerFigures: FollowerFigures = {
+export const emptyFollowerMetrics: FollowerMetrics = {
   answered: 0,
   missed: 0,
   latestMs: 0,
@@ -25,7 +25,7 @@ export const noFollowerFigures: FollowerFigures = {
   maximumMs: 0,
 }
 
-export class HeartbeatFigures {
+export class HeartbeatMetrics {
   readonly #followers = new Map<MemberId, Follower>()
   readonly #timeoutMs: number
 
@@ -33,12 +33,12 @@ export class HeartbeatFigures {
     this.#timeoutMs = timeoutMs
   }
 
-  get all(): Readonly<Record<MemberId, FollowerFigures>> {
+  get all(): Readonly<Record<MemberId, FollowerMetrics>> {
     return Object.fromEntries([...this.#followers].map(([member, { figures }]) => [member, figures]))
   }
 
   noteSent(member: MemberId, round: number, nowMs: number): void {
-    const follower = this.#followers.get(member) ?? { figures: noFollowerFigures, waiting: [] }
+    const follower = this.#followers.get(member) ?? { figures: emptyFollowerMetrics, waiting: [] }
     this.#followers.set(member, follower)
     follower.waiting.push({ round, sentMs: nowMs })
     miss(
@@ -62,7 +62,7 @@ function miss(follower: Follower, count: number): void {
 }
 
 /** Average and deviation by Welford's method. */
-function withAnswer(before: FollowerFigures, latestMs: number): FollowerFigures {
+function withAnswer(before: FollowerMetrics, latestMs: number): FollowerMetrics {
   const answered = before.answered + 1
   const averageMs = before.averageMs + (latestMs - before.averageMs) / answered
   const squares = before.deviationMs ** 2 * before.answered + (latestMs - before.averageMs) * (latestMs - averageMs)

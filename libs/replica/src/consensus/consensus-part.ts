@@ -21,27 +21,35 @@ import {
 import { nameOfKind } from '../entry.ts'
 import { foundingConfiguration } from '../founding.ts'
 import { ticketedChangeOf } from '../member-changes.ts'
-import { Blocks } from './blocks.ts'
-import { HeartbeatFigures } from './heartbeat-figures.ts'
-import { KeptEntries } from './kept-entries.ts'
-import type { Opened, Release } from './opened.ts'
-import { Outbox, type Outgoing, type OwnRun } from './outbox.ts'
-import { OwnProposals, TakenProposals } from './own-proposals.ts'
-import { Past } from './past.ts'
-import type { MemberStatus, MembersNews, PeerMessage, Peers, Report, TimeAnswer, TimeQuestion } from './peers.ts'
-import { figureWord, type PipelineMemory } from './pipeline-memory.ts'
-import { heirOf, QuickElections } from './quick-elections.ts'
-import { RecentEntries, recentEntriesMax } from './recent-entries.ts'
-import { decodeText, encodeText, entryHeadBytes, MessageReceiver, recordKind } from './records.ts'
-import { RingReader, RingWriter } from './ring.ts'
+import type { Opened, Release } from '../threads/opened.ts'
+import { Outbox, type Outgoing, type OwnRun } from '../threads/outbox.ts'
+import { controlWord, type PipelineMemory } from '../threads/pipeline-memory.ts'
+import { decodeText, encodeText, entryHeadBytes, MessageReceiver, recordKind } from '../threads/records.ts'
+import { RingReader, RingWriter } from '../threads/ring.ts'
 import {
   decodeSnapshotPart,
   encodeSnapshotPart,
   type Install,
   type SnapshotRequest,
   type StoredSnapshot,
-} from './snapshot-records.ts'
-import type { Wake } from './wake.ts'
+} from '../threads/snapshot-records.ts'
+import type { Wake } from '../threads/wake.ts'
+import type {
+  ClockRequest,
+  ClockResponse,
+  HealthReport,
+  MemberStatus,
+  MembershipView,
+  PeerMessage,
+  Peers,
+} from '../transport/peers.ts'
+import { Blocks } from './blocks.ts'
+import { HeartbeatMetrics } from './heartbeat-metrics.ts'
+import { PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
+import { pickTransferee, QuickElections } from './quick-elections.ts'
+import { RecentEntries, recentEntriesMax } from './recent-entries.ts'
+import { RecoveredLog } from './recovered-log.ts'
+import { RetainedEntries } from './retained-entries.ts'
 
 /** One of the parts of the pipeline, whatever drives it. */
 export interface Part {
@@ -141,13 +149,13 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const figures = new Int32Array(memory.figures)
   const blocks = new Blocks()
 
-  let past: Past | undefined
+  let past: RecoveredLog | undefined
   let raft: Raft | undefined
   let role: Role | undefined
-  const own = new OwnProposals()
-  const taken = new TakenProposals()
+  const own = new PendingProposals()
+  const taken = new ProposalDeduplicator()
   const recent = new RecentEntries(recentMax)
-  const kept = new KeptEntries()
+  const kept = new RetainedEntries()
   const writes: Write[] = []
   /** Records for the log since the start, modulo 2^32. */
   let recordCount = 0
@@ -173,7 +181,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   let nextTickMs = 0
   let ticks = 0
   const elections = new QuickElections()
-  let heartbeats = new HeartbeatFigures(electionMs)
+  let heartbeats = new HeartbeatMetrics(electionMs)
   let ticksWithoutLeader = 0
   let nextFindingsMs = 0
   /** Of the whole member, as the store's thread has told them. */
@@ -217,7 +225,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     const { view, offset, kind } = recovered
     switch (kind) {
       case recordKind.opened:
-        past = new Past(decodeText<Opened>(recovered.content()), recentMax)
+        past = new RecoveredLog(decodeText<Opened>(recovered.content()), recentMax)
         tellStore(kind, recovered.content())
         return
       case recordKind.entry: {
@@ -243,7 +251,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     }
   }
 
-  const found = (empty: Past, data: Uint8Array): void => {
+  const found = (empty: RecoveredLog, data: Uint8Array): void => {
     // It was to join a cluster, and ended before it got anything: its settings of today do not know that.
     if (!foundingConfiguration(data, empty.self).voters.includes(empty.self)) return
     const entry: Entry = { index: 1, term: 1, kind: 'empty', data }
@@ -252,10 +260,10 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     forStore.push({ what: 'entry', entry })
   }
 
-  const begin = (from: Past): boolean => {
+  const begin = (from: RecoveredLog): boolean => {
     if (!proposals.next()) return false
     assert(proposals.kind === recordKind.members, 'nothing is proposed before the store has read everything')
-    const news = decodeText<MembersNews>(proposals.content())
+    const news = decodeText<MembershipView>(proposals.content())
     proposals.reader.release(proposals.reader.position)
     const start = from.start(news.configuration)
     raft = new Raft({ id: from.self, random, electionTicks: Math.ceil(electionMs / tickMs), ...start })
@@ -275,7 +283,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters, problems }
   }
 
-  const know = (current: Raft, news: MembersNews): void => {
+  const know = (current: Raft, news: MembershipView): void => {
     for (const member of news.removed) usedIds.add(member)
     peers.know(news, statusOf(current))
   }
@@ -487,7 +495,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         return
       }
       case recordKind.report: {
-        const report = decodeText<Report>(proposals.content())
+        const report = decodeText<HealthReport>(proposals.content())
         problems = report.problems
         for (const to of others) peers.send({ type: 'alive', from: current.id, to, hash: report.hash })
         // It does not tick.
@@ -495,12 +503,12 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
         return
       }
       case recordKind.clockRequest: {
-        const question = decodeText<TimeQuestion>(proposals.content())
+        const question = decodeText<ClockRequest>(proposals.content())
         for (const to of timeSources(current)) peers.send({ type: 'clock-request', from: current.id, to, ...question })
         return
       }
       case recordKind.clock: {
-        const [to, answer] = decodeText<[MemberId, TimeAnswer]>(proposals.content())
+        const [to, answer] = decodeText<[MemberId, ClockResponse]>(proposals.content())
         peers.send({ type: 'clock', from: current.id, to, ...answer })
         return
       }
@@ -523,14 +531,14 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       }
       default:
         assert(kind === recordKind.members, `a record of kind ${kind} from the store`)
-        know(current, decodeText<MembersNews>(proposals.content()))
+        know(current, decodeText<MembershipView>(proposals.content()))
         // After the next start, this member must know from the beginning who belongs to the cluster and has taken part.
         writeHardState()
     }
   }
 
   const takeDurable = (current: Raft): boolean => {
-    const count = Atomics.load(figures, figureWord.durableCount)
+    const count = Atomics.load(figures, controlWord.durableCount)
     let last: Write | undefined
     for (let write = writes[0]; write !== undefined && ((count - write.recordCount) | 0) >= 0; write = writes[0]) {
       last = write
@@ -571,7 +579,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const handOver = (current: Raft): void => {
     isClosing = true
     closeAtMs = monotonicMs() + handOverMs
-    const heir = heirOf(current)
+    const heir = pickTransferee(current)
     if (heir === undefined) closeAtMs = 0
     else current.transferLeadership(heir)
   }
@@ -621,7 +629,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const doReady = (current: Raft, ready: Ready): void => {
     if (ready.role !== role) {
       role = ready.role
-      heartbeats = new HeartbeatFigures(electionMs)
+      heartbeats = new HeartbeatMetrics(electionMs)
       tellStore(recordKind.role, encodeText(role))
     }
     for (const message of ready.sendNow) {
@@ -728,7 +736,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   /** Whether writes have become durable. */
   const hasDurable = (): boolean => {
     const [oldest] = writes
-    return oldest !== undefined && ((Atomics.load(figures, figureWord.durableCount) - oldest.recordCount) | 0) >= 0
+    return oldest !== undefined && ((Atomics.load(figures, controlWord.durableCount) - oldest.recordCount) | 0) >= 0
   }
 
   return {
@@ -750,7 +758,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     },
     // What cannot be passed on is no work until there is room again.
     hasWork: () =>
-      Atomics.load(figures, figureWord.stop) === 1 ||
+      Atomics.load(figures, controlWord.stop) === 1 ||
       appends.hasRoomAgain() ||
       committed.hasRoomAgain() ||
       peers.hasMessage() ||
@@ -762,7 +770,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       return Math.max(0, nextTickMs - monotonicMs())
     },
     get isOver() {
-      return (isLogClosed && forStore.isEmpty) || Atomics.load(figures, figureWord.stop) === 1
+      return (isLogClosed && forStore.isEmpty) || Atomics.load(figures, controlWord.stop) === 1
     },
   }
 }

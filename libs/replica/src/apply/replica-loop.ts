@@ -12,17 +12,42 @@ import {
   membersOf,
   type Role,
 } from '@cluster/raft'
-import { createDiskRoom } from './disk-room.ts'
-import { entryDataHeadBytes, entryKind, numberOfEntry, timeOfEntry } from './entry.ts'
-import { foreignData, NotCommitted, ReplicaError } from './errors.ts'
+import { createClusterTime } from '../cluster-time.ts'
+import { entryDataHeadBytes, entryKind, numberOfEntry, timeOfEntry } from '../entry.ts'
+import { foreignData, NotCommitted, ReplicaError } from '../errors.ts'
+import { alone, decodeFounders, foundingConfiguration } from '../founding.ts'
+import {
+  type MembershipChange,
+  type MembershipStore,
+  ticketedChangeOf,
+  toConfigurationChange,
+} from '../member-changes.ts'
+import { createReplicaMetrics } from '../metrics.ts'
+import { clockFindings, type Findings, flood, noTime, Problems, slowDisk } from '../problems.ts'
+import type { ProposalFailure, ReplicaPort, ReplicaStatus, Settled } from '../replica.ts'
+import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
+import type { Opened, Release } from '../threads/opened.ts'
+import type { Pipeline } from '../threads/pipeline.ts'
+import { decodeText, encodeText, entryHeadBytes, recordKind } from '../threads/records.ts'
+import {
+  decodeSnapshotPart,
+  encodeSnapshotPart,
+  type Install,
+  type SnapshotRequest,
+} from '../threads/snapshot-records.ts'
+import type { Timers } from '../timers.ts'
+import type {
+  ClockRequest,
+  ClockResponse,
+  Exclusion,
+  HealthReport,
+  MembershipView,
+  StateHash,
+} from '../transport/peers.ts'
+import { createDiskSpaceCheck } from './disk-space.ts'
 import { createExpiry, type Expiry } from './expiry.ts'
-import { createReplicaFigures } from './figures.ts'
-import { alone, decodeFounders, foundingConfiguration } from './founding.ts'
-import { type MembersChange, type Roster, ticketedChangeOf, toConfigurationChange } from './member-changes.ts'
-import { clockFindings, type Findings, flood, noTime, Problems, slowDisk } from './problems.ts'
 import { Proposals, slowSeconds, type WaitingLimits } from './proposals.ts'
 import { readSnapshot } from './read-snapshot.ts'
-import type { ProposalFailure, ReplicaPort, ReplicaStatus, Settled } from './replica.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import {
   createSnapshotter,
@@ -32,25 +57,12 @@ import {
   type Snapshotter,
 } from './snapshotter.ts'
 import { StateHashes } from './state-hashes.ts'
-import type { InPlaceCodec, StateMachine } from './state-machine.ts'
-import { createStoreTime } from './store-time.ts'
-import type { Opened, Release } from './threads/opened.ts'
-import type { Exclusion, MembersNews, Report, StateHash, TimeAnswer, TimeQuestion } from './threads/peers.ts'
-import type { Pipeline } from './threads/pipeline.ts'
-import { decodeText, encodeText, entryHeadBytes, recordKind } from './threads/records.ts'
-import {
-  decodeSnapshotPart,
-  encodeSnapshotPart,
-  type Install,
-  type SnapshotRequest,
-} from './threads/snapshot-records.ts'
 import { TimeExchange } from './time-exchange.ts'
-import type { Timers } from './timers.ts'
 
 export type ReplicaOptions<Command, Outcome> = {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: InPlaceCodec<Command>
-  readonly roster: Roster
+  readonly roster: MembershipStore
   readonly pipeline: Pipeline
   readonly snapshots: SnapshotFiles
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
@@ -121,9 +133,9 @@ export function startReplica<Command, Outcome>(
 class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> {
   readonly #options: ReplicaOptions<Command, Outcome>
   readonly #pipeline: Pipeline
-  readonly #time: ReturnType<typeof createStoreTime>
+  readonly #time: ReturnType<typeof createClusterTime>
   readonly #timeExchange: TimeExchange
-  readonly #figures: ReturnType<typeof createReplicaFigures>
+  readonly #figures: ReturnType<typeof createReplicaMetrics>
   readonly #proposals: Proposals<Command, Outcome>
   readonly #hasRoom: () => boolean
   readonly #machine: StateMachine<Command, Outcome>
@@ -172,9 +184,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   ) {
     this.#options = options
     this.#pipeline = options.pipeline
-    this.#time = createStoreTime(options.clock)
+    this.#time = createClusterTime(options.clock)
     this.#machine = options.machine
-    this.#figures = createReplicaFigures(options.meter, options.metricsPrefix)
+    this.#figures = createReplicaMetrics(options.meter, options.metricsPrefix)
     const { pipeline, timers, log, directory, entryBytesMax } = options
     this.#problems = new Problems(log)
     this.#timeExchange = new TimeExchange({
@@ -207,7 +219,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         if (failure === 'too-many') this.#problems.note(flood)
       },
     })
-    this.#hasRoom = createDiskRoom({
+    this.#hasRoom = createDiskSpaceCheck({
       hasRoom: () => pipeline.hasRoom,
       isServing: () => this.#state === 'serving',
       log,
@@ -409,12 +421,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#hashes.hear(...decodeText<[MemberId, StateHash]>(committed.content()))
         return
       case recordKind.clockRequest: {
-        const [member, question] = decodeText<[MemberId, TimeQuestion]>(committed.content())
+        const [member, question] = decodeText<[MemberId, ClockRequest]>(committed.content())
         this.#tellIfRoom(recordKind.clock, [member, this.#timeExchange.answer(question)])
         return
       }
       case recordKind.clock:
-        this.#timeExchange.hear(...decodeText<[MemberId, TimeAnswer]>(committed.content()))
+        this.#timeExchange.hear(...decodeText<[MemberId, ClockResponse]>(committed.content()))
         return
       case recordKind.snapshotRequest:
         this.#exchange.request(decodeText<SnapshotRequest>(committed.content()))
@@ -539,7 +551,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (isRemoved) this.#options.timers.after(removedAfterMs, () => this.#fail(wasRemoved()))
   }
 
-  changeMembers(change: MembersChange): Promise<void> {
+  changeMembers(change: MembershipChange): Promise<void> {
     const { pipeline, timers, proposalTimeoutMs } = this.#options
     this.#lastTicket += 1
     const ticket = `${pipeline.origin}-${this.#lastTicket}`
@@ -557,7 +569,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   /** Again and again: the leader may be dead, or busy with another change. It ignores copies. */
-  #askFor(ticket: string, change: MembersChange): void {
+  #askFor(ticket: string, change: MembershipChange): void {
     const { roster, timers } = this.#options
     this.#tell(recordKind.change, encodeText(toConfigurationChange({ ticket, change })))
     timers.after(changeRetryMs, () => {
@@ -612,7 +624,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const { memberId: self, clusterId } = this.opened.identity
     const listed = this.#options.roster.read(clusterId)
     if (listed.rendered === this.#toldMembers || (sender.isBusy && !sender.resume())) return
-    const news: MembersNews = { self, clusterId, configuration: this.#configuration, ...listed }
+    const news: MembershipView = { self, clusterId, configuration: this.#configuration, ...listed }
     if (!sender.send(recordKind.members, encodeText(news))) return
     this.#toldMembers = listed.rendered
     sender.publish()
@@ -693,7 +705,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   /** Missed when the ring is full just now: the next one of its kind makes up for it. */
-  #tellIfRoom(kind: number, message: Release | Report | TimeQuestion | [MemberId, TimeAnswer]): void {
+  #tellIfRoom(kind: number, message: Release | HealthReport | ClockRequest | [MemberId, ClockResponse]): void {
     const { sender } = this.#pipeline
     if (this.#state === 'failed' || this.#state === 'closed') return
     if (sender.isBusy && !sender.resume()) return
@@ -748,7 +760,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       assert(error instanceof ReplicaError, 'a comparison fails by name')
       this.#options.timers.after(lastWordsMs, () => this.#fail(error))
     }
-    const report: Report = { problems: this.#problemTexts, hash: this.#hashes.own }
+    const report: HealthReport = { problems: this.#problemTexts, hash: this.#hashes.own }
     this.#tellIfRoom(recordKind.report, report)
   }
 

@@ -16,12 +16,12 @@ import {
 import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
 import type { Findings } from '../problems.ts'
 import { decodePeerMessage, encodePeerMessage, spokenVersions, versionOf } from './peer-wire.ts'
-import type { Exclusion, MemberStatus, MembersNews, PeerMessage, Peers } from './peers.ts'
+import type { Exclusion, MemberStatus, MembershipView, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: PeerTls | undefined }[]
   /** For a member that joins: where the others are, until its own store says so. */
-  readonly members?: MembersNews['members'] | undefined
+  readonly members?: MembershipView['members'] | undefined
   /** Told of each change that an operator should know, once. */
   readonly say: (text: string) => void
   /** After so long without an answer streams are opened anew; default 3000. */
@@ -85,7 +85,7 @@ type Incoming = {
 export async function openSocketPeers(options: SocketPeersOptions): Promise<SocketPeers> {
   const { listen, members = [], say, patienceMs = usualPatienceMs } = options
   const inbox: PeerMessage[] = []
-  let known: MembersNews | undefined
+  let known: MembershipView | undefined
   let status: (() => MemberStatus) | undefined
   const lines = new Map<string, Line>()
   /** The stream that counts of each member and channel: the latest. */
