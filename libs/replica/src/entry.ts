@@ -48,6 +48,10 @@ export function writeEntryDataHead(
 /** Its place among the proposals of its process, from 0. */
 export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
 
+/** `numberOfEntry` without a `DataView`, which would cost an allocation per entry. */
+export const proposalNumberOf = (data: Uint8Array): number =>
+  ((data[4] ?? 0) | ((data[5] ?? 0) << 8) | ((data[6] ?? 0) << 16) | ((data[7] ?? 0) << 24)) >>> 0
+
 /** When an entry was proposed, by the store's time. */
 export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
 

@@ -59,3 +59,15 @@ export const foreignData = (self: string, others: readonly string[]): ReplicaErr
     `the data directory knows of ${others.length + 1} members (${others.join(', ')} besides ${self}), but ${self} does not belong to their cluster`,
     { hint: 'if the others are gone for good, start it once with isForcedNewCluster' },
   )
+
+export const wasRemoved = (): ReplicaError =>
+  new ReplicaError('replica/removed', 'this member has been removed from its cluster', {
+    hint: 'delete its data directory; it can join again as a new member',
+  })
+
+export const lostLog = (memberId: string, directory: string): ReplicaError =>
+  new ReplicaError(
+    'replica/lost-log',
+    `member ${memberId} was part of this cluster before, and its data directory is empty or too old: it has forgotten votes and entries`,
+    { hint: `remove member ${memberId}, add a member with another id, delete ${directory}, and let that one join` },
+  )

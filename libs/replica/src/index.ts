@@ -6,8 +6,8 @@
 
 export type { SnapshotLimits } from './apply/snapshotter.ts'
 export type { ClusterSettings } from './cluster-settings.ts'
-export type { ElectionTiming } from './consensus/consensus-part.ts'
 export type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
+export type { ElectionTiming } from './consensus/timing.ts'
 export { NotCommitted, ReplicaError, type ReplicaErrorCode } from './errors.ts'
 export { type OpenReplicaOptions, openReplica, type Replica } from './open-replica.ts'
 export type { ProposalFailure, ReplicaStatus } from './replica.ts'

@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs'
 import { assert, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
-import { type RunningReplica, startReplica } from './apply/replica-loop.ts'
+import { startReplica } from './apply/replica-loop.ts'
+import type { RunningReplica } from './apply/replica-options.ts'
 import { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
 import {
   type ClusterSettings,
@@ -12,7 +13,7 @@ import {
   type ResolvedSettings,
   resolveSettings,
 } from './cluster-settings.ts'
-import type { ElectionTiming } from './consensus/consensus-part.ts'
+import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { type ReplicaStatus, recordForcedCluster } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
@@ -119,7 +120,7 @@ export async function openReplica<Command, Outcome>(
     addMember: async ({ id, url }) => {
       await catchUp()
       checkNewMember({ id, url }, state.members(), options.tls)
-      if (state.roster.read(running.status.clusterId).removed.includes(id))
+      if (state.membership.read(running.status.clusterId).removed.includes(id))
         throw invalidMember(id, 'it was removed', 'give it a new id')
       await running.changeMembers({ kind: 'add', id, peerUrls: [url] })
     },
@@ -140,7 +141,7 @@ export async function openReplica<Command, Outcome>(
 async function start<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
   { clusterId, founding, peerPort }: ResolvedSettings,
-  { machine, roster }: WithMembership<Outcome>,
+  { machine, membership }: WithMembership<Outcome>,
 ): Promise<RunningReplica<Envelope, Result<Outcome>>> {
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
   const pipeline = await openPipeline({
@@ -154,7 +155,7 @@ async function start<Command, Outcome>(
   })
   return startReplica({
     machine,
-    roster,
+    membership,
     codec: envelopeCodec,
     pipeline,
     directory,

@@ -4,10 +4,11 @@
  * @packageDocumentation
  */
 
-export { type ReplicaOptions, type RunningReplica, startReplica } from './apply/replica-loop.ts'
+export { startReplica } from './apply/replica-loop.ts'
+export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
 export { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
-export type { ElectionTiming, Part } from './consensus/consensus-part.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
+export type { ElectionTiming } from './consensus/timing.ts'
 export { foreignData } from './errors.ts'
 export { encodeFounders, type Founder } from './founding.ts'
 export type { MembershipChange, MembershipStore } from './member-changes.ts'
@@ -22,6 +23,7 @@ export type { InPlaceCodec, StateMachine } from './state-machine.ts'
 export type { PeerPort } from './threads/consensus-worker.ts'
 export { createLocalPipeline, type Schedule } from './threads/local-pipeline.ts'
 export { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
+export type { Part } from './threads/part.ts'
 export type { Pipeline } from './threads/pipeline.ts'
 export { runReplicaWorker } from './threads/run-worker.ts'
 export { processTimers, type Timers } from './timers.ts'

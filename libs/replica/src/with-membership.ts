@@ -36,7 +36,7 @@ export type Result<Outcome> = { readonly outcome: Outcome } | undefined
 
 export type WithMembership<Outcome> = {
   readonly machine: StateMachine<Envelope, Result<Outcome>>
-  readonly roster: MembershipStore
+  readonly membership: MembershipStore
   readonly members: () => readonly Member[]
 }
 
@@ -83,7 +83,7 @@ export function withMembership<Command, Outcome>(
     if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
   }
 
-  const roster: MembershipStore = {
+  const membership: MembershipStore = {
     found: (founders) => founders.forEach(add),
     change: (change) => {
       if (change.kind === 'add') add(change)
@@ -134,5 +134,5 @@ export function withMembership<Command, Outcome>(
       commandAt: (timeMs) => ({ kind: envelopeKind.command, content: codec.encode(deadlines.commandAt(timeMs)) }),
     },
   }
-  return { machine, roster, members: () => listed.members }
+  return { machine, membership, members: () => listed.members }
 }

@@ -36,7 +36,7 @@ it('a proposal that is committed is freed while others wait', async () => {
 it('a message that is in the ring is freed while others wait', async () => {
   const outbox = new Outbox(new RingWriter(createRingMemory(4096, 'local'), { signal: () => undefined }))
   const held = await heldOf(
-    (message) => outbox.push({ what: 'message', kind: 1, message }),
+    (message) => outbox.relayEntry(message),
     () => outbox.flush(),
   )
   expect([held, outbox.isEmpty]).toEqual([[false, true], false])

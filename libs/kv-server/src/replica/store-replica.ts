@@ -10,7 +10,7 @@ import { createCommandCodec, createStoreMachine } from './store-machine.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<Command, Outcome>,
-  'machine' | 'codec' | 'roster' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain'
+  'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain'
 > & {
   readonly storeOptions?: StoreOptions
   /** For the texts in commands; default: plain JavaScript. */
@@ -36,7 +36,7 @@ export async function startStoreReplica({
     ...options,
     machine: createStoreMachine(store, storeOptions),
     codec: createCommandCodec(codec),
-    roster: createMembershipStore(store),
+    membership: createMembershipStore(store),
     waitingLimits: serverLimits,
     metricsPrefix: 'kv',
     measure: () => nodes.set(store.nodeCount),

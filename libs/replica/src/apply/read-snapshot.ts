@@ -1,8 +1,9 @@
 /** Restores a state machine from a snapshot, one part per turn of the event loop. */
 import { decodeSnapshotHead, type SnapshotHead } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
+import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
-import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
+import type { SnapshotFiles } from './snapshotter.ts'
 
 export type ReadSnapshotOptions = {
   readonly snapshots: Pick<SnapshotFiles, 'read'>
@@ -16,7 +17,7 @@ export type ReadSnapshotOptions = {
  * @throws ReplicaError `replica/unknown-snapshot`, and what reading and restoring throw
  */
 export async function readSnapshot(
-  at: SnapshotPosition,
+  at: LogPosition,
   { snapshots, machine, timers }: ReadSnapshotOptions,
 ): Promise<SnapshotHead | undefined> {
   let head: SnapshotHead | undefined

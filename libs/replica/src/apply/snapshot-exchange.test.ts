@@ -2,7 +2,7 @@ import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { encodeSnapshotHead } from '../entry.ts'
 import { alone } from '../founding.ts'
-import type { SnapshotPart } from '../threads/snapshot-records.ts'
+import type { SnapshotPart } from '../transport/peers.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import type { SnapshotFiles } from './snapshotter.ts'
 

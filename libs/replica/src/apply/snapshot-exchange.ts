@@ -6,13 +6,14 @@ import { describeError, type Logger } from '@cluster/prelude'
 import type { Configuration, MemberId } from '@cluster/raft'
 import { decodeSnapshotHead, encodeSnapshotHead } from '../entry.ts'
 import { alone } from '../founding.ts'
-import type { SnapshotPart, SnapshotRequest, StoredSnapshot } from '../threads/snapshot-records.ts'
-import type { SnapshotFiles, SnapshotPosition } from './snapshotter.ts'
+import type { LogPosition, StoredSnapshot } from '../threads/messages.ts'
+import type { SnapshotPart, SnapshotRequest } from '../transport/peers.ts'
+import type { SnapshotFiles } from './snapshotter.ts'
 
 export type SnapshotExchangeOptions = {
   readonly snapshots: SnapshotFiles
   /** The newest snapshot on this disk that contains this entry; a new one if there is none. */
-  readonly snapshotWith: (index: number) => Promise<SnapshotPosition>
+  readonly snapshotWith: (index: number) => Promise<LogPosition>
   readonly log: Logger
   readonly sendPart: (part: SnapshotPart) => void
   readonly askFor: (request: SnapshotRequest) => void
@@ -23,7 +24,7 @@ type Writer = Awaited<ReturnType<SnapshotFiles['create']>>
 
 /** What is on its way to a member. */
 type Outgoing = {
-  readonly at: SnapshotPosition
+  readonly at: LogPosition
   readonly parts: AsyncIterator<Uint8Array>
   /** Read ahead, to know which one is the last. */
   next: IteratorResult<Uint8Array>
@@ -32,7 +33,7 @@ type Outgoing = {
 
 /** What is coming in. */
 type Incoming = {
-  readonly at: SnapshotPosition
+  readonly at: LogPosition
   readonly writer: Writer
   readonly configuration: Configuration
   expected: number
@@ -126,7 +127,7 @@ export class SnapshotExchange {
     this.#options.stored({ ...incoming.at, configuration: incoming.configuration })
   }
 
-  async #begin(member: MemberId, at: SnapshotPosition, firstPart: Uint8Array): Promise<void> {
+  async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#incoming?.writer.abort()
     this.#incoming = undefined
     const head = decodeSnapshotHead(firstPart)

@@ -12,20 +12,18 @@ import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import type { Configuration } from '@cluster/raft'
 import { encodeSnapshotHead } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
+import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
 
 /** Where snapshots go, as the replica needs it; `openSnapshots` of `@cluster/wal` gives it. */
 export type SnapshotFiles = {
-  readonly create: (at: SnapshotPosition) => Promise<{
+  readonly create: (at: LogPosition) => Promise<{
     readonly write: (part: Uint8Array) => Promise<void>
     readonly commit: () => Promise<void>
     readonly abort: () => Promise<void>
   }>
-  readonly read: (at: SnapshotPosition, options: { readonly verify: 'along' }) => AsyncIterable<Uint8Array>
+  readonly read: (at: LogPosition, options: { readonly verify: 'along' }) => AsyncIterable<Uint8Array>
 }
-
-/** The last entry in a snapshot. */
-export type SnapshotPosition = { readonly index: number; readonly term: number }
 
 export type SnapshotLimits = {
   /** Entries applied since the last snapshot, default 10,000. */
@@ -63,15 +61,15 @@ export type SnapshotterOptions = {
   /** Who belongs to the cluster now. */
   readonly configuration: () => Configuration
   /** A snapshot is durable; the log may forget what is not after `keepAfterIndex`. */
-  readonly release: (snapshot: SnapshotPosition, keepAfterIndex: number) => void
+  readonly release: (snapshot: LogPosition, keepAfterIndex: number) => void
   readonly measured: (outcome: 'written' | 'failed', seconds: number) => void
 }
 
 export interface Snapshotter {
   /** The newest one that is durable; index 0 for none. */
-  readonly newest: SnapshotPosition
+  readonly newest: LogPosition
   /** Entries up to `at` have been applied, `logBytes` more of them. Must be called when nothing is half applied. */
-  applied(at: SnapshotPosition, logBytes: number): void
+  applied(at: LogPosition, logBytes: number): void
   /** Takes one now, whatever the limits say; waits until it is durable, or until the one at work is. */
   take(): Promise<void>
   /** Gives up the snapshot at work, leaving no part of it. */
@@ -83,7 +81,7 @@ const retryMs = 30_000
 const restsPerSnapshot = 9
 
 /** @param last where the newest snapshot stands; index 0 for none */
-export function createSnapshotter(last: SnapshotPosition, options: SnapshotterOptions): Snapshotter {
+export function createSnapshotter(last: LogPosition, options: SnapshotterOptions): Snapshotter {
   const { machine, snapshots, limits, clock, timers, log, nowMs, configuration, release, measured } = options
   let newest = last
   let applied = last
@@ -96,7 +94,7 @@ export function createSnapshotter(last: SnapshotPosition, options: SnapshotterOp
 
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
 
-  const write = async (at: SnapshotPosition): Promise<boolean> => {
+  const write = async (at: LogPosition): Promise<boolean> => {
     // The view first: it must show the store as it is at `at`, before anything else happens.
     const parts = machine.snapshot()[Symbol.iterator]()
     const first = parts.next()
@@ -124,7 +122,7 @@ export function createSnapshotter(last: SnapshotPosition, options: SnapshotterOp
     return true
   }
 
-  const run = async (at: SnapshotPosition): Promise<void> => {
+  const run = async (at: LogPosition): Promise<void> => {
     const startMs = clock.monotonicMs()
     const takenBytes = logBytes
     logBytes = 0

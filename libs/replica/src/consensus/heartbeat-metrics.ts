@@ -13,7 +13,7 @@ export type FollowerMetrics = {
   readonly maximumMs: number
 }
 
-type Follower = { figures: FollowerMetrics; waiting: { readonly round: number; readonly sentMs: number }[] }
+type Follower = { metrics: FollowerMetrics; waiting: { readonly round: number; readonly sentMs: number }[] }
 
 export const emptyFollowerMetrics: FollowerMetrics = {
   answered: 0,
@@ -34,11 +34,11 @@ export class HeartbeatMetrics {
   }
 
   get all(): Readonly<Record<MemberId, FollowerMetrics>> {
-    return Object.fromEntries([...this.#followers].map(([member, { figures }]) => [member, figures]))
+    return Object.fromEntries([...this.#followers].map(([member, { metrics }]) => [member, metrics]))
   }
 
   noteSent(member: MemberId, round: number, nowMs: number): void {
-    const follower = this.#followers.get(member) ?? { figures: emptyFollowerMetrics, waiting: [] }
+    const follower = this.#followers.get(member) ?? { metrics: emptyFollowerMetrics, waiting: [] }
     this.#followers.set(member, follower)
     follower.waiting.push({ round, sentMs: nowMs })
     miss(
@@ -52,13 +52,13 @@ export class HeartbeatMetrics {
     const at = follower?.waiting.findIndex((one) => one.round === round) ?? -1
     if (follower === undefined || at === -1) return
     miss(follower, at)
-    follower.figures = withAnswer(follower.figures, nowMs - (follower.waiting.shift()?.sentMs ?? nowMs))
+    follower.metrics = withAnswer(follower.metrics, nowMs - (follower.waiting.shift()?.sentMs ?? nowMs))
   }
 }
 
 function miss(follower: Follower, count: number): void {
   follower.waiting.splice(0, count)
-  follower.figures = { ...follower.figures, missed: follower.figures.missed + count }
+  follower.metrics = { ...follower.metrics, missed: follower.metrics.missed + count }
 }
 
 /** Average and deviation by Welford's method. */

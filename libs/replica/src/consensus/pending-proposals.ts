@@ -24,14 +24,14 @@ export class PendingProposals {
   #waiting: (Uint8Array | undefined)[] = []
   /** Where in `#waiting` the oldest one is, and the first that was not passed on in this term. */
   #oldestAt = 0
-  #unpassedAt = 0
+  #unsentAt = 0
   /** The place of the first one in `#waiting` among all of this process. */
   #start = 0
-  #underWayBytes = 0
+  #inflightBytes = 0
 
   /** Bytes that were passed on in this term, and are not committed yet. */
-  get underWayBytes(): number {
-    return this.#underWayBytes
+  get inflightBytes(): number {
+    return this.#inflightBytes
   }
 
   get count(): number {
@@ -44,8 +44,8 @@ export class PendingProposals {
   }
 
   /** The place of the first one that was not passed on. */
-  get unpassed(): number {
-    return this.#start + this.#unpassedAt
+  get firstUnsent(): number {
+    return this.#start + this.#unsentAt
   }
 
   /** @param data must not change until it is committed */
@@ -55,29 +55,29 @@ export class PendingProposals {
 
   /** The next one to be passed on; undefined: all are. */
   get next(): Uint8Array | undefined {
-    return this.#unpassedAt < this.#waiting.length ? this.#waiting[this.#unpassedAt] : undefined
+    return this.#unsentAt < this.#waiting.length ? this.#waiting[this.#unsentAt] : undefined
   }
 
   /** The next one is passed on. */
-  passed(): void {
-    this.#underWayBytes += this.next?.length ?? 0
-    this.#unpassedAt += 1
+  markSent(): void {
+    this.#inflightBytes += this.next?.length ?? 0
+    this.#unsentAt += 1
   }
 
   /** Whatever is not committed yet may be lost. */
-  passAgain(): void {
-    this.#unpassedAt = this.#oldestAt
-    this.#underWayBytes = 0
+  rewind(): void {
+    this.#unsentAt = this.#oldestAt
+    this.#inflightBytes = 0
   }
 
   /** Forgets all of them, whatever became of them, and returns the latest. */
-  forget(): Uint8Array | undefined {
+  clear(): Uint8Array | undefined {
     const latest = this.count === 0 ? undefined : this.#waiting[this.#waiting.length - 1]
     this.#start += this.#waiting.length
     this.#waiting = []
     this.#oldestAt = 0
-    this.#unpassedAt = 0
-    this.#underWayBytes = 0
+    this.#unsentAt = 0
+    this.#inflightBytes = 0
     return latest
   }
 
@@ -89,8 +89,8 @@ export class PendingProposals {
     // At once: in a flood the line never runs empty, and thousands of large ones are gigabytes.
     this.#waiting[this.#oldestAt] = undefined
     this.#oldestAt += 1
-    if (this.#unpassedAt < this.#oldestAt) this.#unpassedAt = this.#oldestAt
-    else this.#underWayBytes -= oldest.length
+    if (this.#unsentAt < this.#oldestAt) this.#unsentAt = this.#oldestAt
+    else this.#inflightBytes -= oldest.length
     if (this.#oldestAt === this.#waiting.length || this.#oldestAt >= 4096) this.#forgetSettled()
     return true
   }
@@ -98,7 +98,7 @@ export class PendingProposals {
   #forgetSettled(): void {
     this.#waiting = this.#waiting.slice(this.#oldestAt)
     this.#start += this.#oldestAt
-    this.#unpassedAt -= this.#oldestAt
+    this.#unsentAt -= this.#oldestAt
     this.#oldestAt = 0
   }
 }

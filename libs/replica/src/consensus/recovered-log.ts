@@ -3,7 +3,7 @@
  * latest ones before them, which members that were away for a moment will ask for.
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
-import type { Opened } from '../threads/opened.ts'
+import type { Opened } from '../threads/messages.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** What a `Raft` starts from. */

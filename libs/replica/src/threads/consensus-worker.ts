@@ -1,8 +1,10 @@
 /** The consensus part in a thread of its own; with an event loop if it talks to other members. */
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createConsensusPart, type ElectionTiming, type Part } from '../consensus/consensus-part.ts'
+import { createConsensusPart } from '../consensus/consensus-part.ts'
+import type { ElectionTiming } from '../consensus/timing.ts'
 import { noPeers } from '../transport/peers.ts'
 import { openSocketPeers, type SocketPeersOptions } from '../transport/socket-peers.ts'
+import type { Part } from './part.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
 import { createWake, sleep, sleepAsync } from './wake.ts'
 
@@ -33,7 +35,7 @@ export async function runConsensusWorker(
   const part = createConsensusPart({
     memory,
     origin,
-    wakes: { store: createWake(memory.storeWord), log: createWake(memory.logWord) },
+    wakes: { apply: createWake(memory.applyWord), log: createWake(memory.logWord) },
     peers: peers ?? noPeers,
     founding,
     timing,

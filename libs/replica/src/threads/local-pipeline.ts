@@ -5,9 +5,12 @@
 import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import type { Log, Recovered } from '@cluster/wal'
-import { createConsensusPart, type ElectionTiming, type Part } from '../consensus/consensus-part.ts'
+import { createConsensusPart } from '../consensus/consensus-part.ts'
+import type { ElectionTiming } from '../consensus/timing.ts'
 import { noPeers, type Peers } from '../transport/peers.ts'
 import { createLogPart } from './log-part.ts'
+import type { ConsensusToApply } from './messages.ts'
+import type { Part } from './part.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
   controlWord,
@@ -60,14 +63,14 @@ export function createLocalPipeline({
   atDisk = (log) => log,
 }: LocalPipelineOptions): Pipeline {
   const memory = createPipelineMemory(sizes, 'local')
-  const figures = new Int32Array(memory.figures)
+  const control = new Int32Array(memory.control)
   let cancelTurn: (() => void) | undefined
   let isTurnSoon = false
   let waiting: (() => void) | undefined
   let failure: Error | undefined
   let onFatal: ((error: Error) => void) | undefined
 
-  const storeWake: Wake = {
+  const applyWake: Wake = {
     signal: () => {
       const callback = waiting
       waiting = undefined
@@ -81,7 +84,7 @@ export function createLocalPipeline({
     cancelTurn = schedule(turn, 0)
   }
   const wake: Wake = { signal: soon }
-  const wakes = { store: storeWake, consensus: wake, log: wake }
+  const wakes = { apply: applyWake, consensus: wake, log: wake }
   const consensus = createConsensusPart({
     memory,
     origin,
@@ -109,7 +112,7 @@ export function createLocalPipeline({
     } catch (error) {
       failure = error instanceof Error ? error : new Error(String(error))
       onFatal?.(failure)
-      storeWake.signal()
+      applyWake.signal()
       return
     }
     if (log.isOver || isTurnSoon) return
@@ -119,14 +122,14 @@ export function createLocalPipeline({
   soon()
 
   const proposals = new RingWriter(memory.proposals, wake)
-  const committed = new MessageReceiver(new RingReader(memory.committed, wake))
+  const committed = new MessageReceiver<ConsensusToApply>(new RingReader(memory.committed, wake))
   return {
     origin,
     proposals,
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(figures, controlWord.hasRoom) === 1
+      return Atomics.load(control, controlWord.hasRoom) === 1
     },
     takeFlushes: createFlushReader(memory),
     expectEnd: () => undefined,
@@ -141,7 +144,7 @@ export function createLocalPipeline({
     end: async () => {
       cancelTurn?.()
       if (failure !== undefined || log.isOver) return
-      Atomics.store(figures, controlWord.stop, 1)
+      Atomics.store(control, controlWord.stop, 1)
       for (let turns = 0; turns < 3 && !log.isOver; turns++) log.step()
     },
   }

@@ -12,7 +12,7 @@ it('keeps the order, and knows how much waits, when the other end is slow', () =
   const read: number[] = []
   for (let at = 0; at < count; at += 1) {
     const data = new Uint8Array(at % 50)
-    outbox.push({ what: 'entry', entry: { index: at, term: 1, kind: 'command', data } })
+    outbox.sendEntry({ index: at, term: 1, kind: 'command', data })
     if (at % 2 === 0) outbox.flush()
     if (at % 3 === 0 && receiver.next()) read.push(receiver.view.getFloat64(receiver.offset, true))
     receiver.reader.release(receiver.reader.position)

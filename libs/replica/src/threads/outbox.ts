@@ -1,11 +1,11 @@
 /** Keeps outgoing records in order until the ring has space for them. */
 import type { Entry } from '@cluster/raft'
 import { entryKind } from '../entry.ts'
-import { MessageSender } from './records.ts'
+import { type ControlMessage, encodeControl, MessageSender, recordKind } from './records.ts'
 import type { RingWriter } from './ring.ts'
 
 /** An entry, a run of own proposals, or a message as it is. Kept by reference until it is out. */
-export type Outgoing =
+type Outgoing =
   | { readonly what: 'entry'; readonly entry: Entry }
   | { readonly what: 'run'; readonly run: OwnRun }
   | { readonly what: 'message'; readonly kind: number; readonly message: Uint8Array }
@@ -23,7 +23,7 @@ const outgoingBytes = 200
 /** The places of what has gone out are given up at the latest when they are so many. */
 const goneMax = 4096
 
-export class Outbox {
+export class Outbox<Message extends ControlMessage = never> {
   readonly #sender: MessageSender
   #waiting: (Outgoing | undefined)[] = []
   #at = 0
@@ -43,7 +43,25 @@ export class Outbox {
     return this.#bytes
   }
 
-  push(outgoing: Outgoing): void {
+  send(message: Message): void {
+    this.#push({ what: 'message', kind: recordKind.control, message: encodeControl(message) })
+  }
+
+  sendEntry(entry: Entry): void {
+    this.#push({ what: 'entry', entry })
+  }
+
+  /** Queues the content of an `entry` record from another ring, without a copy. */
+  relayEntry(record: Uint8Array): void {
+    this.#push({ what: 'message', kind: recordKind.entry, message: record })
+  }
+
+  /** The caller may extend the run until the next `flush`. */
+  sendRun(run: OwnRun): void {
+    this.#push({ what: 'run', run })
+  }
+
+  #push(outgoing: Outgoing): void {
     this.#waiting.push(outgoing)
     this.#bytes += sizeOf(outgoing)
   }
@@ -55,7 +73,7 @@ export class Outbox {
     if (!this.#sender.resume()) return false
     while (!this.#sender.isBusy) {
       const next = this.#waiting[this.#at]
-      if (next === undefined || !this.#send(next)) break
+      if (next === undefined || !this.#write(next)) break
       this.#waiting[this.#at] = undefined
       this.#at += 1
       this.#bytes -= sizeOf(next)
@@ -69,7 +87,7 @@ export class Outbox {
     return sent > 0
   }
 
-  #send(next: Outgoing): boolean {
+  #write(next: Outgoing): boolean {
     switch (next.what) {
       case 'entry':
         return this.#sender.sendEntry(next.entry.index, next.entry.term, entryKind[next.entry.kind], next.entry.data)

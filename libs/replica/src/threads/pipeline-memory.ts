@@ -30,15 +30,15 @@ export type PipelineMemory = {
   readonly recovered: RingMemory
   /** consensus → store */
   readonly committed: RingMemory
-  readonly storeWord: SharedArrayBuffer
+  readonly applyWord: SharedArrayBuffer
   readonly consensusWord: SharedArrayBuffer
   readonly logWord: SharedArrayBuffer
   /** See `controlWord`. */
-  readonly figures: SharedArrayBuffer
+  readonly control: SharedArrayBuffer
   readonly flushes: SharedArrayBuffer
 }
 
-/** Where what stands in the words of `PipelineMemory.figures`, a cache line apart. */
+/** Where what stands in the words of `PipelineMemory.control`, a cache line apart. */
 export const controlWord = {
   /** Records from the consensus part that are durable, since the start, modulo 2^32. */
   durableCount: 0,
@@ -60,10 +60,10 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
     appends: createRingMemory(sizes.appendsBytes, kind),
     recovered: createRingMemory(sizes.committedBytes, kind),
     committed: createRingMemory(sizes.committedBytes, kind),
-    storeWord: createWakeMemory(),
+    applyWord: createWakeMemory(),
     consensusWord: createWakeMemory(),
     logWord: createWakeMemory(),
-    figures: new SharedArrayBuffer(256),
+    control: new SharedArrayBuffer(256),
     flushes: new SharedArrayBuffer(flushesKept * 8),
   }
 }
@@ -72,18 +72,18 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
 export type Flush = { readonly seconds: number; readonly entries: number }
 
 /** Keeps the figures of a flush where the other side finds them. */
-export function writeFlush(flushes: Float32Array, figures: Int32Array, flush: Flush): void {
-  const count = Atomics.load(figures, controlWord.flushCount)
+export function writeFlush(flushes: Float32Array, control: Int32Array, flush: Flush): void {
+  const count = Atomics.load(control, controlWord.flushCount)
   const at = (count & (flushesKept - 1)) * 2
   flushes[at] = flush.seconds
   flushes[at + 1] = flush.entries
-  Atomics.store(figures, controlWord.flushCount, (count + 1) | 0)
+  Atomics.store(control, controlWord.flushCount, (count + 1) | 0)
 }
 
 /** Gives each flush since the last call, at most the last `flushesKept`. */
-export function createFlushReader({ flushes, figures }: PipelineMemory): (each: (flush: Flush) => void) => void {
+export function createFlushReader({ flushes, control }: PipelineMemory): (each: (flush: Flush) => void) => void {
   const values = new Float32Array(flushes)
-  const words = new Int32Array(figures)
+  const words = new Int32Array(control)
   let taken = 0
   return (each) => {
     const count = Atomics.load(words, controlWord.flushCount)

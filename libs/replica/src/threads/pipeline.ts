@@ -2,6 +2,8 @@
  * The way of a proposal through consensus and log and back, as the store sees it. It does not matter in which threads
  * the other parts run.
  */
+
+import type { ApplyToConsensus, ConsensusToApply } from './messages.ts'
 import type { Flush } from './pipeline-memory.ts'
 import type { MessageReceiver, MessageSender } from './records.ts'
 import type { RingWriter } from './ring.ts'
@@ -12,9 +14,9 @@ export interface Pipeline {
   /** For proposals written in place. */
   readonly proposals: RingWriter
   /** For everything else, in the same order: what is too large for one record, and control messages. */
-  readonly sender: MessageSender
+  readonly sender: MessageSender<ApplyToConsensus>
   /** What the log held, then what is committed. */
-  readonly committed: MessageReceiver
+  readonly committed: MessageReceiver<ConsensusToApply>
   /** Whether the disk has room for client writes. */
   readonly hasRoom: boolean
   /** Gives each flush since the last call. */

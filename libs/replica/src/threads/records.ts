@@ -5,60 +5,20 @@
 import { assert } from '@cluster/prelude'
 import type { RingReader, RingWriter } from './ring.ts'
 
-/**
- * Kinds of records, with their content. Numbers are little endian; `text` is JSON as UTF-8.
- *
- * | Kind | Way | Content |
- * |---|---|---|
- * | `proposal` | store → consensus | the data of an entry to be |
- * | `release` | store → consensus → log | text: a snapshot is durable |
- * | `close` | store → consensus → log → consensus → store | nothing |
- * | `entry` | all but store → consensus | index (8, float), term (8, float), kind (8, float), data |
- * | `hardState` | consensus → log | text |
- * | `opened` | log → consensus → store | text: what the log found at opening |
- * | `recovered` | log → consensus → store | nothing: all entries of the log have passed |
- * | `role` | consensus → store | text: who leads |
- * | `ownRun` | consensus → store | first index (8, float), term (8, float), first number (4), count (4) |
- * | `members` | store → consensus | text: who belongs to the cluster; the answer to `recovered`, and after each change |
- * | `caughtUp` | consensus → store | text: the election timeout. Everything is applied that was committed when this member started |
- * | `snapshotRequest` | both ways | text: a member needs a part of a snapshot |
- * | `snapshotPart` | both ways | see snapshot-records.ts |
- * | `snapshotStored` | store → consensus | text: a snapshot of the leader is durable |
- * | `clockRequest` | both ways | text: a question for the time; towards the store, with the member that asks |
- * | `clock` | both ways | text: the other member, and the answer |
- * | `change` | store → consensus | text: a membership change to be proposed |
- * | `excluded` | consensus → store | text: why this member cannot take part any more |
- * | `report` | store → consensus | text: problems and the latest hash, once a second |
- * | `findings` | consensus → store | text: what is wrong with disk, leader and other members |
- * | `hash` | consensus → store | text: another member, and its latest hash |
- * | `followers` | consensus → store | text: how the others answer the heartbeats of this leader, once a second |
- * | `install` | consensus → store | text: that snapshot replaces the state |
- */
+/** The kinds of records. Numbers are little endian. */
 export const recordKind = {
+  /** apply → consensus: the data of a future entry. */
   proposal: 1,
-  release: 2,
-  close: 3,
-  entry: 4,
-  hardState: 5,
-  opened: 6,
-  recovered: 7,
-  role: 8,
-  ownRun: 9,
-  members: 10,
-  caughtUp: 11,
-  snapshotRequest: 12,
-  snapshotPart: 13,
-  snapshotStored: 14,
-  install: 15,
-  clock: 16,
-  change: 17,
-  clockRequest: 18,
-  excluded: 19,
-  report: 30,
-  findings: 31,
-  hash: 32,
-  followers: 33,
+  /** On all other rings: index, term and kind as 8-byte floats, then the data. */
+  entry: 2,
+  /** consensus → apply: first index and term as 8-byte floats, first proposal number and count as 4-byte integers. */
+  ownRun: 3,
+  /** A message of messages.ts: the length of its JSON (4 bytes), the JSON, then its `data` if it has any. */
+  control: 4,
 } as const
+
+/** A message of messages.ts. All fields except `data` must survive JSON. */
+export type ControlMessage = { readonly type: string; readonly data?: Uint8Array }
 
 /** The flag of a piece that others follow. */
 const moreFlag = 1
@@ -71,7 +31,7 @@ export const ownRunBytes = 24
  * Writes whole messages into a ring: small ones as one record, large ones in pieces as room comes. One at a time: while
  * `isBusy`, call `resume` when there is room again.
  */
-export class MessageSender {
+export class MessageSender<Message extends ControlMessage = never> {
   readonly #writer: RingWriter
   #rest: Uint8Array | undefined
   #restKind = 0
@@ -100,6 +60,13 @@ export class MessageSender {
     if (offset === -1) return false
     this.#writer.bytes.set(message, offset)
     this.#writer.commit(message.length, kind, 0)
+    return true
+  }
+
+  /** Sends a control message and publishes it. Returns false, and sends nothing, if the ring is full. */
+  post(message: Message): boolean {
+    if (!this.resume() || !this.send(recordKind.control, encodeControl(message))) return false
+    this.publish()
     return true
   }
 
@@ -165,7 +132,7 @@ export class MessageSender {
 }
 
 /** Reads whole messages from a ring: in place when they are one record, from a copy when they came in pieces. */
-export class MessageReceiver {
+export class MessageReceiver<Message extends ControlMessage = never> {
   readonly reader: RingReader
   /** Of the message that `next` found. */
   kind = 0
@@ -221,6 +188,17 @@ export class MessageReceiver {
     this.sizeBytes = sizeBytes
   }
 
+  /** A copy of the control message that `next` found. It is not validated: both ends of a ring share one message type. */
+  message(): Message {
+    assert(this.kind === recordKind.control, `expected a control message, found a record of kind ${this.kind}`)
+    // TextDecoder does not accept shared memory.
+    const bytes = this.content().slice()
+    const jsonEnd = lengthBytes + this.view.getUint32(this.offset, true)
+    const message = JSON.parse(fromUtf8.decode(bytes.subarray(lengthBytes, jsonEnd)))
+    if (message.data === true) message.data = bytes.subarray(jsonEnd)
+    return message
+  }
+
   /** The content from `from` bytes on, in place. */
   content(from = 0): Uint8Array {
     return this.bytes.subarray(this.offset + from, this.offset + this.sizeBytes)
@@ -236,11 +214,14 @@ function writeEntryHead(view: DataView, offset: number, index: number, term: num
 const toUtf8 = new TextEncoder()
 const fromUtf8 = new TextDecoder()
 
-/** A small value as the content of a record. */
-export const encodeText = (value: unknown): Uint8Array => toUtf8.encode(JSON.stringify(value))
+const lengthBytes = 4
 
-/** The counterpart of `encodeText`. Both ends are this program: what comes is trusted to be what was sent. */
-export function decodeText<T>(content: Uint8Array): T {
-  // A decoder takes no shared memory.
-  return JSON.parse(fromUtf8.decode(content.slice()))
+/** The content of a `control` record. */
+export function encodeControl({ data, ...fields }: ControlMessage): Uint8Array {
+  const json = toUtf8.encode(JSON.stringify(data === undefined ? fields : { ...fields, data: true }))
+  const bytes = new Uint8Array(lengthBytes + json.length + (data?.length ?? 0))
+  new DataView(bytes.buffer).setUint32(0, json.length, true)
+  bytes.set(json, lengthBytes)
+  if (data !== undefined) bytes.set(data, lengthBytes + json.length)
+  return bytes
 }

@@ -1,11 +1,12 @@
 /** Runs consensus and log in a worker thread each. The store stays in this thread. */
 import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
-import type { ElectionTiming } from '../consensus/consensus-part.ts'
+import type { ElectionTiming } from '../consensus/timing.ts'
 import { ReplicaError } from '../errors.ts'
 import type { ConsensusWorkerData, PeerPort } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
 import type { LogLocation, LogWorkerData } from './log-worker.ts'
+import type { ConsensusToApply } from './messages.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
   controlWord,
@@ -46,8 +47,8 @@ export function startWorkerPipeline({
   say,
 }: WorkerPipelineOptions): Pipeline {
   const memory = createPipelineMemory(sizes, 'shared')
-  const figures = new Int32Array(memory.figures)
-  const storeWord = new Int32Array(memory.storeWord)
+  const control = new Int32Array(memory.control)
+  const applyWord = new Int32Array(memory.applyWord)
   const consensusWake = createWake(memory.consensusWord)
   const logWake = createWake(memory.logWord)
 
@@ -82,7 +83,7 @@ export function startWorkerPipeline({
   ]
 
   const proposals = new RingWriter(memory.proposals, consensusWake)
-  const committed = new MessageReceiver(new RingReader(memory.committed, consensusWake))
+  const committed = new MessageReceiver<ConsensusToApply>(new RingReader(memory.committed, consensusWake))
   const hasWork = (): boolean => committed.reader.hasNext() || proposals.hasRoomAgain()
   return {
     origin,
@@ -90,13 +91,13 @@ export function startWorkerPipeline({
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(figures, controlWord.hasRoom) === 1
+      return Atomics.load(control, controlWord.hasRoom) === 1
     },
     takeFlushes: createFlushReader(memory),
     expectEnd: () => {
       isClosing = true
     },
-    whenWork: (callback) => sleepAsync(storeWord, hasWork, callback),
+    whenWork: (callback) => sleepAsync(applyWord, hasWork, callback),
     onFatal: (callback) => {
       onFatal = callback
       if (failure !== undefined) callback(failure)
@@ -104,7 +105,7 @@ export function startWorkerPipeline({
     end: async () => {
       isClosing = true
       isEnded = true
-      Atomics.store(figures, controlWord.stop, 1)
+      Atomics.store(control, controlWord.stop, 1)
       consensusWake.signal()
       logWake.signal()
       const ended = Promise.all(workers.map(({ exited }) => exited))

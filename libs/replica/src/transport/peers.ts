@@ -2,7 +2,6 @@
 import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
 import type { Findings } from '../problems.ts'
-import type { SnapshotPart, SnapshotRequest } from '../threads/snapshot-records.ts'
 
 export type PeerMessage =
   | Message
@@ -14,7 +13,7 @@ export type PeerMessage =
   | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
   /** Once a second to every other member. So each knows whom it reaches, and its streams are open when an election needs them. */
   | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
-  /** See snapshot-records.ts. */
+  /** See consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
 
@@ -27,8 +26,25 @@ export type ClockResponse = ClockRequest & { readonly timeMs?: number | undefine
 /** The hash of the state after the entry at `index`. */
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
 
-/** What the store's thread tells consensus once a second. */
-export type HealthReport = { readonly problems: readonly string[]; readonly hash?: StateHash | undefined }
+export type SnapshotRequest = {
+  /** The other one: who asks, or who is asked. */
+  readonly member: MemberId
+  /** Of the part: 0 begins anew. */
+  readonly number: number
+  /** The snapshot must contain this entry, because the leader's log begins behind it. */
+  readonly atLeast: number
+}
+
+export type SnapshotPart = {
+  /** The other one: to whom it goes, or from whom it comes. */
+  readonly member: MemberId
+  readonly number: number
+  /** Of the last entry in the snapshot. */
+  readonly index: number
+  readonly term: number
+  readonly isLast: boolean
+  readonly data: Uint8Array
+}
 
 export type Exclusion =
   /** It was removed from the cluster. */

@@ -1,0 +1,125 @@
+/** Applies committed entries to the state machine in log order, and answers the callers of local proposals. */
+import type { ClusterTime } from '../cluster-time.ts'
+import { entryDataHeadBytes, entryKind, numberOfEntry, timeOfEntry } from '../entry.ts'
+import { ReplicaError } from '../errors.ts'
+import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
+import type { ConsensusToApply, LogPosition } from '../threads/messages.ts'
+import { entryHeadBytes, type MessageReceiver } from '../threads/records.ts'
+import type { AppliedMembership } from './membership.ts'
+import type { Proposals } from './proposals.ts'
+
+export type ApplierOptions<Command, Outcome> = {
+  readonly machine: Pick<StateMachine<Command, Outcome>, 'apply'>
+  readonly codec: Pick<InPlaceCodec<Command>, 'decode'>
+  readonly proposals: Pick<Proposals<Command, Outcome>, 'take' | 'tell'>
+  readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange'>
+  readonly time: Pick<ClusterTime, 'notBefore'>
+  /** Called after each command, with the number and the time of its proposal. */
+  readonly onCommand: (index: number, number: number, timeMs: number) => void
+}
+
+type Received = MessageReceiver<ConsensusToApply>
+
+export class Applier<Command, Outcome> {
+  readonly #options: ApplierOptions<Command, Outcome>
+  #index = 0
+  #term = 0
+  #decodedBytes = 0
+
+  constructor(options: ApplierOptions<Command, Outcome>) {
+    this.#options = options
+  }
+
+  /** The index of the last applied entry. */
+  get index(): number {
+    return this.#index
+  }
+
+  get term(): number {
+    return this.#term
+  }
+
+  /** Continues after a snapshot that was restored. */
+  skipTo({ index, term }: LogPosition): void {
+    this.#index = index
+    this.#term = term
+  }
+
+  /** The size of the entries that `applyEntry` has handled since the last call. */
+  takeDecodedBytes(): number {
+    const bytes = this.#decodedBytes
+    this.#decodedBytes = 0
+    return bytes
+  }
+
+  /** Applies an `ownRun` record. This is the hot path: the commands are still in memory, so nothing is decoded. */
+  applyOwnRun({ view, offset }: Received): void {
+    const { machine, proposals, onCommand } = this.#options
+    const firstIndex = view.getFloat64(offset, true)
+    const term = view.getFloat64(offset + 8, true)
+    const firstNumber = view.getUint32(offset + 16, true)
+    const count = view.getUint32(offset + 20, true)
+    this.#term = term
+    for (let at = 0; at < count; at++) {
+      const number = (firstNumber + at) >>> 0
+      const waiter = proposals.take(number)
+      const index = firstIndex + at
+      try {
+        const outcome = machine.apply(waiter.command, { index, timeMs: waiter.timeMs })
+        this.#index = index
+        onCommand(index, number, waiter.timeMs)
+        proposals.tell(waiter, { kind: 'applied', outcome, index, term })
+      } catch (error) {
+        // The waiter has left the queue, so the shutdown would not answer it.
+        proposals.tell(waiter, { kind: 'failed', failure: 'stopped' })
+        throw error
+      }
+    }
+  }
+
+  /**
+   * Applies an `entry` record.
+   *
+   * @throws ReplicaError `replica/unknown-entry`
+   */
+  applyEntry(record: Received): void {
+    const { machine, membership, time, onCommand } = this.#options
+    const { view, offset } = record
+    const index = view.getFloat64(offset, true)
+    const kind = view.getFloat64(offset + 16, true)
+    this.#decodedBytes += record.sizeBytes
+    switch (kind) {
+      case entryKind.command: {
+        const timeMs = timeOfEntry(view, offset + entryHeadBytes)
+        time.notBefore(timeMs)
+        machine.apply(this.#decode(record, index), { index, timeMs })
+        onCommand(index, numberOfEntry(view, offset + entryHeadBytes), timeMs)
+        break
+      }
+      case entryKind.empty:
+        if (index === 1) membership.applyFounding(record.content(entryHeadBytes).slice())
+        break
+      case entryKind.configuration:
+        membership.applyChange(index, record.content(entryHeadBytes).slice())
+        break
+      default:
+        throw unknownEntry(index, `it is of kind ${kind}`)
+    }
+    this.#index = index
+    this.#term = view.getFloat64(offset + 8, true)
+  }
+
+  #decode(record: Received, index: number): Command {
+    try {
+      return this.#options.codec.decode(record.content(entryHeadBytes + entryDataHeadBytes))
+    } catch (cause) {
+      throw unknownEntry(index, 'its command cannot be read', cause)
+    }
+  }
+}
+
+const unknownEntry = (index: number, why: string, cause?: unknown): ReplicaError =>
+  new ReplicaError('replica/unknown-entry', `entry ${index} of the log cannot be applied: ${why}`, {
+    hint: 'start the program that wrote the data directory, or a newer one',
+    cause,
+  })

@@ -1,0 +1,107 @@
+/** Constructs the components of the apply thread and connects them. replica-loop.ts drives them. */
+import { createClusterTime } from '../cluster-time.ts'
+import { wasRemoved } from '../errors.ts'
+import { noTime, slowDisk } from '../problems.ts'
+import type { Opened } from '../threads/messages.ts'
+import { Applier } from './applier.ts'
+import { ConsensusLink } from './consensus-link.ts'
+import { ReplicaHealth } from './health.ts'
+import { AppliedMembership } from './membership.ts'
+import { Proposals } from './proposals.ts'
+import type { ReplicaOptions } from './replica-options.ts'
+import { Snapshots } from './snapshots.ts'
+import { TimeExchange } from './time-exchange.ts'
+
+/** The components' access to the lifecycle of the replica. */
+export type Lifecycle = {
+  readonly identity: () => Opened['identity']
+  readonly isLeader: () => boolean
+  readonly isServing: () => boolean
+  readonly hasEnded: () => boolean
+  readonly fail: (error: Error) => void
+}
+
+export type Components<Command, Outcome> = ReturnType<typeof createComponents<Command, Outcome>>
+
+/** A member that applies its own removal runs this much longer, so that the client that asked for it gets an answer. */
+const removedExitDelayMs = 1000
+
+export function createComponents<Command, Outcome>(
+  options: ReplicaOptions<Command, Outcome>,
+  { identity, isLeader, isServing, hasEnded, fail }: Lifecycle,
+) {
+  const { machine, codec, pipeline, clock, timers, log, proposalTimeoutMs: timeoutMs } = options
+  const { origin } = pipeline
+  const link = new ConsensusLink(pipeline.sender, timers)
+  const time = createClusterTime(clock)
+  const health = new ReplicaHealth({
+    ...options,
+    content: machine.content,
+    hasRoom: () => pipeline.hasRoom,
+    isServing,
+    onDiverged: fail,
+  })
+  const membership = new AppliedMembership({
+    store: options.membership,
+    link,
+    timers,
+    identity,
+    origin,
+    timeoutMs,
+    onRemoved: () => timers.after(removedExitDelayMs, () => fail(wasRemoved())),
+  })
+  const timeExchange = new TimeExchange({
+    time,
+    origin,
+    monotonicMs: () => clock.monotonicMs(),
+    timers,
+    isLeader,
+    isMajorityWith: (others) => {
+      const { voters } = membership.configuration
+      return 2 * voters.filter((id) => id === identity().memberId || others.has(id)).length > voters.length
+    },
+    send: (request) => link.trySend({ type: 'clock-request', request }),
+    onWaiting: () => health.problems.note(noTime),
+  })
+  const proposals = new Proposals<Command, Outcome>({
+    pipeline,
+    codec,
+    limits: options.waitingLimits,
+    timers,
+    log,
+    nowMs: time.nowMs,
+    entryBytesMax: options.entryBytesMax,
+    timeoutMs,
+    // With several members the cause may be the network; the consensus thread reports which it is.
+    onSlow: () => health.problems.note(membership.members.length === 1 ? slowDisk : {}),
+    onFailed: health.noteFailedProposal,
+  })
+  const applier = new Applier({
+    machine,
+    codec,
+    proposals,
+    membership,
+    time,
+    onCommand: (index, number, timeMs) => {
+      const isDue = health.hashes.isDue(number, timeMs)
+      if (isDue && membership.isPublished && membership.members.length > 1) health.hashes.begin(index)
+    },
+  })
+  const snapshots = new Snapshots({
+    machine,
+    snapshots: options.snapshots,
+    limits: options.snapshotLimits,
+    link,
+    clock,
+    timers,
+    log,
+    // An unconfirmed wall clock must not get into a snapshot: every member that restores it would jump to that time.
+    nowMs: () => timeExchange.provedMs,
+    configuration: () => membership.configuration,
+    measured: health.metrics.snapshotEnded,
+    appliedIndex: () => applier.index,
+    minimumIndex: () => membership.lastAdditionIndex,
+    hasEnded,
+  })
+  return { link, time, timeExchange, health, membership, proposals, applier, snapshots }
+}

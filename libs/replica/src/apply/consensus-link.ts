@@ -1,0 +1,32 @@
+/** Sends control messages from the apply thread to the consensus thread, through a ring that may be full. */
+import type { ApplyToConsensus } from '../threads/messages.ts'
+import type { MessageSender } from '../threads/records.ts'
+import type { Timers } from '../timers.ts'
+
+const retryMs = 10
+
+export class ConsensusLink {
+  readonly #sender: Pick<MessageSender<ApplyToConsensus>, 'post'>
+  readonly #timers: Pick<Timers, 'after'>
+  #isClosed = false
+
+  constructor(sender: Pick<MessageSender<ApplyToConsensus>, 'post'>, timers: Pick<Timers, 'after'>) {
+    this.#sender = sender
+    this.#timers = timers
+  }
+
+  /** Retries until the ring has space. Later messages may overtake this one. */
+  send(message: ApplyToConsensus): void {
+    if (!this.#isClosed && !this.trySend(message)) this.#timers.after(retryMs, () => this.send(message))
+  }
+
+  /** For periodic messages, which the next one replaces. Returns false if the message was dropped. */
+  trySend(message: ApplyToConsensus): boolean {
+    return !this.#isClosed && this.#sender.post(message)
+  }
+
+  /** Later messages are dropped. */
+  close(): void {
+    this.#isClosed = true
+  }
+}

@@ -1,0 +1,73 @@
+/** Collects the member's problems and metrics: disk space, slow flushes, overload, and state hashes that differ. */
+import { assert, type Logger, type Meter } from '@cluster/prelude'
+import type { MemberId } from '@cluster/raft'
+import { ReplicaError } from '../errors.ts'
+import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
+import { flood, Problems, slowDisk } from '../problems.ts'
+import type { ProposalFailure } from '../replica.ts'
+import type { StateContent } from '../state-machine.ts'
+import type { Flush } from '../threads/pipeline-memory.ts'
+import type { Timers } from '../timers.ts'
+import { createDiskSpaceCheck, type DiskSpaceCheckOptions } from './disk-space.ts'
+import { slowSeconds } from './proposals.ts'
+import { StateHashes } from './state-hashes.ts'
+
+export type ReplicaHealthOptions = DiskSpaceCheckOptions & {
+  readonly content: StateContent | undefined
+  readonly timers: Timers
+  readonly log: Logger
+  readonly meter: Meter
+  readonly metricsPrefix: string
+  /** Called when a majority agrees on a state hash that differs from this member's. */
+  readonly onDiverged: (error: ReplicaError) => void
+}
+
+const slowFlushSeconds = 0.1
+/** A diverged member runs this much longer, so that the others receive its hash and report it too. */
+const divergedExitDelayMs = 1000
+
+export class ReplicaHealth {
+  readonly problems: Problems
+  readonly hashes: StateHashes
+  readonly metrics: ReplicaMetrics
+  /** Whether the disk has space for client writes. */
+  readonly hasRoom: () => boolean
+  readonly #options: ReplicaHealthOptions
+  /** The total duration of the slow flushes since the last fast one. */
+  #slowFlushesSeconds = 0
+
+  constructor(options: ReplicaHealthOptions) {
+    this.#options = options
+    this.problems = new Problems(options.log)
+    this.hashes = new StateHashes(options.content, options.timers)
+    this.metrics = createReplicaMetrics(options.meter, options.metricsPrefix)
+    this.hasRoom = createDiskSpaceCheck(options)
+  }
+
+  /** One sentence for each current problem. */
+  get problemTexts(): readonly string[] {
+    const { texts } = this.problems
+    return this.hasRoom() ? texts : [...texts, 'the disk is full: writes are refused until there is room']
+  }
+
+  readonly noteFlush = ({ seconds, entries }: Flush): void => {
+    this.metrics.flushed(seconds, entries)
+    this.#slowFlushesSeconds = seconds > slowFlushSeconds ? this.#slowFlushesSeconds + seconds : 0
+    if (this.#slowFlushesSeconds > slowSeconds) this.problems.note(slowDisk)
+  }
+
+  readonly noteFailedProposal = (failure: ProposalFailure): void => {
+    this.metrics.proposalFailed(failure)
+    if (failure === 'too-many') this.problems.note(flood)
+  }
+
+  compareHashes(self: MemberId, voters: readonly MemberId[]): void {
+    const { timers, onDiverged } = this.#options
+    try {
+      this.problems.note(this.hashes.compare(self, voters))
+    } catch (error) {
+      assert(error instanceof ReplicaError, 'a comparison throws only replica/wrong-state')
+      timers.after(divergedExitDelayMs, () => onDiverged(error))
+    }
+  }
+}

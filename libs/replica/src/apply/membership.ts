@@ -1,0 +1,173 @@
+/** The membership as of the last applied entry, and the membership changes that local callers are waiting for. */
+import {
+  type Configuration,
+  changeConfiguration,
+  decodeChange,
+  emptyConfiguration,
+  type MemberId,
+  membersOf,
+} from '@cluster/raft'
+import { NotCommitted } from '../errors.ts'
+import { alone, decodeFounders, foundingConfiguration } from '../founding.ts'
+import {
+  type MembershipChange,
+  type MembershipStore,
+  ticketedChangeOf,
+  toConfigurationChange,
+} from '../member-changes.ts'
+import type { ProposalFailure } from '../replica.ts'
+import type { Timers } from '../timers.ts'
+import type { MembershipView } from '../transport/peers.ts'
+import type { ConsensusLink } from './consensus-link.ts'
+
+export type AppliedMembershipOptions = {
+  readonly store: MembershipStore
+  readonly link: Pick<ConsensusLink, 'send' | 'trySend'>
+  readonly timers: Pick<Timers, 'after'>
+  /** Available once the log is open. */
+  readonly identity: () => { readonly memberId: MemberId; readonly clusterId: string }
+  /** Makes the tickets of this process unique. */
+  readonly origin: number
+  readonly timeoutMs: number
+  /** Called when the removal of this member is applied. */
+  readonly onRemoved: () => void
+}
+
+const retryMs = 250
+
+export class AppliedMembership {
+  readonly #options: AppliedMembershipOptions
+  /** The callers of `request`, by ticket. */
+  readonly #waiting = new Map<string, (failure: ProposalFailure | undefined) => void>()
+  #lastTicket = 0
+  #configuration: Configuration = emptyConfiguration
+  #lastAdditionIndex = 0
+  #forgotten: readonly MemberId[] = []
+  #isRecovered = false
+  /** The rendered member list that the consensus thread received last. */
+  #published: string | undefined
+
+  constructor(options: AppliedMembershipOptions) {
+    this.#options = options
+  }
+
+  get configuration(): Configuration {
+    return this.#configuration
+  }
+
+  /** Voters and learners. */
+  get members(): readonly MemberId[] {
+    return membersOf(this.#configuration)
+  }
+
+  /** The members that `forceNewCluster` dropped. */
+  get forgotten(): readonly MemberId[] {
+    return this.#forgotten
+  }
+
+  /** The entry that added the newest member. An older snapshot does not list that member, which would refuse it at restart. */
+  get lastAdditionIndex(): number {
+    return this.#lastAdditionIndex
+  }
+
+  /** Whether the consensus thread has received the members, and so has started Raft. */
+  get isPublished(): boolean {
+    return this.#published !== undefined
+  }
+
+  get view(): MembershipView {
+    const { memberId: self, clusterId } = this.#options.identity()
+    return { self, clusterId, configuration: this.#configuration, ...this.#options.store.read(clusterId) }
+  }
+
+  /** Applies entry 1. */
+  applyFounding(data: Uint8Array): void {
+    this.#configuration = foundingConfiguration(data, this.#options.identity().memberId)
+    this.#options.store.found(decodeFounders(data))
+  }
+
+  /** Applies a configuration entry. */
+  applyChange(index: number, data: Uint8Array): void {
+    const { store, identity, onRemoved } = this.#options
+    const change = decodeChange(data)
+    const requested = ticketedChangeOf(change)
+    const after = changeConfiguration(this.#configuration, change)
+    if (after.ok) {
+      this.#configuration = after.value
+      if (requested?.change.kind === 'add') this.#lastAdditionIndex = index
+      if (requested !== undefined) store.change(requested.change, index)
+      this.publish()
+    }
+    if (requested === undefined) return
+    this.#waiting.get(requested.ticket)?.(after.ok ? undefined : 'timeout')
+    if (requested.change.kind === 'remove' && requested.change.id === identity().memberId) onRemoved()
+  }
+
+  /** Takes the configuration of a snapshot that was restored. */
+  restore(configuration: Configuration): void {
+    this.#configuration = configuration
+  }
+
+  /** Makes this member the only one, whatever the log says. */
+  forceNewCluster(): void {
+    const self = this.#options.identity().memberId
+    this.#forgotten = this.members.filter((member) => member !== self)
+    this.#configuration = alone(self)
+  }
+
+  /** Raft starts from the first view that is published, so none is sent before all recovered entries are applied. */
+  finishRecovery(): void {
+    this.#isRecovered = true
+    this.publish()
+  }
+
+  /** Sends the member list to the consensus thread if it has changed. If the ring is full, the next call sends it. */
+  publish(): void {
+    if (!this.#isRecovered) return
+    const { view } = this
+    if (view.rendered !== this.#published && this.#options.link.trySend({ type: 'membership', view }))
+      this.#published = view.rendered
+  }
+
+  /**
+   * Proposes a change, and resolves when it is applied on this member.
+   *
+   * @throws NotCommitted
+   */
+  request(change: MembershipChange): Promise<void> {
+    const { origin, timers, timeoutMs } = this.#options
+    this.#lastTicket += 1
+    const ticket = `${origin}-${this.#lastTicket}`
+    return new Promise((resolve, reject) => {
+      const settle = (failure: ProposalFailure | undefined): void => {
+        cancel()
+        this.#waiting.delete(ticket)
+        if (failure === undefined) resolve()
+        else reject(new NotCommitted('a membership change', failure))
+      }
+      const cancel = timers.after(timeoutMs, () => settle('timeout'))
+      this.#waiting.set(ticket, settle)
+      this.#propose(ticket, change)
+    })
+  }
+
+  /** Fails all pending requests. */
+  stop(): void {
+    for (const settle of this.#waiting.values()) settle('stopped')
+  }
+
+  /** Repeats the proposal, because the leader may be dead or busy with another change. The leader ignores duplicates. */
+  #propose(ticket: string, change: MembershipChange): void {
+    const { link, timers } = this.#options
+    link.send({ type: 'propose-change', change: toConfigurationChange({ ticket, change }) })
+    timers.after(retryMs, () => {
+      const settle = this.#waiting.get(ticket)
+      if (settle === undefined) return
+      // Another caller may have requested the same change, or it may have arrived in a snapshot.
+      const isAdded = change.kind === 'add' && this.members.includes(change.id)
+      const isRemoved = change.kind === 'remove' && this.view.removed.includes(change.id)
+      if (isAdded || isRemoved) settle(undefined)
+      else this.#propose(ticket, change)
+    })
+  }
+}

@@ -1,0 +1,52 @@
+/** The arguments and the result of `startReplica`. */
+import type { Clock, Logger, Meter } from '@cluster/prelude'
+import type { MembershipStore } from '../member-changes.ts'
+import type { ReplicaPort } from '../replica.ts'
+import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
+import type { Opened } from '../threads/messages.ts'
+import type { Pipeline } from '../threads/pipeline.ts'
+import type { Timers } from '../timers.ts'
+import type { ExpectedIdentity } from './identity.ts'
+import type { WaitingLimits } from './proposals.ts'
+import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
+
+export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
+  readonly machine: StateMachine<Command, Outcome>
+  readonly codec: InPlaceCodec<Command>
+  readonly membership: MembershipStore
+  readonly pipeline: Pipeline
+  readonly snapshots: SnapshotFiles
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
+  readonly timers: Timers
+  readonly log: Logger
+  readonly meter: Meter
+  /** The first word of each metric's name. */
+  readonly metricsPrefix: string
+  /** Called once a second, so that the application can update its own gauges. */
+  readonly measure?: () => void
+  readonly snapshotLimits: SnapshotLimits
+  readonly waitingLimits: WaitingLimits
+  /** The size limit of an entry's data. It must be smaller than a log segment. */
+  readonly entryBytesMax: number
+  /** Makes this member the only one, whatever the log says. */
+  readonly isForcedNewCluster?: boolean | undefined
+  /** Aborts the start. */
+  readonly signal?: AbortSignal | undefined
+  /** How long a proposal waits for its commit before it fails. */
+  readonly proposalTimeoutMs: number
+  /** Returns the longest event loop delay since the last call. Without it, the delay is not measured. */
+  readonly loopDelaySeconds?: () => number
+  /** Translates an error into the application's terms before it is logged or thrown. */
+  readonly explain?: (error: Error, memberId: string | undefined) => Error
+  /** Called once when the member has failed. All pending proposals have failed by then, and no more are acknowledged. */
+  readonly onFatal: (error: Error) => void
+}
+
+export interface RunningReplica<Command, Outcome> extends ReplicaPort<Command, Outcome> {
+  /** The state of the log when it was opened. */
+  readonly opened: Opened
+  /** Takes a snapshot now. */
+  readonly snapshot: () => Promise<void>
+  /** Refuses new proposals, waits up to `graceMs` for pending ones, then closes the log and ends the pipeline. */
+  readonly close: (graceMs: number) => Promise<void>
+}

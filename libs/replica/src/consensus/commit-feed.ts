@@ -1,0 +1,89 @@
+/** Delivers committed entries to the apply thread, and compacts Raft's in-memory log behind them. */
+import type { Entry, Snapshot } from '@cluster/raft'
+import { proposalNumberOf } from '../entry.ts'
+import type { ConsensusToApply } from '../threads/messages.ts'
+import type { Outbox, OwnRun } from '../threads/outbox.ts'
+import type { ConsensusContext } from './context.ts'
+import type { Forwarding } from './forwarding.ts'
+import { RecentEntries } from './recent-entries.ts'
+import type { RetainedEntries } from './retained-entries.ts'
+
+export type CommitFeedOptions = {
+  readonly toApply: Outbox<ConsensusToApply>
+  readonly forwarding: Forwarding
+  readonly retained: RetainedEntries
+  /** The last entry that was delivered during recovery. */
+  readonly appliedIndex: number
+  readonly recentMax: number
+}
+
+/** A single member keeps fewer entries: no follower needs them, and the garbage collector has to copy them. */
+const recentAloneMax = 256
+
+export class CommitFeed {
+  readonly #context: ConsensusContext
+  readonly #options: CommitFeedOptions
+  readonly #recent: RecentEntries
+  #appliedIndex: number
+  #installedIndex = 0
+
+  constructor(context: ConsensusContext, options: CommitFeedOptions) {
+    this.#context = context
+    this.#options = options
+    this.#recent = new RecentEntries(options.recentMax)
+    this.#appliedIndex = options.appliedIndex
+  }
+
+  /** The last entry queued for the apply thread. A message that is queued now is handled after that entry is applied. */
+  get appliedIndex(): number {
+    return this.#appliedIndex
+  }
+
+  /** The index of the latest snapshot from a leader. Local snapshots before it are obsolete. */
+  get installedIndex(): number {
+    return this.#installedIndex
+  }
+
+  noteMemberCount(count: number): void {
+    const { recentMax } = this.#options
+    this.#recent.countMax = count === 1 ? Math.min(recentMax, recentAloneMax) : recentMax
+  }
+
+  /** Consecutive local proposals are sent as one run of numbers, because the apply thread still has their commands. */
+  deliver(entries: readonly Entry[]): void {
+    const { raft, ticks } = this.#context
+    const { toApply, forwarding, retained } = this.#options
+    let run: OwnRun | undefined
+    let compactTo: number | undefined
+    for (const entry of entries) {
+      const { index, term, kind, data } = entry
+      this.#appliedIndex = index
+      compactTo = this.#recent.add(index, data.length) ?? compactTo
+      retained.noteApplied(data.length)
+      forwarding.noteCommittedTerm(term)
+      if (kind !== 'command' || !forwarding.settle(data)) {
+        run = undefined
+        toApply.sendEntry(entry)
+        continue
+      }
+      const number = proposalNumberOf(data)
+      if (run !== undefined && term === run.term && number === (run.firstNumber + run.count) >>> 0) {
+        run.count += 1
+        continue
+      }
+      run = { firstIndex: index, term, firstNumber: number, count: 1 }
+      toApply.sendRun(run)
+    }
+    raft.applied(this.#appliedIndex)
+    if (compactTo !== undefined) compactTo = retained.release(compactTo, raft.status.peers, ticks())
+    if (compactTo !== undefined) raft.compact(raft.snapshotAt(this.#appliedIndex, new Uint8Array(0)), compactTo)
+  }
+
+  /** Tells the apply thread to replace its state with the leader's snapshot, which it has stored already. */
+  install({ index, term }: Snapshot): void {
+    const abandoned = this.#options.forwarding.abandonAll(term)
+    this.#context.notify({ type: 'install', snapshot: { index, term }, abandoned })
+    this.#appliedIndex = index
+    this.#installedIndex = index
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Gets local proposals into the leader's log at most once each, and accepts forwarded proposals while this member leads.
+ *
+ * @see docs/decisions/013-replication.md for why a retry never duplicates a proposal
+ */
+import type { MemberId } from '@cluster/raft'
+import { proposalNumberOf } from '../entry.ts'
+import { Blocks } from './blocks.ts'
+import type { ConsensusContext } from './context.ts'
+import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
+
+export type ForwardingOptions = {
+  /** Identifies the proposals of this process. */
+  readonly origin: number
+  /** The term of the last entry that was applied during recovery. */
+  readonly appliedTerm: number
+  readonly isAlone: () => boolean
+}
+
+/** A follower forwards its pending proposals again if none was committed for this many ticks. */
+const retryTicks = 10
+/** The limit for forwarded proposals that are not committed yet. */
+const inflightBytesMax = 8 * 1024 * 1024
+/** The limit for a leader's own unflushed proposals, because votes and other members' entries queue behind them. */
+const unflushedBytesMax = 4 * 1024 * 1024
+const proposalsPerMessageMax = 256
+
+export class Forwarding {
+  readonly #context: ConsensusContext
+  readonly #options: ForwardingOptions
+  readonly #blocks = new Blocks()
+  readonly #pending = new PendingProposals()
+  readonly #deduplicator = new ProposalDeduplicator()
+  /** The latest term with a committed entry. A proposal forwarded in an earlier term is committed by now, or lost. */
+  #settledTerm: number
+  #oldestAtLastRetry = 0
+  #appendedBytes = 0
+  #flushedBytes = 0
+
+  constructor(context: ConsensusContext, options: ForwardingOptions) {
+    this.#context = context
+    this.#options = options
+    this.#settledTerm = options.appliedTerm
+  }
+
+  /** The total size of the local proposals that this member has appended as a leader. */
+  get appendedBytes(): number {
+    return this.#appendedBytes
+  }
+
+  /** Queues a copy of a local proposal. */
+  add(data: Uint8Array): void {
+    this.#pending.add(this.#blocks.copy(data))
+  }
+
+  /** Sends queued proposals to the leader, or appends them if this member leads. */
+  flush(): void {
+    if (this.#pending.next === undefined) return
+    const { leader, kind, term } = this.#context.raft.role
+    // Until an entry of the current term commits, proposals forwarded in earlier terms may still commit.
+    if (leader === undefined || term !== this.#settledTerm) return
+    if (kind === 'leader') this.#append()
+    else this.#forward(leader, term)
+  }
+
+  tick(): void {
+    if (this.#context.ticks() % retryTicks !== 0) return
+    const pending = this.#pending
+    const isStuck = pending.count > 0 && pending.oldest === this.#oldestAtLastRetry
+    if (isStuck && this.#context.raft.role.kind !== 'leader') pending.rewind()
+    this.#oldestAtLastRetry = pending.oldest
+  }
+
+  /** Appends a follower's proposals, if this member leads in the term that they were sent for. */
+  accept(message: ForwardedProposals): void {
+    const { raft } = this.#context
+    if (raft.role.kind !== 'leader' || raft.role.term !== message.term) return
+    this.#deduplicator.take(message, (data) => raft.propose(data).kind === 'appended')
+  }
+
+  /** @param appendedBytes the value of `appendedBytes` when the write that is now durable was queued */
+  noteFlushed(appendedBytes: number): void {
+    this.#flushedBytes = appendedBytes
+  }
+
+  /** Call it with the term of each committed entry, before `settle`. */
+  noteCommittedTerm(term: number): void {
+    if (term <= this.#settledTerm) return
+    this.#settledTerm = term
+    this.#pending.rewind()
+  }
+
+  /** Returns true if this committed command is the oldest pending proposal, which is then removed. */
+  settle(data: Uint8Array): boolean {
+    return this.#pending.settle(data)
+  }
+
+  /** Drops all pending proposals, because a snapshot may or may not contain them. Returns the number of the last one. */
+  abandonAll(snapshotTerm: number): number | undefined {
+    this.#settledTerm = snapshotTerm
+    const latest = this.#pending.clear()
+    return latest && proposalNumberOf(latest)
+  }
+
+  #append(): void {
+    const pending = this.#pending
+    const isAlone = this.#options.isAlone()
+    for (let data = pending.next; data !== undefined; data = pending.next) {
+      if (!isAlone && this.#appendedBytes - this.#flushedBytes >= unflushedBytesMax) return
+      if (this.#context.raft.propose(data).kind !== 'appended') return
+      this.#appendedBytes += data.length
+      pending.markSent()
+    }
+  }
+
+  #forward(leader: MemberId, term: number): void {
+    const { raft, send } = this.#context
+    const { origin } = this.#options
+    const pending = this.#pending
+    const sendable = (): Uint8Array | undefined => (pending.inflightBytes < inflightBytesMax ? pending.next : undefined)
+    while (sendable() !== undefined) {
+      const { oldest, firstUnsent: first } = pending
+      const data: Uint8Array[] = []
+      for (let next = sendable(); next !== undefined && data.length < proposalsPerMessageMax; next = sendable()) {
+        data.push(next)
+        pending.markSent()
+      }
+      send({ type: 'proposals', from: raft.id, to: leader, term, origin, oldest, first, data })
+    }
+  }
+}

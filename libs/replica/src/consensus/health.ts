@@ -1,0 +1,98 @@
+/** Finds the problems that only the consensus thread can see, and reports them to the apply thread once a second. */
+import type { MemberId } from '@cluster/raft'
+import type { Findings } from '../problems.ts'
+import type { MemberStatus } from '../transport/peers.ts'
+import type { ConsensusContext } from './context.ts'
+import { HeartbeatMetrics } from './heartbeat-metrics.ts'
+import type { ElectionTiming } from './timing.ts'
+
+/** The state of the other components at the time of a report. */
+export type HealthInputs = {
+  readonly peerFindings: Findings | undefined
+  /** The tick at which the oldest write that is not durable yet was queued. */
+  readonly oldestWriteTick: number | undefined
+  /** The index of the snapshot that this member is fetching. */
+  readonly fetchingIndex: number | undefined
+  readonly snapshotRecipients: readonly MemberId[]
+}
+
+const reportEveryMs = 1000
+/** An election is reported as a problem only after this many election timeouts. */
+const electionTimeoutsMax = 3
+/** A flush that takes longer is reported as a hanging disk. */
+const flushMsMax = 2000
+
+export class ConsensusHealth {
+  readonly #context: ConsensusContext
+  readonly #timing: ElectionTiming
+  readonly #inspect: () => HealthInputs
+  #heartbeats: HeartbeatMetrics
+  #ticksWithoutLeader = 0
+  #nextReportMs = 0
+  /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
+  problems: readonly string[] = []
+
+  constructor(context: ConsensusContext, timing: ElectionTiming, inspect: () => HealthInputs) {
+    this.#context = context
+    this.#timing = timing
+    this.#inspect = inspect
+    this.#heartbeats = new HeartbeatMetrics(timing.electionMs)
+  }
+
+  /** Covers the time since the last change of role. */
+  get heartbeats(): HeartbeatMetrics {
+    return this.#heartbeats
+  }
+
+  /** Whether this member has been without a leader for longer than an election normally takes. */
+  get isLeaderless(): boolean {
+    const { heartbeatMs, electionMs } = this.#timing
+    const isOverdue = this.#ticksWithoutLeader * heartbeatMs > electionTimeoutsMax * electionMs
+    return isOverdue && this.#context.raft.role.leader === undefined
+  }
+
+  get status(): MemberStatus {
+    const { role, commit, lastIndex, configuration } = this.#context.raft.status
+    const { problems } = this
+    return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters, problems }
+  }
+
+  noteRoleChange(): void {
+    this.#heartbeats = new HeartbeatMetrics(this.#timing.electionMs)
+  }
+
+  tick(): void {
+    const { raft, monotonicMs } = this.#context
+    this.#ticksWithoutLeader = raft.role.leader === undefined ? this.#ticksWithoutLeader + 1 : 0
+    if (monotonicMs() >= this.#nextReportMs) this.report()
+  }
+
+  report(): void {
+    const { raft, notify, monotonicMs } = this.#context
+    this.#nextReportMs = monotonicMs() + reportEveryMs
+    if (raft.role.kind === 'leader') notify({ type: 'followers', followers: this.#heartbeats.all })
+    const findings = this.#findings()
+    if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })
+  }
+
+  #findings(): Findings {
+    const { raft, ticks } = this.#context
+    const { peerFindings, oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
+    const { configuration, lastIndex } = raft.status
+    const found = { ...peerFindings }
+    if (this.isLeaderless) {
+      const voters = configuration.voters.length
+      const needed = voters === 0 ? 'most' : `${Math.floor(voters / 2) + 1} of ${voters}`
+      found['leader'] = `no leader: writes wait until this member reaches one; an election needs ${needed} members`
+    }
+    if ((ticks() - oldestWriteTick) * this.#timing.heartbeatMs > flushMsMax)
+      found['disk'] = 'the disk hangs: this member cannot lead or answer writes until its log is flushed'
+    if (fetchingIndex !== undefined) {
+      const lag = Math.max(1, fetchingIndex - lastIndex)
+      found['behind'] = `this member fetches a snapshot: it is at least ${lag} entries behind`
+    }
+    for (const member of snapshotRecipients)
+      found[`behind ${member}`] = `member ${member} is far behind: it gets a snapshot`
+    return found
+  }
+}

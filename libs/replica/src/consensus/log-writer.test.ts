@@ -1,0 +1,28 @@
+import type { HardState } from '@cluster/raft'
+import { expect, it } from 'vitest'
+import { LogWriter } from './log-writer.ts'
+
+function open() {
+  const disk = { durableCount: 0 }
+  const outbox = { isEmpty: true, send: () => undefined, sendEntry: () => undefined }
+  const log = new LogWriter(outbox, () => disk.durableCount)
+  const persist = (number: number, hardState: HardState): boolean =>
+    log.persist(
+      { snapshot: undefined, entries: [], hardState, sync: true },
+      { number, tick: 0, appendedBytes: 0, sendAfterSync: [] },
+    )
+  return { disk, log, persist }
+}
+
+it('holds back a Ready with a vote, and those after it, until the vote is durable', () => {
+  const { disk, log, persist } = open()
+  persist(1, { term: 2, votedFor: 'a', commit: 0 })
+  persist(2, { term: 2, votedFor: 'a', commit: 1 })
+  expect(log.takeDurable()).toBeUndefined()
+  disk.durableCount = 1
+  expect([log.takeDurable()?.number, log.takeDurable()?.number]).toEqual([1, 2])
+})
+
+it('does not wait for the disk when only the commit index has advanced', () => {
+  expect(open().persist(1, { term: 0, votedFor: undefined, commit: 5 })).toBe(false)
+})

@@ -1,0 +1,344 @@
+/** Drives a started `Raft`: routes ticks and messages to it and to the components around it, and carries out each `Ready`. */
+import { decodeChange, type MemberId, type Raft, type Ready, type Role } from '@cluster/raft'
+import type { ApplyToConsensus, ConsensusToApply, LogPosition } from '../threads/messages.ts'
+import type { Outbox } from '../threads/outbox.ts'
+import { type MessageReceiver, recordKind } from '../threads/records.ts'
+import type { MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
+import { CommitFeed } from './commit-feed.ts'
+import type { ConsensusContext } from './context.ts'
+import { Forwarding } from './forwarding.ts'
+import { ConsensusHealth } from './health.ts'
+import type { LogWriter, PendingWrite } from './log-writer.ts'
+import { Membership } from './membership.ts'
+import { pickTransferee, QuickElections } from './quick-elections.ts'
+import { ReadBarrier } from './read-barrier.ts'
+import { RetainedEntries } from './retained-entries.ts'
+import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
+import type { ElectionTiming } from './timing.ts'
+
+export type RaftDriverOptions = {
+  readonly raft: Raft
+  /** The last entry that was delivered during recovery, and the members as of that entry. */
+  readonly applied: LogPosition
+  readonly view: MembershipView
+  readonly fromApply: MessageReceiver<ApplyToConsensus>
+  readonly toApply: Outbox<ConsensusToApply>
+  readonly log: LogWriter
+  readonly peers: Peers
+  readonly origin: number
+  readonly timing: ElectionTiming
+  readonly recentMax: number
+  readonly monotonicMs: () => number
+}
+
+const recordsPerStep = 1024
+/** While more than this waits for the apply thread, entries from other members are dropped; their senders retry. */
+const applyBacklogBytesMax = 64 * 1024 * 1024
+/** How long a leader that shuts down waits for its successor. */
+const leadershipTransferMs = 1000
+
+export class RaftDriver {
+  readonly #options: RaftDriverOptions
+  readonly #raft: Raft
+  readonly #membership: Membership
+  readonly #forwarding: Forwarding
+  readonly #commits: CommitFeed
+  readonly #snapshotReceiver: SnapshotReceiver
+  readonly #snapshotSender: SnapshotSender
+  readonly #health: ConsensusHealth
+  /** Holds back clients until this member has everything that was committed before it started. */
+  readonly #startup: ReadBarrier
+  readonly #retained = new RetainedEntries()
+  readonly #elections = new QuickElections()
+  /** The role that the apply thread was last told. */
+  #role: Role | undefined
+  #ticks = 0
+  #nextTickMs: number
+  #shutdown: { readonly closeLogAtMs: number } | 'closed' | undefined
+
+  constructor(options: RaftDriverOptions) {
+    const { raft, applied, toApply, log, peers, origin, timing, recentMax, monotonicMs } = options
+    const context: ConsensusContext = {
+      raft,
+      send: (message) => peers.send(message),
+      notify: (message) => toApply.send(message),
+      ticks: () => this.#ticks,
+      monotonicMs,
+    }
+    const retained = this.#retained
+    const membership = new Membership(raft)
+    const forwarding = new Forwarding(context, { origin, appliedTerm: applied.term, isAlone: () => membership.isAlone })
+    this.#options = options
+    this.#raft = raft
+    this.#membership = membership
+    this.#forwarding = forwarding
+    this.#commits = new CommitFeed(context, { toApply, forwarding, retained, appliedIndex: applied.index, recentMax })
+    this.#snapshotReceiver = new SnapshotReceiver(context)
+    this.#snapshotSender = new SnapshotSender(context, retained)
+    this.#health = new ConsensusHealth(context, timing, () => ({
+      peerFindings: peers.problems?.(),
+      oldestWriteTick: log.oldestPending?.tick,
+      fetchingIndex: this.#snapshotReceiver.fetchingIndex,
+      snapshotRecipients: this.#snapshotSender.recipients,
+    }))
+    this.#startup = new ReadBarrier(context)
+    this.#startup.request()
+    this.#nextTickMs = monotonicMs() + timing.heartbeatMs
+    this.#setView(options.view)
+    this.#onConfigurationChange()
+    if (membership.isAlone) raft.campaign()
+  }
+
+  /** Whether records from the apply thread are read. Pending proposals are no reason to stop: snapshot parts queue behind them. */
+  get isAccepting(): boolean {
+    return this.#shutdown === undefined && !this.#options.log.isBackedUp
+  }
+
+  /** Infinite for the leader of a one-member cluster, which has no timeouts. */
+  get msUntilTick(): number {
+    if (this.#membership.isAlone && this.#raft.role.kind === 'leader') return Number.POSITIVE_INFINITY
+    return Math.max(0, this.#nextTickMs - this.#options.monotonicMs())
+  }
+
+  /** Returns false if there was nothing to do. */
+  step(): boolean {
+    const { toApply, timing } = this.#options
+    let worked = this.#tick()
+    worked = this.#readPeers() || worked
+    worked = this.#readDurable() || worked
+    worked = this.#readApply() || worked
+    this.#forwarding.flush()
+    if (this.#startup.poll(this.#commits.appliedIndex))
+      toApply.send({ type: 'caught-up', electionMs: timing.electionMs })
+    worked = this.#handleReadys() || worked
+    return this.#closeLogIfDue() || worked
+  }
+
+  #tick(): boolean {
+    if (this.msUntilTick > 0) return false
+    const { peers, timing, monotonicMs } = this.#options
+    const timeoutNow = this.#elections.tick(this.#raft)
+    if (timeoutNow !== undefined) peers.send(timeoutNow)
+    // Missed ticks are not made up for: after a stall they would use up the election timeout at once.
+    this.#nextTickMs = Math.max(this.#nextTickMs + timing.heartbeatMs, monotonicMs())
+    this.#ticks += 1
+    this.#forwarding.tick()
+    this.#snapshotReceiver.tick()
+    this.#snapshotSender.tick()
+    this.#membership.promoteLearner(this.#commits.appliedIndex)
+    this.#health.tick()
+    return true
+  }
+
+  #readPeers(): boolean {
+    const { peers } = this.#options
+    let message = peers.take()
+    if (message === undefined) return false
+    for (; message !== undefined; message = peers.take()) this.#onPeerMessage(message)
+    return true
+  }
+
+  #onPeerMessage(message: PeerMessage): void {
+    const raft = this.#raft
+    const { toApply, monotonicMs } = this.#options
+    const { from } = message
+    switch (message.type) {
+      case 'proposals':
+        if (toApply.waitingBytes <= applyBacklogBytesMax) this.#forwarding.accept(message)
+        return
+      case 'append-entries':
+        if (message.entries.length === 0 || toApply.waitingBytes <= applyBacklogBytesMax) raft.step(message)
+        return
+      case 'forward-proposal':
+        if (message.kind !== 'configuration' || !this.#membership.isRedundant(decodeChange(message.data)))
+          raft.step(message)
+        return
+      case 'install-snapshot':
+        if (this.#snapshotReceiver.onOffer(message)) this.#health.report()
+        return
+      case 'snapshot-request':
+        if (this.#membership.others.includes(from)) this.#snapshotSender.onRequest(from, message.number)
+        return
+      case 'snapshot-part':
+        this.#snapshotReceiver.onPart(message)
+        return
+      case 'alive':
+        if (message.hash && this.#membership.others.includes(from))
+          toApply.send({ type: 'peer-hash', from, hash: message.hash })
+        return
+      case 'excluded':
+        toApply.send({ type: 'excluded', why: message.why })
+        return
+      case 'clock-request':
+        toApply.send({ type: 'clock-request', from, request: message })
+        return
+      case 'clock':
+        if (this.#timeSources().includes(from)) toApply.send({ type: 'clock-response', from, response: message })
+        return
+      case 'request-vote':
+        this.#elections.noteRival(raft, message)
+        raft.step(message)
+        return
+      case 'heartbeat':
+        // A heartbeat's commit index never exceeds the last entry that this member has acknowledged.
+        if (message.commit > raft.status.lastIndex) toApply.send({ type: 'excluded', why: 'lost-log' })
+        else raft.step(message)
+        return
+      case 'heartbeat-reply':
+        this.#retained.noteHeard(from, this.#ticks)
+        if (message.term === this.#role?.term) this.#health.heartbeats.noteAnswer(from, message.round, monotonicMs())
+        raft.step(message)
+        return
+      default:
+        raft.step(message)
+    }
+  }
+
+  #readApply(): boolean {
+    const { fromApply } = this.#options
+    let count = 0
+    for (; count < recordsPerStep && this.isAccepting && fromApply.next(); count += 1) {
+      if (fromApply.kind === recordKind.proposal) this.#forwarding.add(fromApply.content())
+      else this.#onApplyMessage(fromApply.message())
+    }
+    fromApply.reader.release(fromApply.reader.position)
+    return count > 0
+  }
+
+  #onApplyMessage(message: ApplyToConsensus): void {
+    const { peers, log } = this.#options
+    const from = this.#raft.id
+    switch (message.type) {
+      case 'membership':
+        this.#setView(message.view)
+        // Store the commit index, so that the next start knows these members before it hears from a leader.
+        log.writeHardState()
+        return
+      case 'propose-change':
+        if (!this.#membership.isRedundant(message.change)) this.#raft.proposeChange(message.change)
+        return
+      case 'health':
+        this.#health.problems = message.problems
+        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, hash: message.hash })
+        // A single member has no ticks to trigger the report.
+        if (this.#membership.isAlone) this.#health.report()
+        return
+      case 'clock-request':
+        for (const to of this.#timeSources()) peers.send({ type: 'clock-request', from, to, ...message.request })
+        return
+      case 'clock-response':
+        peers.send({ type: 'clock', from, to: message.to, ...message.response })
+        return
+      case 'snapshot-request':
+        this.#snapshotReceiver.request(message.number)
+        return
+      case 'snapshot-part':
+        this.#snapshotSender.sendPart(message)
+        return
+      case 'snapshot-stored':
+        this.#snapshotReceiver.onStored(message.snapshot)
+        return
+      case 'release':
+        this.#drainProposals()
+        if (message.snapshot.index >= this.#commits.installedIndex) log.send(message)
+        return
+      case 'close':
+        this.#drainProposals()
+        this.#beginShutdown()
+        return
+      default:
+        message satisfies never
+    }
+  }
+
+  /** Queues the entries of earlier proposals for the log, so that a control message does not overtake them. */
+  #drainProposals(): void {
+    this.#forwarding.flush()
+    this.#handleReadys()
+  }
+
+  #readDurable(): boolean {
+    const { log, peers } = this.#options
+    let last: PendingWrite | undefined
+    for (let write = log.takeDurable(); write !== undefined; write = log.takeDurable()) {
+      last = write
+      for (const message of write.sendAfterSync) peers.send(message)
+    }
+    if (last === undefined) return false
+    this.#forwarding.noteFlushed(last.appendedBytes)
+    this.#raft.persisted(last.number)
+    return true
+  }
+
+  #handleReadys(): boolean {
+    let ready = this.#raft.ready()
+    if (ready === undefined) return false
+    for (; ready !== undefined; ready = this.#raft.ready()) this.#handleReady(ready)
+    return true
+  }
+
+  #handleReady({ role, number, sendNow, sendAfterSync, persist, committed, reads }: Ready): void {
+    const { toApply, log, peers, monotonicMs } = this.#options
+    if (role !== this.#role) {
+      this.#role = role
+      this.#health.noteRoleChange()
+      toApply.send({ type: 'role', role })
+    }
+    for (const message of sendNow) {
+      if (message.type === 'heartbeat') this.#health.heartbeats.noteSent(message.to, message.round, monotonicMs())
+      if (message.type === 'install-snapshot') this.#snapshotSender.noteOffered(message.to)
+      peers.send(message)
+    }
+    if (persist.snapshot !== undefined) {
+      this.#commits.install(persist.snapshot)
+      this.#onConfigurationChange()
+    }
+    const { appendedBytes } = this.#forwarding
+    if (!log.persist(persist, { number, tick: this.#ticks, appendedBytes, sendAfterSync })) {
+      for (const message of sendAfterSync) peers.send(message)
+      this.#raft.persisted(number)
+    }
+    if (committed.length > 0) this.#commits.deliver(committed)
+    if (committed.some(({ kind }) => kind === 'configuration')) {
+      this.#onConfigurationChange()
+      // Store the commit index, so that the new voters elect the leader after a restart.
+      log.writeHardState()
+    }
+    this.#startup.onReads(reads)
+  }
+
+  #setView(view: MembershipView): void {
+    this.#membership.noteRemoved(view.removed)
+    this.#options.peers.know(view, () => this.#health.status)
+  }
+
+  #onConfigurationChange(): void {
+    this.#membership.refresh()
+    const { others } = this.#membership
+    this.#commits.noteMemberCount(others.length + 1)
+    this.#snapshotSender.retainOnly(others)
+  }
+
+  /** A follower takes the cluster time from its leader. A leader that has just started asks all other members. */
+  #timeSources(): readonly MemberId[] {
+    const { kind, leader } = this.#raft.role
+    if (kind === 'leader') return this.#membership.others
+    return leader === undefined ? [] : [leader]
+  }
+
+  /** A leader transfers its leadership first, which spares the cluster an election timeout. */
+  #beginShutdown(): void {
+    const transferee = pickTransferee(this.#raft)
+    this.#shutdown = { closeLogAtMs: transferee === undefined ? 0 : this.#options.monotonicMs() + leadershipTransferMs }
+    if (transferee !== undefined) this.#raft.transferLeadership(transferee)
+  }
+
+  #closeLogIfDue(): boolean {
+    const shutdown = this.#shutdown
+    if (shutdown === undefined || shutdown === 'closed') return false
+    if (this.#raft.role.kind === 'leader' && this.#options.monotonicMs() < shutdown.closeLogAtMs) return false
+    this.#shutdown = 'closed'
+    this.#options.log.send({ type: 'close' })
+    return true
+  }
+}

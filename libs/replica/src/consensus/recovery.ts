@@ -1,0 +1,101 @@
+/** Replays the log at start: relays its committed entries to the apply thread, and collects Raft's initial state. */
+import { assert } from '@cluster/prelude'
+import type { Entry } from '@cluster/raft'
+import { nameOfKind } from '../entry.ts'
+import { foundingConfiguration } from '../founding.ts'
+import type { ConsensusToApply, LogToConsensus } from '../threads/messages.ts'
+import type { Outbox } from '../threads/outbox.ts'
+import { entryHeadBytes, type MessageReceiver, recordKind } from '../threads/records.ts'
+import { Blocks } from './blocks.ts'
+import type { LogWriter } from './log-writer.ts'
+import { RecoveredLog } from './recovered-log.ts'
+
+export type RecoveryOptions = {
+  readonly fromLog: MessageReceiver<LogToConsensus>
+  readonly toApply: Outbox<ConsensusToApply>
+  readonly log: Pick<LogWriter, 'append'>
+  /** The data of entry 1, written if the log is empty. Null for a member that joins an existing cluster. */
+  readonly founding: Uint8Array | null
+  readonly recentMax: number
+}
+
+export class Recovery {
+  readonly #options: RecoveryOptions
+  readonly #blocks = new Blocks()
+  #recovered: RecoveredLog | undefined
+  #isLogClosed = false
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options
+  }
+
+  /** The log thread confirms `close` through the same ring that carried the recovered entries. */
+  get isLogClosed(): boolean {
+    return this.#isLogClosed
+  }
+
+  get hasWork(): boolean {
+    return this.#options.toApply.isEmpty && this.#options.fromLog.reader.hasNext()
+  }
+
+  /** Relays records while the apply thread keeps up, so the log is never read faster than it is applied. */
+  step(): boolean {
+    const { fromLog, toApply } = this.#options
+    let worked = false
+    while (toApply.isEmpty && fromLog.next()) {
+      worked = true
+      if (fromLog.kind === recordKind.entry) this.#onEntry()
+      else this.#onMessage(fromLog.message())
+      toApply.flush()
+    }
+    // A record that still waits in the outbox points into the ring.
+    if (toApply.isEmpty) fromLog.reader.release(fromLog.reader.position)
+    return worked
+  }
+
+  /** Hands over the recovered log. Call it once, after the apply thread has answered `recovered`. */
+  finish(): RecoveredLog {
+    const recovered = this.#recovered
+    assert(recovered !== undefined, 'the log is opened before Raft starts')
+    this.#recovered = undefined
+    return recovered
+  }
+
+  #onEntry(): void {
+    const { fromLog, toApply } = this.#options
+    const { view, offset } = fromLog
+    const kind = nameOfKind(view.getFloat64(offset + 16, true))
+    const index = view.getFloat64(offset, true)
+    const term = view.getFloat64(offset + 8, true)
+    const data = this.#blocks.copy(fromLog.content(entryHeadBytes))
+    // An entry of an unknown kind goes to the apply thread too, which fails the start: this member must not vote on it.
+    if (kind === undefined || this.#recovered?.add({ index, term, kind, data })) toApply.relayEntry(fromLog.content())
+  }
+
+  #onMessage(message: LogToConsensus): void {
+    const { toApply, founding, recentMax } = this.#options
+    switch (message.type) {
+      case 'opened':
+        this.#recovered = new RecoveredLog(message.opened, recentMax)
+        break
+      case 'recovered':
+        if (this.#recovered?.isEmpty && founding !== null) this.#bootstrap(this.#recovered, founding)
+        break
+      case 'close':
+        this.#isLogClosed = true
+        break
+      default:
+        message satisfies never
+    }
+    toApply.send(message)
+  }
+
+  #bootstrap(empty: RecoveredLog, data: Uint8Array): void {
+    // The log was created to join a cluster and is still empty; the current settings describe another cluster.
+    if (!foundingConfiguration(data, empty.self).voters.includes(empty.self)) return
+    const entry: Entry = { index: 1, term: 1, kind: 'empty', data }
+    empty.add(entry)
+    this.#options.log.append(entry)
+    this.#options.toApply.sendEntry(entry)
+  }
+}

@@ -1,0 +1,81 @@
+/** Collects the records from the consensus thread that the log can store with one write and one flush. */
+import type { HardState, LogEntry } from '@cluster/wal'
+import type { ConsensusToLog } from './messages.ts'
+import { entryHeadBytes, type MessageReceiver, recordKind } from './records.ts'
+
+const entriesMax = 8192
+const bytesMax = 4 * 1024 * 1024
+
+export class LogBatch {
+  /** Consecutive entries. Their data points into the ring. */
+  entries: LogEntry[] = []
+  hardState: HardState | undefined
+  /** The number of ring records in the batch. */
+  recordCount = 0
+  /** The message that ended the batch. The caller handles it after the batch is durable, and then resets this field. */
+  after: Exclude<ConsensusToLog, { type: 'hard-state' }> | undefined
+  readonly #source: MessageReceiver<ConsensusToLog>
+  /** An entry that overwrites one from another leader. It begins the next batch. */
+  #conflicting: LogEntry | undefined
+  #sizeBytes = 0
+
+  constructor(source: MessageReceiver<ConsensusToLog>) {
+    this.#source = source
+  }
+
+  get hasMore(): boolean {
+    return this.#conflicting !== undefined || this.#source.reader.hasNext()
+  }
+
+  /** Adds the waiting records, up to the size limit or to a record that must not be in the same batch. */
+  gather(): void {
+    if (this.#conflicting !== undefined && this.entries.length === 0) {
+      this.entries.push(this.#conflicting)
+      this.#conflicting = undefined
+      this.recordCount += 1
+    }
+    while (this.#isOpen && this.#source.next()) {
+      if (this.#source.kind === recordKind.entry) this.#addEntry()
+      else this.#addMessage(this.#source.message())
+    }
+  }
+
+  /** Call it when the batch is durable. */
+  clear(): void {
+    this.entries = []
+    this.hardState = undefined
+    this.recordCount = 0
+    this.#sizeBytes = 0
+  }
+
+  get #isOpen(): boolean {
+    const hasSpace = this.entries.length < entriesMax && this.#sizeBytes < bytesMax
+    return hasSpace && this.after === undefined && this.#conflicting === undefined
+  }
+
+  #addEntry(): void {
+    const { view, offset, sizeBytes } = this.#source
+    const entry = {
+      index: view.getFloat64(offset, true),
+      term: view.getFloat64(offset + 8, true),
+      kind: view.getFloat64(offset + 16, true),
+      data: this.#source.content(entryHeadBytes),
+    }
+    const last = this.entries[this.entries.length - 1]
+    if (last !== undefined && entry.index !== last.index + 1) {
+      // Copied, because its space in the ring is released with the current batch.
+      this.#conflicting = { ...entry, data: entry.data.slice() }
+      return
+    }
+    this.entries.push(entry)
+    this.recordCount += 1
+    this.#sizeBytes += sizeBytes
+  }
+
+  #addMessage(message: ConsensusToLog): void {
+    if (message.type === 'hard-state') {
+      this.hardState = message.hardState
+      this.recordCount += 1
+    } else this.after = message
+  }
+}

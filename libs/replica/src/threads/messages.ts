@@ -1,0 +1,80 @@
+/**
+ * The control messages that the apply, consensus and log threads exchange: one union for each ring. Proposals and entries
+ * are not listed here, because they take the binary path of records.ts.
+ */
+import type { Configuration, ConfigurationChange, HardState, MemberId, Role } from '@cluster/raft'
+import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
+import type { Findings } from '../problems.ts'
+import type {
+  ClockRequest,
+  ClockResponse,
+  Exclusion,
+  MembershipView,
+  SnapshotPart,
+  SnapshotRequest,
+  StateHash,
+} from '../transport/peers.ts'
+
+/** From the apply thread to the consensus thread. */
+export type ApplyToConsensus =
+  /** The answer to `recovered`; sent again whenever the member list changes. */
+  | { readonly type: 'membership'; readonly view: MembershipView }
+  | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
+  /** Sent once a second. */
+  | { readonly type: 'health'; readonly problems: readonly string[]; readonly hash: StateHash | undefined }
+  | { readonly type: 'clock-request'; readonly request: ClockRequest }
+  | { readonly type: 'clock-response'; readonly to: MemberId; readonly response: ClockResponse }
+  /** The snapshot that is being received needs this part next. */
+  | { readonly type: 'snapshot-request'; readonly number: number }
+  | ({ readonly type: 'snapshot-part' } & SnapshotPart)
+  | { readonly type: 'snapshot-stored'; readonly snapshot: StoredSnapshot }
+  | Release
+  | Close
+
+/** From the consensus thread to the apply thread. */
+export type ConsensusToApply =
+  | LogToConsensus
+  | { readonly type: 'role'; readonly role: Role }
+  /** All entries that were committed when this member started have been delivered. */
+  | { readonly type: 'caught-up'; readonly electionMs: number }
+  | { readonly type: 'excluded'; readonly why: Exclusion }
+  | { readonly type: 'findings'; readonly findings: Findings }
+  /** Sent once a second while this member leads. */
+  | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
+  | { readonly type: 'peer-hash'; readonly from: MemberId; readonly hash: StateHash }
+  | { readonly type: 'clock-request'; readonly from: MemberId; readonly request: ClockRequest }
+  | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
+  | { readonly type: 'snapshot-request'; readonly request: SnapshotRequest }
+  | ({ readonly type: 'snapshot-part' } & SnapshotPart)
+  /** The leader's snapshot replaces the state. The outcome of local proposals up to `abandoned` is unknown. */
+  | { readonly type: 'install'; readonly snapshot: LogPosition; readonly abandoned: number | undefined }
+
+/** From the consensus thread to the log thread. */
+export type ConsensusToLog = { readonly type: 'hard-state'; readonly hardState: HardState } | Release | Close
+
+/** From the log thread to the consensus thread, which relays each message to the apply thread. */
+export type LogToConsensus =
+  | { readonly type: 'opened'; readonly opened: Opened }
+  /** Follows the last entry that the log held when it was opened. */
+  | { readonly type: 'recovered' }
+  | Close
+
+/** Travels apply → consensus → log, and back once the log is closed. */
+type Close = { readonly type: 'close' }
+
+/** A snapshot is durable, so the log may drop the entries up to `keepAfterIndex`. */
+export type Release = { readonly type: 'release'; readonly snapshot: LogPosition; readonly keepAfterIndex: number }
+
+export type LogPosition = { readonly index: number; readonly term: number }
+
+/** A snapshot from the leader that is now durable on this member. */
+export type StoredSnapshot = LogPosition & { readonly configuration: Configuration }
+
+/** The contents of the log at the time it was opened, without the entries. */
+export type Opened = {
+  readonly identity: { readonly clusterId: string; readonly memberId: string; readonly extra: string }
+  readonly isFresh: boolean
+  readonly hardState: HardState
+  readonly snapshot: LogPosition | undefined
+  readonly warnings: readonly string[]
+}

@@ -1,0 +1,45 @@
+/** Real `Raft` members a, b and c, of which a leads, for tests of single components of the consensus thread. */
+import { firstSnapshot, type MemberId, Raft } from '@cluster/raft'
+import type { ConsensusContext } from '../src/consensus/context.ts'
+import type { ConsensusToApply } from '../src/threads/messages.ts'
+import type { PeerMessage } from '../src/transport/peers.ts'
+
+export function createTestCluster() {
+  const ids = ['a', 'b', 'c']
+  const open = (id: MemberId) => {
+    const raft = new Raft({ id, random: { next: () => 0 }, snapshot: firstSnapshot(ids) })
+    const sent: PeerMessage[] = []
+    const notified: ConsensusToApply[] = []
+    const time = { ticks: 0 }
+    const context: ConsensusContext = {
+      raft,
+      send: (message) => void sent.push(message),
+      notify: (message) => void notified.push(message),
+      ticks: () => time.ticks,
+      monotonicMs: () => time.ticks * 100,
+    }
+    /** Lets ticks pass for a component. Raft itself does not tick, so the leader stays. */
+    const tick = (component: { tick(): void }, count: number): void => {
+      for (let done = 0; done < count; done += 1) {
+        time.ticks += 1
+        component.tick()
+      }
+    }
+    return { raft, context, sent, notified, tick }
+  }
+  const [leader, follower] = [open('a'), open('b')]
+  const rafts = [leader.raft, follower.raft, open('c').raft]
+  leader.raft.campaign()
+  for (let round = 0; round < 20; round += 1) {
+    for (const raft of rafts) {
+      const ready = raft.ready()
+      if (ready === undefined) continue
+      raft.persisted(ready.number)
+      const last = ready.committed.at(-1)
+      if (last !== undefined) raft.applied(last.index)
+      for (const message of [...ready.sendNow, ...ready.sendAfterSync])
+        rafts.find(({ id }) => id === message.to)?.step(message)
+    }
+  }
+  return { leader, follower, term: leader.raft.role.term }
+}
