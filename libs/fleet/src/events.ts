@@ -10,13 +10,13 @@ import {
   type Meter,
 } from '@cluster/prelude'
 import type { ClusterTask, MachineTask } from '@cluster/scheduler'
-import { heldEngineVersion } from './registry/codec.ts'
+import { migrationEngineVersion } from './registry/codec.ts'
 
 export type FleetEvents = {
   readonly registered: (fields: { readonly machine: string; readonly how: 'new' | 'resumed' | 'again' }) => void
   readonly registrationRefused: (fields: { readonly machine: string; readonly reason: string }) => void
   readonly store: Pick<StoreLog, 'away' | 'back'>
-  readonly beatFailed: (error: unknown) => void
+  readonly heartbeatFailed: (error: unknown) => void
   readonly storeLostData: (fields: {
     readonly revision: number
     readonly before: number
@@ -36,7 +36,7 @@ export type FleetEvents = {
   ) => void
   readonly brakeEnds: (fields: { readonly how: string }) => void
   readonly engineTask: (task: ClusterTask) => void
-  readonly engineTaskBounced: (task: ClusterTask) => void
+  readonly engineTaskConflicted: (task: ClusterTask) => void
   readonly agentTask: (task: MachineTask) => void
   readonly agentTaskFailed: (task: MachineTask, error: unknown, retryInMs: number) => void
   readonly unitKeptOff: (fields: { readonly unit: string; readonly rule: string }) => void
@@ -92,7 +92,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
     },
     registrationRefused: (fields) => log.error('machine not registered', fields),
     store,
-    beatFailed(error) {
+    heartbeatFailed(error) {
       beats.add()
       if (!store.failed(error)) log.warn('heartbeat failed', errorFields(error))
     },
@@ -120,7 +120,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       log.info('engine leads no more', fields)
     },
     engineVersionTooNew: (fields) =>
-      fields.found === heldEngineVersion
+      fields.found === migrationEngineVersion
         ? log.warn('the cluster is moving to another store; no unit is placed or moved until that is finished', {
             hint: 'when all machines use the new store: kvctl migrate --finish OLD NEW; when all have stayed with the old one: kvctl migrate --finish NEW OLD',
           })
@@ -157,7 +157,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       const { unit, machine, reason } = task
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
     },
-    engineTaskBounced(task) {
+    engineTaskConflicted(task) {
       taskFailures.add({ type: task.kind })
       roundFailures.add({ type: 'schedule' })
       log.info('somebody else changed the unit, deciding anew', { unit: task.unit, task: task.kind })

@@ -9,24 +9,24 @@ import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAgent } from './agent/agent.ts'
+import { createVolatileRecordStore, openCheckpointer, type RecordStore } from './agent/checkpoint.ts'
 import { createClaims } from './agent/claims.ts'
-import { createVolatileRecordStore, openLocalMemory, type RecordStore } from './agent/local-record.ts'
-import { createPresence, restartSeconds } from './agent/presence.ts'
 import { createPublisher } from './agent/publisher.ts'
-import { createSeenUnits } from './agent/seen-units.ts'
+import { createRegistration, restartSeconds } from './agent/registration.ts'
+import { createRuntimeCache } from './agent/runtime-cache.ts'
 import { stopAllUnits } from './agent/stop-all-units.ts'
 import { type AuditEntry, loginsOf } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/routes.ts'
+import { runAssignments } from './engine/assignments.ts'
 import { createEngine } from './engine/engine.ts'
-import { runNotices } from './engine/notices.ts'
 import { createEvents } from './events.ts'
-import { createLogDesk, type ReadLog } from './log-desk.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { createKeyspace, defaultPrefix } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
+import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
 import { createStoreHealth } from './store-health.ts'
 
 export type FleetMachine = {
@@ -105,13 +105,13 @@ export type Fleet = {
 
 const agentIntervalMs = 5000
 /** A file that somebody edits by hand is noticed after this time at the latest: systemd does not tell of that. */
-const lookAnewMs = 60_000
+const runtimeCacheMaxAgeMs = 60_000
 /** The first view of a list serves its later pages for this long, while nothing changes. */
 const pageViewMs = 2000
 /** How long a request waits for a machine that has just started. */
-const joinPatienceMs = 2000
+const joinTimeoutMs = 2000
 /** What a stop may take beyond the units' own time to stop. */
-const farewellMs = 5000
+const shutdownTimeoutMs = 5000
 /** How long units that are taken along may take to stop; longer than systemd's own patience with a unit (90 s). */
 const stopAllMs = 105_000
 
@@ -136,11 +136,11 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
   const events = createEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
-  const seen = createSeenUnits(units, clock, lookAnewMs)
+  const runtimeCache = createRuntimeCache(units, clock, runtimeCacheMaxAgeMs)
   /** Waits for systemd: a slice without a unit that runs here would say that it was destroyed. */
   const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
     for (;;) {
-      const runtimes = await seen.look().catch(events.agentFailed)
+      const runtimes = await runtimeCache.list().catch(events.agentFailed)
       if (runtimes) return runtimes.keys()
       await clock.sleep(1000, signal)
       signal.throwIfAborted()
@@ -159,19 +159,19 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     looseAfterMs: ttlMs,
     loadedUnits: seesSlice && loadedUnits,
   })
-  const memory = await openLocalMemory(
+  const checkpointer = await openCheckpointer(
     options.records ?? createVolatileRecordStore(),
     { machine: id, bootId: machine.bootId },
     log,
   )
-  const presence = createPresence({
+  const registration = createRegistration({
     registry,
     machine: () => {
       const { publicIp, metadata, hostName } = machine
       return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice }
     },
     ttlSeconds: agentTtlSeconds,
-    memory,
+    checkpointer,
     observed,
     health,
     events,
@@ -185,7 +185,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     units,
     observed,
     permitMs: ttlMs,
-    onChange: () => agent.ring(),
+    onChange: () => agent.notify(),
     events,
     clock,
     random,
@@ -193,25 +193,25 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const agent = createAgent({
     claims,
     machine: () => machine,
-    standing: presence.standing,
+    registrationStatus: registration.registrationStatus,
     observed,
     units,
-    seen,
-    memory,
+    runtimeCache,
+    checkpointer,
     policy,
     intervalMs: agentIntervalMs,
     events,
-    onActed: () => publisher.ring(),
+    onActed: () => publisher.notify(),
     clock,
     random,
   })
   const publisher = createPublisher({
     here,
-    standing: presence.standing,
+    registrationStatus: registration.registrationStatus,
     registry: registry.agent,
     observed,
     units,
-    seen,
+    runtimeCache,
     known: agent.known,
     events,
     clock,
@@ -231,7 +231,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   })
 
   const notify = (signal: AbortSignal): Promise<void> =>
-    runNotices({ machine: id, registry: registry.engine, observed, events, clock, random }, signal)
+    runAssignments({ machine: id, registry: registry.engine, observed, events, clock, random }, signal)
 
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   observed.onChange(() => {
@@ -252,22 +252,22 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     feed: seesSlice ? undefined : createChangeFeed(observed, clock),
     logs:
       options.readLog &&
-      createLogDesk({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
+      createRemoteLogs({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
     certificates: options.certificates,
     logins: loginsOf(registry, clock),
     agent: isAgent ? id : undefined,
     events,
     version,
-    isServing: presence.isCurrent,
-    trouble: presence.trouble,
+    isServing: registration.isCurrent,
+    trouble: registration.lastError,
     metricsText: options.metricsText,
     audit: options.audit,
   })
   /** Whoever starts the daemon by asking its socket is answered once it has joined, and not that it has not yet. */
   const api: Handler = async (request) => {
-    const untilMs = clock.monotonicMs() + joinPatienceMs
-    const isJoining = (): boolean => presence.standing() === 'joining' && clock.monotonicMs() < untilMs
+    const untilMs = clock.monotonicMs() + joinTimeoutMs
+    const isJoining = (): boolean => registration.registrationStatus() === 'joining' && clock.monotonicMs() < untilMs
     while (!alwaysAnswered.includes(request.path) && isJoining() && !request.signal.aborted)
       await clock.sleep(50, request.signal)
     return await answer(request)
@@ -275,14 +275,14 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
 
   const watchUnits = async (signal: AbortSignal): Promise<void> => {
     for await (const _names of units.changes(signal)) {
-      seen.changed()
-      publisher.ring()
-      agent.ring()
+      runtimeCache.invalidate()
+      publisher.notify()
+      agent.notify()
     }
   }
 
   /** What `drainOnStop` is about. */
-  const takeUnitsAlong = async (): Promise<void> => {
+  const drainUnits = async (): Promise<void> => {
     const limit = new AbortController()
     const timer = clock.sleep(stopAllMs, limit.signal).then(() => limit.abort())
     // A unit that does not stop must not hold the machine's place in the cluster for ever.
@@ -292,25 +292,26 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     await timer
   }
 
-  const farewell = async (isRestarting: boolean): Promise<void> => {
+  const shutDown = async (isRestarting: boolean): Promise<void> => {
     const deadline = new AbortController()
-    const timer = clock.sleep(farewellMs, deadline.signal).then(() => deadline.abort())
+    const timer = clock.sleep(shutdownTimeoutMs, deadline.signal).then(() => deadline.abort())
     const attempts = [engine.release(deadline.signal), claims.close(deadline.signal)]
-    if (drainOnStop) attempts.push(publisher.withdraw(deadline.signal).then(() => presence.leave(deadline.signal)))
-    else attempts.push(presence.linger(isRestarting ? restartSeconds : 0, deadline.signal))
+    if (drainOnStop)
+      attempts.push(publisher.withdraw(deadline.signal).then(() => registration.deregister(deadline.signal)))
+    else attempts.push(registration.extendTtl(isRestarting ? restartSeconds : 0, deadline.signal))
     await Promise.allSettled(attempts)
     deadline.abort()
     await timer
-    await memory.settled()
+    await checkpointer.flushed()
   }
 
   return {
     api,
-    isServing: presence.isCurrent,
+    isServing: registration.isCurrent,
     reconfigure(change) {
       machine = { ...machine, ...change }
-      presence.refresh()
-      agent.ring()
+      registration.refresh()
+      agent.notify()
     },
     async run(signal) {
       // If one part ends with an error the others end too: a daemon that does half of its work is worse than none.
@@ -327,24 +328,24 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         }
       }
       const afterRegistration = async (work: (signal: AbortSignal) => Promise<void>): Promise<void> => {
-        if (await presence.registered(both)) await work(both)
+        if (await registration.registered(both)) await work(both)
       }
       // The machine stays registered until the units that it takes along have ended: nobody may start them elsewhere before.
       const leaving = new AbortController()
-      const standing = Promise.allSettled([part(observed.run(leaving.signal)), part(presence.run(leaving.signal))])
+      const standing = Promise.allSettled([part(observed.run(leaving.signal)), part(registration.run(leaving.signal))])
       const worked = await Promise.allSettled([
         // It waits for the registration itself: there is something to do for a machine that is refused, too.
         part(agent.run(both)),
-        part(afterRegistration(async () => agent.ring())),
+        part(afterRegistration(async () => agent.notify())),
         part(afterRegistration(publisher.run)),
         part(afterRegistration(watchUnits)),
         ...(engineDisabled ? [] : [part(afterRegistration(engine.run)), part(afterRegistration(notify))]),
       ])
-      if (drainOnStop) await takeUnitsAlong()
+      if (drainOnStop) await drainUnits()
       const isRestarting = (await options.isRestarting?.()) ?? false
       leaving.abort()
       const outcomes = [...(await standing), ...worked]
-      await farewell(isRestarting)
+      await shutDown(isRestarting)
       const failure = outcomes.find((outcome) => outcome.status === 'rejected')
       if (failure !== undefined) throw failure.reason
     },

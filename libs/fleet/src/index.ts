@@ -4,7 +4,7 @@
  * writes the state of a cluster in its store.
  * @packageDocumentation
  */
-export type { RecordStore } from './agent/local-record.ts'
+export type { RecordStore } from './agent/checkpoint.ts'
 export { type AuditEntry, isRefusal } from './api/access.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
@@ -17,11 +17,11 @@ export { createRegistry, type Registry } from './registry/registry.ts'
 
 export { checkListener } from './api/authorize.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
-export { createHeldPlan } from './engine/held-plan.ts'
+export { createIncrementalPlan } from './engine/incremental-plan.ts'
 export {
-  type Copied,
+  type CopyResult,
   copyState,
-  type Finished,
+  type FinishResult,
   finishMigration,
   type Migration,
   switchStore,

@@ -3,7 +3,7 @@ import type { Kv } from '@cluster/kv'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { createTouched } from './engine/touched.ts'
+import { createChangeBuffer } from './engine/change-buffer.ts'
 import { createEvents } from './events.ts'
 import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
 import { encodeLease, encodeMachine } from './registry/codec.ts'
@@ -105,8 +105,8 @@ it('a large registry is read with pauses; until it is read the view before stand
   for (const id of ids) await register(id, '1')
   const connection = store.connect()
   const observed = observe(connection, clock)
-  const touched = createTouched(observed)
-  const takeTouched = () => {
+  const touched = createChangeBuffer(observed)
+  const takeChanged = () => {
     const view = observed.view()
     return view && touched.take(view)
   }
@@ -123,8 +123,8 @@ it('a large registry is read with pauses; until it is read the view before stand
     }
   }
   await until('1')
-  expect(takeTouched()).toEqual({ units: new Set(), machines: new Set(ids) })
-  expect(takeTouched()).toEqual({ units: new Set(), machines: new Set() })
+  expect(takeChanged()).toEqual({ units: new Set(), machines: new Set(ids) })
+  expect(takeChanged()).toEqual({ units: new Set(), machines: new Set() })
 
   connection.setUnavailable(true)
   for (const id of ids) await register(id, '2')
@@ -132,7 +132,7 @@ it('a large registry is read with pauses; until it is read the view before stand
   connection.setUnavailable(false)
   await until('2')
   expect(versions()).toEqual(new Set(['2']))
-  expect(takeTouched()?.machines).toEqual(new Set(ids))
+  expect(takeChanged()?.machines).toEqual(new Set(ids))
   // Never a part of it.
   expect(Math.max(...seen.map(({ size }) => size))).toBeLessThanOrEqual(1)
   stop.abort()

@@ -8,14 +8,14 @@ import { createMachineLosses, type MachineLosses } from './engine/machine-losses
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { followSlice } from './registry/follow-slice.ts'
-import type { KeyMeaning, Keyspace } from './registry/keyspace.ts'
-import { createViewReader, type Touched } from './registry/view-reader.ts'
-import { atOnce, inSlices } from './slices.ts'
+import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
+import { type ChangedNames, createViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
+import { runSync, runYielding } from './yielding.ts'
 
-export type RegistryChange = Touched & {
+export type RegistryChange = ChangedNames & {
   /** What the keys stand for that appeared, vanished or got another value; in no particular order. */
-  readonly meanings: readonly KeyMeaning[]
+  readonly keys: readonly ParsedKey[]
   /** Everything was read anew; things may have come and gone unseen. */
   readonly resync: boolean
 }
@@ -81,9 +81,9 @@ export function createObservedCluster({
   const tally = createTally(clock)
 
   const read = async ({ resync, changedKeys, entries, revision }: FollowView): Promise<ClusterView> => {
-    if (resync) return await inSlices(reader.readSliced(entries.values(), revision))
-    const reading = reader.updateSliced(changedKeys, entries, revision)
-    return changedKeys.size > readAtOnceMax ? await inSlices(reading) : atOnce(reading)
+    if (resync) return await runYielding(reader.readYielding(entries.values(), revision))
+    const reading = reader.updateYielding(changedKeys, entries, revision)
+    return changedKeys.size > readAtOnceMax ? await runYielding(reading) : runSync(reading)
   }
 
   const take = async (update: FollowView): Promise<void> => {
@@ -104,10 +104,10 @@ export function createObservedCluster({
     known = view.problems
     tally.flush()
     if (resync) losses.resynced()
-    const meanings: KeyMeaning[] = []
+    const keys: ParsedKey[] = []
     for (const key of changedKeys) {
       const meaning = keyspace.parse(key)
-      meanings.push(meaning)
+      keys.push(meaning)
       if (meaning.kind !== 'machine') continue
       if (entries.has(key)) losses.returned(meaning.machine)
       else if (!resync) {
@@ -115,7 +115,7 @@ export function createObservedCluster({
         losses.vanished(meaning.machine, { how, atMs: nowMs, healthySinceMs: health.healthySinceMs() })
       }
     }
-    const change = { ...reader.takeTouched(), meanings, resync }
+    const change = { ...reader.takeChanged(), keys, resync }
     for (const listener of listeners) listener(change)
   }
 

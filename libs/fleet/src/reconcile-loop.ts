@@ -5,7 +5,7 @@
 import { type Backoff, jitteredBackoffMs, type Random, type Trigger } from '@cluster/prelude'
 
 export type ReconcileLoopOptions = {
-  readonly doorbell: Trigger
+  readonly trigger: Trigger
   /** One round. Returns after how many milliseconds to look again even if nobody rings. */
   readonly round: (signal: AbortSignal) => Promise<number>
   /** A round failed; the loop goes on. */
@@ -17,7 +17,7 @@ export type ReconcileLoopOptions = {
 
 /** Runs rounds until the signal fires; a round that is under way is finished first. Never rejects. */
 export async function runReconcileLoop(
-  { doorbell, round, onFailure, backoff = { initialMs: 250, maxMs: 5000 }, random }: ReconcileLoopOptions,
+  { trigger, round, onFailure, backoff = { initialMs: 250, maxMs: 5000 }, random }: ReconcileLoopOptions,
   signal: AbortSignal,
 ): Promise<void> {
   let failures = 0
@@ -32,6 +32,6 @@ export async function runReconcileLoop(
       waitMs = jitteredBackoffMs(backoff, failures, random)
       failures += 1
     }
-    await doorbell.wait(waitMs, signal)
+    await trigger.wait(waitMs, signal)
   }
 }

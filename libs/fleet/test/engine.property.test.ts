@@ -1,7 +1,7 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
-import { engineStateOf } from '../src/engine/held-plan.ts'
+import { engineStateOf } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
 

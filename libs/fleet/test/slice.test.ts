@@ -84,7 +84,7 @@ it.each(['{"units":{}}', '{"units":{"../..":1}}', 'nonsense'])(
     const machine = cluster.machine(1)
     const calls = machine.systemd.calls()
     await cluster.machine(0).powerOff()
-    await cluster.store.put(keyspace.notice(machine.id), notice)
+    await cluster.store.put(keyspace.assignment(machine.id), notice)
     await cluster.clock.advance(1000)
     await machine.kill()
     await machine.start()

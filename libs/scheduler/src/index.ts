@@ -4,8 +4,9 @@
  * holds a cluster and plans one change after the other.
  * @packageDocumentation
  */
-export type { Attempt, Replan } from './attempt.ts'
+
 export type { ClusterChange } from './change.ts'
+export type { Attempt, Replan } from './dry-run.ts'
 export { SchedulerError, type SchedulerErrorCode } from './errors.ts'
 export { explain } from './explain/explain.ts'
 export type { ExplainOptions, Explanation, MachineExplanation, PeerState, Situation } from './explain/explanation.ts'
@@ -39,9 +40,8 @@ export {
   type TargetUnit,
   targetStates,
 } from './model.ts'
-export { createPlannerSliced } from './planner.ts'
+export { createPlannerYielding } from './planner.ts'
 export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
-export type { MachineVerdict, Verdict } from './rules/able-to-run.ts'
 export {
   type BrakeDecision,
   type BrakeHistory,
@@ -53,8 +53,9 @@ export {
   defaultBrakePolicy,
 } from './rules/brake.ts'
 export { checkPlacement, checkPlan, type PlanViolation } from './rules/check-plan.ts'
-export { createCompanions, withCompanions } from './rules/companions.ts'
 export { drainMachines, isPlannedWith, withoutDrained } from './rules/drain.ts'
 export { type MissingMetadata, metadataRemarks } from './rules/metadata.ts'
+export type { MachineVerdict, Verdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'
 export { type MachineTarget, type OwnMachine, targetUnits } from './rules/target-units.ts'
+export { createTriggerAffinity, withCompanions } from './rules/trigger-affinity.ts'

@@ -27,7 +27,7 @@ export type ClusterPlan = {
 export function planCluster(state: ClusterState, policy: Policy = defaultPolicy): ClusterPlan {
   const model = createClusterModel(state, policy)
   const tasks = decide(model)
-  const { newly: unplaced } = model.stored.takeStock()
+  const { newly: unplaced } = model.stored.updateUnplaced()
   const placement = new Map<string, string>()
   for (const { unit, storedMachine } of model.units) {
     if (storedMachine !== undefined) placement.set(unit.name, storedMachine)

@@ -2,16 +2,17 @@
  * Planning that goes on: a cluster is held as the last plan leaves it, and one change is planned without looking at
  * what the change does not concern. Always equal to planning the changed state from scratch, policy by policy.
  */
-import { type Attempt, attempt, type Replan, unitWithPlace } from './attempt.ts'
+
 import type { ClusterChange } from './change.ts'
+import { type Attempt, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { byName } from './indexes/entries.ts'
-import { prepareUnitsSliced, unitsPerSlice } from './indexes/prepare-units.ts'
+import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
 import type { ClusterState, Machine, Unit } from './model.ts'
 import { compareText } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
-import { type MachineVerdict, verdictsOn } from './rules/able-to-run.ts'
-import { clearAgenda, decide } from './rules/decide.ts'
+import { decide, pruneReviewQueue } from './rules/decide.ts'
+import { type MachineVerdict, verdictsOn } from './rules/placement-rules.ts'
 
 /** A planner that holds a cluster and is told of changes. */
 export type Planner = {
@@ -64,12 +65,12 @@ export function createPlanner(state: ClusterState, policy: Policy = defaultPolic
  *
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
-export function* createPlannerSliced(
+export function* createPlannerYielding(
   state: ClusterState,
   policy: Policy = defaultPolicy,
 ): Generator<undefined, Planner, undefined> {
-  const prepared = yield* prepareUnitsSliced(state.units, policy)
-  const isLarge = prepared.entries.length >= unitsPerSlice
+  const prepared = yield* prepareUnitsYielding(state.units, policy)
+  const isLarge = prepared.entries.length >= unitsPerBatch
   if (isLarge) yield
   const model = createClusterModel(state, policy, prepared)
   if (isLarge) yield
@@ -78,22 +79,22 @@ export function* createPlannerSliced(
 
 function plannerOn(model: ClusterModel, policy: Policy): Planner {
   const { machines, units, stored } = model
-  let isAgendaClear = true
+  let isReviewQueuePruned = true
   /** To be done ahead of the next change: a planner that is only asked never needs it. */
-  const clearAgendaOnce = (): void => {
-    if (!isAgendaClear) clearAgenda(model)
-    isAgendaClear = true
+  const pruneOnce = (): void => {
+    if (!isReviewQueuePruned) pruneReviewQueue(model)
+    isReviewQueuePruned = true
   }
   const planOnly = (): Replan => {
     const tasks = decide(model)
-    const { newly, noLonger } = stored.takeStock()
+    const { newly, noLonger } = stored.updateUnplaced()
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
   const planAfter = (changes: Iterable<ClusterChange>): Replan => {
-    clearAgendaOnce()
+    pruneOnce()
     for (const change of changes) model.apply(change)
     const replan = planOnly()
-    isAgendaClear = false
+    isReviewQueuePruned = false
     return replan
   }
   return {
@@ -101,13 +102,13 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     apply: (change) => planAfter([change]),
     applyAll: planAfter,
     attempt(changes) {
-      clearAgendaOnce()
-      return attempt(model, changes, planOnly)
+      pruneOnce()
+      return dryRun(model, changes, planOnly)
     },
     round: () => planAfter([]),
     unitByName(name) {
       const entry = units.byName(name)
-      return entry && unitWithPlace(entry)
+      return entry && unitWithMachine(entry)
     },
     placeOf: (name) => units.byName(name)?.storedMachine,
     loadOf: (machine) => machines.byId(machine)?.load,
@@ -121,7 +122,7 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     unplaced: () => [...stored.unplaced].sort(byName).map(({ unit: { name } }) => name),
     state: () => ({
       machines: machines.inOrder.map(({ machine }) => machine),
-      units: Array.from(units, unitWithPlace),
+      units: Array.from(units, unitWithMachine),
       orphanTargets: Array.from(stored.orphans, ([unit, machine]) => ({ unit, machine })).sort((one, other) =>
         compareText(one.unit, other.unit),
       ),

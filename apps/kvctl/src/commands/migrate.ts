@@ -1,5 +1,12 @@
 /** Moves the state of a cluster to another store, whatever API the two speak. */
-import { type Copied, copyState, createKeyspace, finishMigration, type Migration, switchStore } from '@cluster/fleet'
+import {
+  type CopyResult,
+  copyState,
+  createKeyspace,
+  finishMigration,
+  type Migration,
+  switchStore,
+} from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, connectEtcd3, type EtcdStore } from '@cluster/kv-client'
 import { type Context, exitCode, type Run } from '../command.ts'
@@ -42,7 +49,7 @@ export const migrate: Run = async (context, { flags, args }) => {
   return exitCode.done
 }
 
-const sayCopied = ({ entries, written, removed }: Copied): string =>
+const sayCopied = ({ entries, written, removed }: CopyResult): string =>
   `the same in both stores: ${entries} keys (${written} written now, ${removed} removed)`
 
 const saySwitch = (from: string, to: string, same: string): string =>

@@ -10,8 +10,8 @@ import { encodeJobObject, encodeMachine, encodeUnitText } from '../registry/code
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createViewReader } from '../registry/view-reader.ts'
 import { createAgent } from './agent.ts'
-import { createVolatileRecordStore, openLocalMemory } from './local-record.ts'
-import { createSeenUnits } from './seen-units.ts'
+import { createVolatileRecordStore, openCheckpointer } from './checkpoint.ts'
+import { createRuntimeCache } from './runtime-cache.ts'
 
 const id = 'm1'
 const keyspace = createKeyspace('/f')
@@ -75,12 +75,12 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const units = { ...real, ...change(real) }
   const agent = createAgent({
     machine: () => ({ id, metadata: {} }),
-    standing: () => 'registered',
+    registrationStatus: () => 'registered',
     claims: { keep: () => undefined, of: () => ({ kind: 'taken' }) },
     observed,
     units,
-    seen: createSeenUnits(units, clock, 10_000),
-    memory: await openLocalMemory(createVolatileRecordStore(), { machine: id, bootId: 'b' }, silentLogger),
+    runtimeCache: createRuntimeCache(units, clock, 10_000),
+    checkpointer: await openCheckpointer(createVolatileRecordStore(), { machine: id, bootId: 'b' }, silentLogger),
     policy: defaultPolicy,
     intervalMs: 5000,
     events: {
@@ -102,7 +102,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     want: async (units: readonly string[], unitsElsewhere: readonly string[] = []) => {
       wanted = units
       elsewhere = unitsElsewhere
-      agent.ring()
+      agent.notify()
       await clock.advance(10)
     },
     /** The registry was read anew, and this is what it says now. */
@@ -110,7 +110,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
       wanted = units
       elsewhere = unitsElsewhere
       revision = at
-      for (const listener of listeners) listener({ units: new Set(), machines: new Set(), meanings: [], resync: true })
+      for (const listener of listeners) listener({ units: new Set(), machines: new Set(), keys: [], resync: true })
       await clock.advance(20_000)
     },
     async [Symbol.asyncDispose]() {

@@ -13,41 +13,41 @@ import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { remainingMs, type Wait, waitAfterFailure } from './back-off.ts'
+import { type BackOff, backOffAfterFailure, remainingMs } from './back-off.ts'
+import { affectsMachine } from './change-filter.ts'
+import type { Checkpointer } from './checkpoint.ts'
 import type { Claims } from './claims.ts'
-import { concernsMachine } from './concerns.ts'
-import { endCopies } from './copies.ts'
+import { createDataLossGuard } from './data-loss-guard.ts'
 import { dueOrders } from './due-orders.ts'
-import { staysEnded } from './ended.ts'
+import { unloadDuplicates } from './duplicates.ts'
+import { staysEnded } from './ended-runs.ts'
 import { executeSteps, type ReloadTask } from './execute.ts'
 import { noteInterruptions } from './interruptions.ts'
-import type { LocalMemory } from './local-record.ts'
-import { createLostData } from './lost-data.ts'
 import { noteDone, noteFailure } from './note-step.ts'
-import type { Standing } from './presence.ts'
-import { comesAlong, planRound, type RoundPlan, type Step, type UnitTask } from './round-plan.ts'
-import type { SeenUnits } from './seen-units.ts'
-import { noteRefusal, takeStock, wishOf } from './take-stock.ts'
+import { noteRefusal, observeUnits, targetKeyOf } from './observe.ts'
+import type { RegistrationStatus } from './registration.ts'
+import { retryDelaysOf } from './retry-delays.ts'
+import { awaitsFollower, planRound, type RoundPlan, type Step, type UnitTask } from './round-plan.ts'
+import type { RuntimeCache } from './runtime-cache.ts'
 import { currentUnitsOf, machineTargetOf, type OwnMachineInput } from './target.ts'
 import { createUnitRecords, isKnownHere, type KnownUnit, knownUnitOf, togetherMs } from './unit-record.ts'
-import { waitsOf } from './waits.ts'
 
 export type Agent = {
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Something changed: look now. */
-  readonly ring: () => void
+  readonly notify: () => void
   /** What the agent knows of units beyond what systemd says; also of those that it could not load. */
   readonly known: () => ReadonlyMap<string, KnownUnit>
 }
 
 export type AgentOptions = {
   readonly machine: () => OwnMachineInput
-  readonly standing: () => Standing
+  readonly registrationStatus: () => RegistrationStatus
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
   readonly units: UnitManager
-  readonly seen: SeenUnits
+  readonly runtimeCache: RuntimeCache
   readonly claims: Pick<Claims, 'keep' | 'of'>
-  readonly memory: LocalMemory
+  readonly checkpointer: Checkpointer
   readonly policy: Policy
   /** How often to look without any event. */
   readonly intervalMs: number
@@ -59,26 +59,37 @@ export type AgentOptions = {
 }
 
 export function createAgent(options: AgentOptions): Agent {
-  const { machine, standing, observed, units, seen, memory, policy, intervalMs, events, onActed } = options
+  const {
+    machine,
+    registrationStatus,
+    observed,
+    units,
+    runtimeCache,
+    checkpointer,
+    policy,
+    intervalMs,
+    events,
+    onActed,
+  } = options
   const { claims, clock, random } = options
-  const doorbell = createTrigger(clock)
+  const trigger = createTrigger(clock)
   const ownId = machine().id
-  const here = { machine: ownId, bootId: memory.record().bootId }
-  const records = createUnitRecords(memory.record().orders)
-  const lostData = createLostData(memory, events)
+  const here = { machine: ownId, bootId: checkpointer.record().bootId }
+  const records = createUnitRecords(checkpointer.record().orders)
+  const dataLossGuard = createDataLossGuard(checkpointer, events)
   let refusedBefore: ReadonlySet<string> = new Set()
   let stepsDone = 0
   let isReloadPending = true
   /** After a reload that failed. */
-  let reloadWait: Wait | undefined
+  let reloadWait: BackOff | undefined
 
   observed.onChange((change) => {
     const view = observed.view()
     if (view === undefined) return
-    lostData.saw(view, change.resync)
+    dataLossGuard.observe(view, change.resync)
     const isWaiting = records.all().some(({ heldBy }) => heldBy !== undefined)
     const isKnown = (unit: string): boolean => isKnownHere(records.find(unit))
-    if (concernsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) doorbell.notify()
+    if (affectsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) trigger.notify()
   })
 
   /** @param ahead what is about to be done */
@@ -90,7 +101,7 @@ export function createAgent(options: AgentOptions): Agent {
         : [],
     )
     const orders = all.flatMap(({ name, order }) => (order === undefined ? [] : [[name, order] as const]))
-    memory.remember({
+    checkpointer.update({
       launched: Object.fromEntries([...launched, ...ahead.starts]),
       starting: ahead.starts.map(([unit]) => unit),
       orders: Object.fromEntries([...orders, ...ahead.orders]),
@@ -106,7 +117,7 @@ export function createAgent(options: AgentOptions): Agent {
 
   /** Whether a unit can be dealt with: the store knows what is wanted, and no earlier step is still at work on it. */
   const isTouchable = (view: ClusterView, unit: string): boolean =>
-    !view.unreadableUnits.has(unit) && !lostData.keeps(unit) && records.find(unit)?.isStopping !== true
+    !view.unreadableUnits.has(unit) && !dataLossGuard.protects(unit) && records.find(unit)?.isStopping !== true
 
   /** What has ended elsewhere is loaded here as what it is: launched, and over. */
   const asItComesHere = (unit: TargetUnit, view: ClusterView): TargetUnit =>
@@ -116,16 +127,16 @@ export function createAgent(options: AgentOptions): Agent {
 
   const round = async (signal: AbortSignal): Promise<number> => {
     // After a restart, permits run out while this machine registers and reads the registry.
-    if (standing() === 'joining' || observed.view() === undefined) claims.keep(await seen.look())
+    if (registrationStatus() === 'joining' || observed.view() === undefined) claims.keep(await runtimeCache.list())
     const view = observed.view()
-    const standsAs = standing()
+    const standsAs = registrationStatus()
     // No view is not an empty view: what runs goes on running.
     if (view === undefined || standsAs === 'joining') return intervalMs
-    const runtimes = await seen.look()
+    const runtimes = await runtimeCache.list()
     claims.keep(runtimes)
-    const stock = { runtimes, view, here, remembered: memory.record(), nowMs: clock.monotonicMs(), random }
-    if (takeStock(records, stock)) onActed()
-    if (standsAs === 'displaced') return await act(endCopies(runtimes, view, ownId), view, new Map())
+    const stock = { runtimes, view, here, remembered: checkpointer.record(), nowMs: clock.monotonicMs(), random }
+    if (observeUnits(records, stock)) onActed()
+    if (standsAs === 'displaced') return await act(unloadDuplicates(runtimes, view, ownId), view, new Map())
 
     noteInterruptions(records, runtimes, view, claims.of)
     const target = machineTargetOf(view, machine(), policy)
@@ -147,7 +158,7 @@ export function createAgent(options: AgentOptions): Agent {
     if (noteHeld(plan)) onActed()
     if (signal.aborted) return intervalMs
     const lookAgainInMs = await act(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
-    const isAnyAlone = [...plan.held.values()].some(({ kind }) => kind === comesAlong)
+    const isAnyAlone = [...plan.held.values()].some(({ kind }) => kind === awaitsFollower)
     return isAnyAlone ? Math.min(lookAgainInMs, togetherMs / 2) : lookAgainInMs
   }
 
@@ -162,7 +173,7 @@ export function createAgent(options: AgentOptions): Agent {
       // What it waits for is no failure of its own.
       if (reason !== undefined) record.wait = undefined
       if (reason === undefined) record.aloneSinceMs = undefined
-      else if (reason.kind === comesAlong) record.aloneSinceMs ??= clock.monotonicMs()
+      else if (reason.kind === awaitsFollower) record.aloneSinceMs ??= clock.monotonicMs()
     }
     return isNews
   }
@@ -174,7 +185,7 @@ export function createAgent(options: AgentOptions): Agent {
     target: ReadonlyMap<string, TargetUnit>,
   ): Promise<number> => {
     const nowMs = clock.monotonicMs()
-    const waits = waitsOf(steps, {
+    const waits = retryDelaysOf(steps, {
       remainingMs: ({ kind, unit }) => remainingMs(records.find(unit)?.wait, attemptOf(kind, view, unit), nowMs),
       reloadRemainingMs: isReloadPending ? remainingMs(reloadWait, 'reload', nowMs) : 0,
     })
@@ -191,7 +202,7 @@ export function createAgent(options: AgentOptions): Agent {
       // Before anything happens: a later stop ends what was started, and no order is carried out twice, whatever
       // becomes of this process in between.
       remember({ starts, orders: ordered })
-      await memory.settled()
+      await checkpointer.flushed()
     }
     for (const [unit] of starts) records.of(unit).isBeingStarted = true
     const outcome = await executeSteps(ready, {
@@ -204,13 +215,13 @@ export function createAgent(options: AgentOptions): Agent {
           if (isStart(step.kind)) record.isBeingStarted = false
           noteDone(record, step, target.get(step.unit), view.units.get(step.unit)?.hash, ++stepsDone)
         }
-        seen.changed()
+        runtimeCache.invalidate()
         events.agentTask(step)
         onActed()
       },
       onFailed(step, error) {
         const waitMs = step.kind === 'reload' ? reloadFailed() : stepFailed(step, error, view)
-        seen.changed()
+        runtimeCache.invalidate()
         lookAgainInMs = Math.min(lookAgainInMs, waitMs)
         events.agentTaskFailed(step, error, Math.round(waitMs))
         onActed()
@@ -220,7 +231,7 @@ export function createAgent(options: AgentOptions): Agent {
         void ended.then(() => {
           records.of(unit).isStopping = false
           remember()
-          doorbell.notify()
+          trigger.notify()
         })
       },
       isReloadPending,
@@ -235,7 +246,7 @@ export function createAgent(options: AgentOptions): Agent {
   /** Both return the time until the next try. */
   const reloadFailed = (): number => {
     const nowMs = clock.monotonicMs()
-    reloadWait = waitAfterFailure(reloadWait, 'reload', nowMs, random)
+    reloadWait = backOffAfterFailure(reloadWait, 'reload', nowMs, random)
     return reloadWait.untilMs - nowMs
   }
   const stepFailed = (step: Step, error: unknown, view: ClusterView): number => {
@@ -243,14 +254,14 @@ export function createAgent(options: AgentOptions): Agent {
     const record = records.of(unit)
     const nowMs = clock.monotonicMs()
     record.isBeingStarted = false
-    noteFailure(record, step, error, view.units.get(unit), wishOf(view, unit))
-    if (isStart(kind) && order === undefined) return noteRefusal(record, wishOf(view, unit), nowMs, random)
-    record.wait = waitAfterFailure(record.wait, attemptOf(kind, view, unit), nowMs, random)
+    noteFailure(record, step, error, view.units.get(unit), targetKeyOf(view, unit))
+    if (isStart(kind) && order === undefined) return noteRefusal(record, targetKeyOf(view, unit), nowMs, random)
+    record.wait = backOffAfterFailure(record.wait, attemptOf(kind, view, unit), nowMs, random)
     return record.wait.untilMs - nowMs
   }
 
   return {
-    ring: doorbell.notify,
+    notify: trigger.notify,
     known() {
       const wanted = observed.view()?.units
       return new Map(
@@ -260,7 +271,7 @@ export function createAgent(options: AgentOptions): Agent {
           .map((record) => [record.name, knownUnitOf(record, wanted?.get(record.name)?.hash)]),
       )
     },
-    run: (signal) => runReconcileLoop({ doorbell, round, onFailure: events.agentFailed, random }, signal),
+    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
   }
 }
 
@@ -273,4 +284,4 @@ const isStart = (kind: Step['kind']): boolean => kind === 'start' || kind === 'r
 
 /** What a failure counts against. A unit that cannot start leaves this machine at once all the same. */
 const attemptOf = (kind: Step['kind'], view: ClusterView, unit: string): string =>
-  kind === 'unload' ? kind : wishOf(view, unit)
+  kind === 'unload' ? kind : targetKeyOf(view, unit)

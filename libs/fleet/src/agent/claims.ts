@@ -10,7 +10,7 @@ import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { Claim, ClaimOutcome, ClaimWrites } from '../registry/claim-writes.ts'
-import type { Here } from './ended.ts'
+import type { MachineBoot } from './ended-runs.ts'
 
 export type Claims = {
   /** Claims what these units need, and releases the claims of units that are not among them. */
@@ -22,7 +22,7 @@ export type Claims = {
 }
 
 export type ClaimsOptions = {
-  readonly here: Here
+  readonly here: MachineBoot
   readonly registry: ClaimWrites
   readonly units: Pick<UnitManager, 'setFencingDeadline'>
   readonly observed: Pick<ObservedCluster, 'onChange'>
@@ -40,7 +40,7 @@ const marginMs = 2000
 const retryMs = 500
 
 type Kept = {
-  readonly doorbell: Trigger
+  readonly trigger: Trigger
   graceMs: number
   isLoaded: boolean
   claim?: Claim | undefined
@@ -56,11 +56,11 @@ export function createClaims(options: ClaimsOptions): Claims {
   setMaxListeners(0, closing.signal, givingUp.signal)
   const isPermitted = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
 
-  observed.onChange(({ meanings }) => {
-    for (const meaning of meanings) {
+  observed.onChange(({ keys }) => {
+    for (const meaning of keys) {
       if (meaning.kind !== 'claim') continue
       const kept = all.get(meaning.unit)
-      if (kept?.rival === meaning.machine) kept.doorbell.notify()
+      if (kept?.rival === meaning.machine) kept.trigger.notify()
     }
   })
 
@@ -103,7 +103,7 @@ export function createClaims(options: ClaimsOptions): Claims {
         if (!signal.aborted) events.claimFailed(error, { unit })
       }
       noteEnd(unit, kept)
-      await kept.doorbell.wait(waitMs, signal)
+      await kept.trigger.wait(waitMs, signal)
     }
     if (kept.isLoaded) return
     // If this fails, the claim expires.
@@ -121,12 +121,12 @@ export function createClaims(options: ClaimsOptions): Claims {
         if (rules !== undefined) kept.graceMs = Math.max(kept.graceMs, rules.graceMs)
         else {
           kept.isLoaded = false
-          kept.doorbell.notify()
+          kept.trigger.notify()
         }
       }
       for (const [unit, { atMostOne }] of runtimes) {
         if (atMostOne === undefined || all.has(unit)) continue
-        const kept = { doorbell: createTrigger(clock), graceMs: atMostOne.graceMs, isLoaded: true }
+        const kept = { trigger: createTrigger(clock), graceMs: atMostOne.graceMs, isLoaded: true }
         all.set(unit, kept)
         const loop = hold(unit, kept).finally(() => loops.delete(loop))
         loops.add(loop)

@@ -7,8 +7,8 @@ import type { Clock } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
 import { forEachLimited } from '../for-each-limited.ts'
-import { isTrigger } from './pulls.ts'
 import type { Step } from './round-plan.ts'
+import { isTrigger } from './unit-dependencies.ts'
 
 export type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
 
@@ -27,7 +27,7 @@ export type ExecuteOptions = {
 
 const callsAtOnce = 8
 /** A unit that stops slowly (its own time-out may be minutes) must not hold up the others. */
-const unloadPatienceMs = 500
+const unloadTimeoutMs = 500
 
 /** Resolves when everything is done but slow unloads. Never rejects. Returns whether systemd has now read all files. */
 export async function executeSteps(
@@ -61,9 +61,9 @@ export async function executeSteps(
       const ended = attempt(step, () => units.unload(step.unit)).then(() => {
         hasEnded = true
       })
-      const patience = new AbortController()
-      await Promise.race([ended, clock.sleep(unloadPatienceMs, patience.signal)])
-      patience.abort()
+      const timeout = new AbortController()
+      await Promise.race([ended, clock.sleep(unloadTimeoutMs, timeout.signal)])
+      timeout.abort()
       if (hasEnded) return
       skipped.add(step.unit)
       onSlow(step.unit, ended)

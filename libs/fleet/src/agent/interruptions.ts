@@ -2,7 +2,7 @@
 import { isUp, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Claims } from './claims.ts'
-import { neededBy } from './pulls.ts'
+import { requiredUnits } from './unit-dependencies.ts'
 import type { UnitRecords } from './unit-record.ts'
 
 /** Counts such units as not launched, so that the planner starts them. */
@@ -31,7 +31,7 @@ export function noteInterruptions(
     for (const name of down) {
       startAgain(name)
       for (const other of runtimes.keys())
-        if (neededBy(other, units.get(other)?.options ?? []).includes(name)) down.add(other)
+        if (requiredUnits(other, units.get(other)?.options ?? []).includes(name)) down.add(other)
     }
   }
 }

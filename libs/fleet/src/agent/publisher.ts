@@ -12,42 +12,42 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { AgentWrites } from '../registry/agent-writes.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type EndedRun, encodeEndedRun, type UnitState } from '../registry/codec.ts'
-import { endToKeep, type Here } from './ended.ts'
+import { endedRunOf, type MachineBoot } from './ended-runs.ts'
 import { failedRuns } from './failed-runs.ts'
-import { createLastWords } from './last-words.ts'
-import type { Standing } from './presence.ts'
-import { stateOf, withStart } from './report.ts'
-import type { SeenUnits } from './seen-units.ts'
-import { checkStart, type StartCheck } from './start-check.ts'
-import { mayBelongHere } from './target.ts'
-import type { KnownUnit } from './unit-record.ts'
+import { createLogTails } from './log-tails.ts'
 import {
   afterChange,
-  isSame,
+  isSameState,
   nextChangeAtMs,
   type PublicationInput,
   type PublicationTask,
   type Published,
   planPublication,
   refreshAfterMs,
-  stopNoticeMs,
-} from './unit-states.ts'
+  stopDelayMs,
+} from './publication-plan.ts'
+import type { RegistrationStatus } from './registration.ts'
+import { stateOf, withStart } from './report.ts'
+import type { RuntimeCache } from './runtime-cache.ts'
+import { checkStart, type StartCheck } from './start-check.ts'
+import { mayBelongHere } from './target.ts'
+import type { KnownUnit } from './unit-record.ts'
 
 export type Publisher = {
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Something changed: look now. */
-  readonly ring: () => void
+  readonly notify: () => void
   /** Takes back everything that was published. */
   readonly withdraw: (signal: AbortSignal) => Promise<void>
 }
 
 export type PublisherOptions = {
-  readonly here: Here
-  readonly standing: () => Standing
+  readonly here: MachineBoot
+  readonly registrationStatus: () => RegistrationStatus
   readonly registry: AgentWrites
   readonly observed: ObservedCluster
   readonly units: Pick<UnitManager, 'lastLines'>
-  readonly seen: SeenUnits
+  readonly runtimeCache: RuntimeCache
   readonly known: () => ReadonlyMap<string, KnownUnit>
   readonly events: FleetEvents
   readonly clock: Clock
@@ -64,18 +64,18 @@ const retryAfterMs = 1000
 const stateTtlSeconds = 120
 
 export function createPublisher(options: PublisherOptions): Publisher {
-  const { here, standing, registry, observed, units, seen, known, events, clock, random } = options
+  const { here, registrationStatus, registry, observed, units, runtimeCache, known, events, clock, random } = options
   const { machine } = here
-  const doorbell = createTrigger(clock)
+  const trigger = createTrigger(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
-  const lastWords = createLastWords(units, clock, doorbell.notify)
+  const logTails = createLogTails(units, clock, trigger.notify)
   let failed: ReadonlyMap<string, UnitRuntime> = new Map()
   let startChecks: ReadonlyMap<string, StartCheck> = new Map()
   const published = new Map<string, Published>()
   /** Ends as they were last written here, until the registry shows them. */
   const writtenEnds = new Map<string, string>()
 
-  observed.onChange(({ meanings, resync }) => {
+  observed.onChange(({ keys, resync }) => {
     const view = observed.view()
     if (view === undefined) return
     if (resync) {
@@ -86,42 +86,42 @@ export function createPublisher(options: PublisherOptions): Publisher {
         const value = states.get(machine)
         if (value !== undefined) published.set(unit, { state: { value, atMs: Number.NEGATIVE_INFINITY } })
       }
-      doorbell.notify()
+      trigger.notify()
     }
-    for (const meaning of meanings) {
+    for (const meaning of keys) {
       if (meaning.kind === 'ended') writtenEnds.delete(meaning.unit)
       if (meaning.kind !== 'unit-state' || meaning.machine !== machine) continue
       if (view.states.get(meaning.unit)?.has(machine) === true) continue
-      const said = published.get(meaning.unit)
-      if (said === undefined) continue
-      const { state: _gone, ...rest } = said
+      const last = published.get(meaning.unit)
+      if (last === undefined) continue
+      const { state: _gone, ...rest } = last
       published.set(meaning.unit, rest)
-      doorbell.notify()
+      trigger.notify()
     }
   })
 
   const execute = async (task: PublicationTask, signal: AbortSignal): Promise<void> => {
     const { unit } = task
-    const said = published.get(unit) ?? {}
+    const last = published.get(unit) ?? {}
     const nowMs = clock.monotonicMs()
     switch (task.kind) {
       case 'put-state': {
         await registry.publishState(unit, task.state, stateTtlSeconds, signal)
-        const isChange = said.state !== undefined && !isSame(said.state.value, task.state)
+        const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)
         published.set(unit, {
-          ...said,
+          ...last,
           state: { value: task.state, atMs: nowMs },
-          ...(isChange ? { busyUntilMs: afterChange(said, nowMs) } : {}),
+          ...(isChange ? { busyUntilMs: afterChange(last, nowMs) } : {}),
         })
         return
       }
       case 'refresh-state':
         await registry.refreshState(unit, task.state, stateTtlSeconds, signal)
-        published.set(unit, { ...said, state: { value: task.state, atMs: nowMs } })
+        published.set(unit, { ...last, state: { value: task.state, atMs: nowMs } })
         return
       case 'remove-state': {
         await registry.removeState(unit, machine, signal)
-        const { state: _gone, ...rest } = said
+        const { state: _gone, ...rest } = last
         published.set(unit, rest)
         return
       }
@@ -131,21 +131,21 @@ export function createPublisher(options: PublisherOptions): Publisher {
         // That of a unit that has moved away belongs to its new machine.
         if ((observed.view()?.units.get(unit)?.machine ?? machine) !== machine) return
         await registry.startHeartbeat(unit, machine, stateTtlSeconds, signal)
-        published.set(unit, { ...said, heartbeatAtMs: nowMs })
+        published.set(unit, { ...last, heartbeatAtMs: nowMs })
         return
       case 'refresh-heartbeat': {
         const refreshed = await registry.refreshHeartbeat(unit, machine, stateTtlSeconds, signal)
-        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = said
+        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = last
         published.set(unit, refreshed.ok ? { ...rest, heartbeatAtMs: nowMs } : rest)
-        if (!refreshed.ok) doorbell.notify()
+        if (!refreshed.ok) trigger.notify()
         return
       }
       case 'note-stop':
-        published.set(unit, { ...said, stoppedAtMs: nowMs })
+        published.set(unit, { ...last, stoppedAtMs: nowMs })
         return
       case 'stop-heartbeat': {
         await registry.stopHeartbeat(unit, machine, signal)
-        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = said
+        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = last
         published.set(unit, rest)
         return
       }
@@ -165,9 +165,9 @@ export function createPublisher(options: PublisherOptions): Publisher {
     const reason = diagnose(unit, text, runtime)
     if (reason === undefined) return {}
     const { invocationId, activeState, exit, wasStopped } = runtime
-    const hasLastWords = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
-    if (invocationId === undefined || !hasLastWords) return { reason }
-    const log = lastWords.of(unit, invocationId, `${runtime.hash} ${order}`)
+    const hasLogTail = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
+    if (invocationId === undefined || !hasLogTail) return { reason }
+    const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
     return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
   }
@@ -199,7 +199,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
       const end =
         runtime === undefined || stored?.machine !== machine
           ? 'as-is'
-          : endToKeep({
+          : endedRunOf({
               unit: stored,
               runtime,
               isLaunched,
@@ -230,17 +230,17 @@ export function createPublisher(options: PublisherOptions): Publisher {
   const keepEnd = async (unit: string, end: EndedRun | undefined, signal: AbortSignal): Promise<void> => {
     await registry.keepEnd(unit, end, signal)
     writtenEnds.set(unit, textOfEnd(end))
-    const said = published.get(unit) ?? {}
-    published.set(unit, { ...said, busyUntilMs: afterChange(said, clock.monotonicMs()) })
+    const last = published.get(unit) ?? {}
+    published.set(unit, { ...last, busyUntilMs: afterChange(last, clock.monotonicMs()) })
   }
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
-    if (view === undefined || standing() !== 'registered') return retryAfterMs
+    if (view === undefined || registrationStatus() !== 'registered') return retryAfterMs
     // Asked ahead of the look: an order counts as taken only together with what became of it.
     const all = known()
-    const runtimes = await seen.look()
-    lastWords.keepOnly(runtimes)
+    const runtimes = await runtimeCache.list()
+    logTails.keepOnly(runtimes)
     failed = failedRuns(failed, runtimes)
     const nowMs = clock.monotonicMs()
     const { states, undecided, ends, checks } = picture(view, runtimes, all, nowMs)
@@ -276,24 +276,24 @@ export function createPublisher(options: PublisherOptions): Publisher {
     for (const { recheckAtMs = 0 } of checks.values()) {
       if (recheckAtMs > nowMs) nextMs = Math.min(nextMs, recheckAtMs - nowMs)
     }
-    for (const [unit, said] of published) {
-      if (said.state === undefined && said.heartbeatAtMs === undefined) published.delete(unit)
-      const oldestMs = Math.min(said.state?.atMs ?? nowMs, said.heartbeatAtMs ?? nowMs)
+    for (const [unit, last] of published) {
+      if (last.state === undefined && last.heartbeatAtMs === undefined) published.delete(unit)
+      const oldestMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs)
       nextMs = Math.min(nextMs, oldestMs + refreshMs - nowMs)
-      if (said.stoppedAtMs !== undefined) nextMs = Math.min(nextMs, said.stoppedAtMs + stopNoticeMs - nowMs)
-      const changeAtMs = nextChangeAtMs(said)
+      if (last.stoppedAtMs !== undefined) nextMs = Math.min(nextMs, last.stoppedAtMs + stopDelayMs - nowMs)
+      const changeAtMs = nextChangeAtMs(last)
       if (changeAtMs > nowMs) nextMs = Math.min(nextMs, changeAtMs - nowMs)
     }
     return didFail ? retryAfterMs : Math.max(50, nextMs)
   }
 
   return {
-    ring: doorbell.notify,
-    run: (signal) => runReconcileLoop({ doorbell, round, onFailure: events.agentFailed, random }, signal),
+    notify: trigger.notify,
+    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
     async withdraw(signal) {
-      await forEachLimited([...published], writesAtOnce, async ([unit, said]) => {
-        if (said.heartbeatAtMs !== undefined) await registry.stopHeartbeat(unit, machine, signal)
-        if (said.state !== undefined) await registry.removeState(unit, machine, signal)
+      await forEachLimited([...published], writesAtOnce, async ([unit, last]) => {
+        if (last.heartbeatAtMs !== undefined) await registry.stopHeartbeat(unit, machine, signal)
+        if (last.state !== undefined) await registry.removeState(unit, machine, signal)
       })
       published.clear()
     },

@@ -5,7 +5,7 @@ import { readAtMostOne, triggeredBy } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { Claims } from './claims.ts'
-import { pulledBy, pullersOf } from './pulls.ts'
+import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
@@ -35,7 +35,7 @@ export type RoundInput = {
 }
 
 /** Of a unit that waits for what follows it to this machine. */
-export const comesAlong = 'comes-along'
+export const awaitsFollower = 'comes-along'
 
 /** Steps in the order in which they are to be done, but for phases: see `executeSteps`. */
 export function planRound(input: RoundInput): RoundPlan {
@@ -55,7 +55,7 @@ export function planRound(input: RoundInput): RoundPlan {
       if (late !== undefined && machine !== undefined) held.set(unit, stillElsewhere(unit, late, machine))
       else if (next !== undefined && input.mayWait(unit)) {
         held.set(unit, {
-          kind: comesAlong,
+          kind: awaitsFollower,
           text: `waits a moment for ${next}, which it starts and which follows it here`,
         })
       }
@@ -174,14 +174,14 @@ function followersOf({ view, wanted, ownId }: RoundInput): ReadonlySet<string> {
 function startedAlong({ units }: ClusterView, here: readonly string[]): (unit: string) => ReadonlySet<string> {
   const enabledFor = new Map<string, string[]>()
   for (const name of here) {
-    for (const puller of pullersOf(name, units.get(name)?.options ?? [])) {
+    for (const puller of installTargetsOf(name, units.get(name)?.options ?? [])) {
       enabledFor.set(puller, [...(enabledFor.get(puller) ?? []), name])
     }
   }
   return (unit) => {
     const found = new Set([unit])
     for (const name of found) {
-      for (const other of pulledBy(name, units.get(name)?.options ?? [])) found.add(other)
+      for (const other of pulledInUnits(name, units.get(name)?.options ?? [])) found.add(other)
       for (const other of enabledFor.get(name) ?? []) found.add(other)
     }
     return found

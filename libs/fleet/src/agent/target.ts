@@ -2,8 +2,8 @@
 import { type AgentState, type CurrentUnit, type MachineTarget, type Policy, targetUnits } from '@cluster/scheduler'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
-import type { LocalRecord } from './local-record.ts'
-import { wasRefused } from './pulls.ts'
+import type { Checkpoint } from './checkpoint.ts'
+import { wasRefused } from './unit-dependencies.ts'
 
 export type OwnMachineInput = {
   readonly id: string
@@ -45,7 +45,7 @@ export type Progress = {
 export function adoptedProgress(
   unit: string,
   runtime: UnitRuntime,
-  { launched, starting }: Pick<LocalRecord, 'launched' | 'starting'>,
+  { launched, starting }: Pick<Checkpoint, 'launched' | 'starting'>,
   hasEnded: boolean,
 ): Progress {
   const launchedHash = launched[unit]

@@ -1,6 +1,6 @@
 /** What this daemon knows about each unit of its machine beyond what systemd reports. */
 import type { UnitReason, UnitReport } from '@cluster/fleet-api'
-import type { Wait } from './back-off.ts'
+import type { BackOff } from './back-off.ts'
 import type { DueOrder } from './round-plan.ts'
 import type { Progress } from './target.ts'
 
@@ -17,7 +17,7 @@ export type UnitRecord = {
   /** What could not be done, until something else is wanted of the unit or it runs anew. */
   failure: (Trouble & { readonly wish: string; readonly invocation: string | undefined }) | undefined
   /** How long the next try has to wait. */
-  wait: Wait | undefined
+  wait: BackOff | undefined
   /** Why its start is put off. */
   heldBy: UnitReason | undefined
   /** Since when it waits for what follows it here. */

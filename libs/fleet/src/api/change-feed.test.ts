@@ -33,8 +33,8 @@ it('a machine that goes or returns takes along what it says of its units, whose 
   const view = () => createViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
   const listeners: ((change: RegistryChange) => void)[] = []
   const feed = createChangeFeed({ view, onChange: (listener) => void listeners.push(listener) }, createManualClock())
-  const change = (meanings: RegistryChange['meanings'], resync: boolean): void => {
-    for (const listener of listeners) listener({ units: new Set(), machines: new Set(), meanings, resync })
+  const change = (keys: RegistryChange['keys'], resync: boolean): void => {
+    for (const listener of listeners) listener({ units: new Set(), machines: new Set(), keys, resync })
   }
   change([], true)
   at = 6

@@ -6,7 +6,7 @@ import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Trigger } from '@cluster/prelude'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { KeyMeaning } from '../registry/keyspace.ts'
+import type { ParsedKey } from '../registry/keyspace.ts'
 
 /** A thing that clients see. */
 export type Changed =
@@ -41,7 +41,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     return true
   }
 
-  observed.onChange(({ meanings, resync }) => {
+  observed.onChange(({ keys, resync }) => {
     const view = observed.view()
     if (view === undefined) return
     const { revision } = view
@@ -50,7 +50,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
       listedUnits = new Set(view.units.keys())
       knownAfter = revision
     } else {
-      for (const changed of [...meanings.flatMap(changedBy), ...changedWithMachines(view, meanings)]) {
+      for (const changed of [...keys.flatMap(changedBy), ...changedWithMachines(view, keys)]) {
         if (!isVisible(changed, view)) continue
         const name = Object.values(changed).join(' ')
         changes.delete(name)
@@ -62,7 +62,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         knownAfter = at
       }
     }
-    for (const doorbell of doorbells) doorbell.notify()
+    for (const trigger of doorbells) trigger.notify()
   })
 
   return {
@@ -72,16 +72,16 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         ? undefined
         : [...changes.values()].flatMap((change) => (change.revision > revision ? [change.changed] : [])),
     follow(signal) {
-      const doorbell = createTrigger(clock)
-      doorbells.add(doorbell)
-      signal.addEventListener('abort', () => doorbells.delete(doorbell), { once: true })
-      return doorbell
+      const trigger = createTrigger(clock)
+      doorbells.add(trigger)
+      signal.addEventListener('abort', () => doorbells.delete(trigger), { once: true })
+      return trigger
     },
   }
 }
 
 /** What a machine says of its units counts while it is listed: the keys of that stay as they are when it goes or returns. */
-function changedWithMachines({ states }: ClusterView, meanings: readonly KeyMeaning[]): readonly Changed[] {
+function changedWithMachines({ states }: ClusterView, meanings: readonly ParsedKey[]): readonly Changed[] {
   const machines = new Set(meanings.flatMap((meaning) => (meaning.kind === 'machine' ? [meaning.machine] : [])))
   if (machines.size === 0) return []
   return [...states].flatMap(([unit, by]) =>
@@ -95,7 +95,7 @@ const stateAndUnit = (unit: string, machine: string): readonly Changed[] => [
 ]
 
 /** What a client sees differently when a key changes. */
-function changedBy(meaning: KeyMeaning): readonly Changed[] {
+function changedBy(meaning: ParsedKey): readonly Changed[] {
   switch (meaning.kind) {
     case 'job-object':
     case 'target-state':

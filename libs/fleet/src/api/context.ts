@@ -1,9 +1,9 @@
 import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
 import type { Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
-import type { LogDesk } from '../log-desk.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
+import type { RemoteLogs } from '../remote-logs.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { Logins } from './logins.ts'
 
@@ -33,7 +33,7 @@ export type ApiContext = {
   readonly noteChange?: ((change: string) => void) | undefined
   /** What changes; absent where only the store is there, and no daemon. */
   readonly feed?: ChangeFeed | undefined
-  readonly logs?: LogDesk | undefined
+  readonly logs?: RemoteLogs | undefined
   readonly certificates?: ListCertificates | undefined
   /** Absent: no fleetd keeps the store, or only this one and for ever. */
   readonly store?: StoreMembers | undefined

@@ -2,7 +2,7 @@
 import { encodeLog } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
-import { logLinesMax } from '../log-desk.ts'
+import { logLinesMax } from '../remote-logs.ts'
 import type { Guard } from './access.ts'
 import { errorAnswer, jsonAnswer } from './answers.ts'
 import type { ApiContext } from './context.ts'

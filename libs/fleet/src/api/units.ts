@@ -34,7 +34,7 @@ const bodyBytesMax = 8 * 1024 * 1024
 export const noSuchUnit = (): HttpResponse => errorAnswer(404, 'unit does not exist')
 
 /**
- * A machine calls a stopped unit launched for one more second (`stopNoticeMs`), for the original fleetctl. That one adds
+ * A machine calls a stopped unit launched for one more second (`stopDelayMs`), for the original fleetctl. That one adds
  * `alt=json` to every request. Everybody else is told of the stop at once.
  */
 function stateFor(

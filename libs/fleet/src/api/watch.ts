@@ -53,7 +53,7 @@ async function* events(
   mayRead: () => Promise<boolean>,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  const doorbell = feed.follow(signal)
+  const trigger = feed.follow(signal)
   let seen = after
   let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
@@ -67,7 +67,7 @@ async function* events(
     else yield* eventsOf(view, [{ kind: 'reset' }, ...everything(view)], '')
     seen = view?.revision ?? seen
     hasSynced ||= view !== undefined
-    await doorbell.wait(aliveMs, signal)
+    await trigger.wait(aliveMs, signal)
   }
 }
 
@@ -80,7 +80,7 @@ const everything = ({ units, states, machines }: ClusterView): readonly Changed[
 ]
 
 /** So many events are made without a pause: a cluster has thousands, and heartbeats must not wait. */
-const sliceSize = 500
+const batchSize = 500
 
 type Told = Changed | { readonly kind: 'reset' | 'synced' }
 
@@ -90,9 +90,9 @@ type Told = Changed | { readonly kind: 'reset' | 'synced' }
  */
 async function* eventsOf(view: ClusterView, batch: readonly Told[], idBefore: string): AsyncGenerator<string> {
   const all: readonly Told[] = [...batch, { kind: 'synced' }]
-  for (let at = 0; at < all.length; at += sliceSize) {
+  for (let at = 0; at < all.length; at += batchSize) {
     if (at > 0) await setImmediate()
-    const events = all.slice(at, at + sliceSize).map((told, index) => {
+    const events = all.slice(at, at + batchSize).map((told, index) => {
       const [name, data] = nowOf(view, told)
       const id = at + index === all.length - 1 ? view.revision : idBefore
       return `event: ${name}\nid: ${id}\ndata: ${renderGoJson(data)}\n\n`

@@ -11,15 +11,15 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BrakeRecord, encodeBrakeRecord, engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
-import type { KeyMeaning } from '../registry/keyspace.ts'
-import { inSlices } from '../slices.ts'
+import type { ParsedKey } from '../registry/keyspace.ts'
 import type { StoreHealth } from '../store-health.ts'
-import { type BrakeVerdict, createBrakeWatch } from './brake-watch.ts'
+import { runYielding } from '../yielding.ts'
+import { type BrakeVerdict, createBrakeTracker } from './brake-tracker.ts'
+import { createChangeBuffer } from './change-buffer.ts'
 import { executeClusterTask } from './execute.ts'
-import { createHeldPlan } from './held-plan.ts'
-import { createHousekeeping } from './housekeeping.ts'
-import { createLeadership } from './leadership.ts'
-import { createTouched } from './touched.ts'
+import { createGarbageCollector } from './garbage-collector.ts'
+import { createIncrementalPlan } from './incremental-plan.ts'
+import { createLeaderElection } from './leader-election.ts'
 
 export type EngineOptions = {
   readonly machine: string
@@ -43,7 +43,7 @@ export type Engine = {
 }
 
 /** Changes of these keys can change a placement. States, heartbeats and texts cannot. */
-const relevant: ReadonlySet<KeyMeaning['kind']> = new Set<KeyMeaning['kind']>([
+const relevant: ReadonlySet<ParsedKey['kind']> = new Set<ParsedKey['kind']>([
   'job-object',
   'target-state',
   'target',
@@ -64,12 +64,12 @@ const catchUpMs = 1000
 
 export function createEngine(options: EngineOptions): Engine {
   const { machine, registry, observed, health, policy, intervalMs, events, clock, random } = options
-  const doorbell = createTrigger(clock)
-  observed.onChange(({ meanings, resync }) => {
-    if (resync || meanings.some(({ kind }) => relevant.has(kind))) doorbell.notify()
+  const trigger = createTrigger(clock)
+  observed.onChange(({ keys, resync }) => {
+    if (resync || keys.some(({ kind }) => relevant.has(kind))) trigger.notify()
   })
-  const touchedSinceLook = createTouched(observed)
-  const leadership = createLeadership({
+  const changeBuffer = createChangeBuffer(observed)
+  const election = createLeaderElection({
     registry,
     machine,
     ttlSeconds: Math.max(1, Math.ceil((5 * intervalMs) / 1000)),
@@ -77,9 +77,9 @@ export function createEngine(options: EngineOptions): Engine {
     clock,
     onWrite: observed.wrote,
   })
-  const housekeeping = createHousekeeping({ textGraceMs, leftoverGraceMs })
-  const held = createHeldPlan(policy)
-  const brakes = createBrakeWatch(options.brake)
+  const garbageCollector = createGarbageCollector({ textGraceMs, leftoverGraceMs })
+  const held = createIncrementalPlan(policy)
+  const brakes = createBrakeTracker(options.brake)
   let didLead = false
   let wasTooOld = false
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
@@ -96,8 +96,8 @@ export function createEngine(options: EngineOptions): Engine {
     // No view is not an empty view: nothing is decided until the registry can be read again.
     if (view === undefined) return intervalMs
     // Taken note of even when nothing comes of this round: it is not told again.
-    const touched = touchedSinceLook.take(view)
-    brakes.saw(view, touched.machines, clock.monotonicMs())
+    const touched = changeBuffer.take(view)
+    brakes.observe(view, touched.machines, clock.monotonicMs())
     held.note(touched)
     if (view.engineVersion > engineVersion) {
       if (!wasTooOld) events.engineVersionTooNew({ found: view.engineVersion, ours: engineVersion })
@@ -123,7 +123,7 @@ export function createEngine(options: EngineOptions): Engine {
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
     const absent = absentMachines(view, placed.on, startedMs)
-    const verdict = brakes.judge({
+    const verdict = brakes.evaluate({
       view,
       nowMs: startedMs,
       lost: absent.lost,
@@ -133,13 +133,13 @@ export function createEngine(options: EngineOptions): Engine {
     })
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
     sayBrake(verdict)
-    const tasks = await inSlices(held.plan(new Set([...absent.unconfirmed, ...verdict.withheld])))
+    const tasks = await runYielding(held.plan(new Set([...absent.unconfirmed, ...verdict.withheld])))
     const bounced = new Set<string>()
     for (const task of tasks) {
-      if (signal.aborted || !leadership.holds()) break
+      if (signal.aborted || !election.holds()) break
       const outcome = await executeClusterTask(registry, task, signal)
       if (outcome.kind === 'bounced') {
-        events.engineTaskBounced(task)
+        events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
         bounced.add(what)
         // Something that the view does not show is in its way, such as a foreign directory: the others go on.
@@ -150,11 +150,11 @@ export function createEngine(options: EngineOptions): Engine {
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
       // Thousands of tasks take longer than the lease lives.
-      await leadership.renew(signal)
+      await election.renew(signal)
     }
     bouncedBefore = bounced
     await tellBrake(view, verdict, placed.on, signal)
-    await tidy(view, signal)
+    await collectGarbage(view, signal)
     events.engineRound({ seconds: (clock.monotonicMs() - startedMs) / 1000, tasks: tasks.length })
     return Math.min(intervalMs, absent.lookAgainInMs)
   }
@@ -178,7 +178,7 @@ export function createEngine(options: EngineOptions): Engine {
     unitsOn: ReadonlyMap<string, number>,
     signal: AbortSignal,
   ): Promise<void> => {
-    if (signal.aborted || !leadership.holds()) return
+    if (signal.aborted || !election.holds()) return
     if (state.kind !== 'as-before') {
       const record = state.kind === 'held' ? recordOf(state.reason, view) : undefined
       if (!isSameRecord(record, view.brake)) {
@@ -205,7 +205,7 @@ export function createEngine(options: EngineOptions): Engine {
       !view.machines.has(id) && observed.losses.wasWatched(id, clock.monotonicMs())
     let standing: 'leads' | 'follows' = 'follows'
     try {
-      standing = await leadership.campaign(view, isLost, signal)
+      standing = await election.campaign(view, isLost, signal)
       health.succeeded()
     } catch (error) {
       health.failed()
@@ -236,22 +236,22 @@ export function createEngine(options: EngineOptions): Engine {
     return { unconfirmed, lost, lookAgainInMs }
   }
 
-  const tidy = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
-    for (const waste of housekeeping.due(view, clock.monotonicMs())) {
-      if (signal.aborted || !leadership.holds()) return
-      if (waste.kind === 'text') {
-        const removed = await registry.removeText(waste.hash, waste.revision, signal)
-        if (removed.ok) events.textRemoved({ hash: waste.hash })
+  const collectGarbage = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
+    for (const garbage of garbageCollector.due(view, clock.monotonicMs())) {
+      if (signal.aborted || !election.holds()) return
+      if (garbage.kind === 'text') {
+        const removed = await registry.removeText(garbage.hash, garbage.revision, signal)
+        if (removed.ok) events.textRemoved({ hash: garbage.hash })
       } else {
-        await registry.removeLeftovers(waste.keys, signal)
-        events.leftoversRemoved({ unit: waste.unit })
+        await registry.removeLeftovers(garbage.keys, signal)
+        events.leftoversRemoved({ unit: garbage.unit })
       }
     }
   }
 
   return {
-    run: (signal) => runReconcileLoop({ doorbell, round, onFailure: events.engineFailed, random }, signal),
-    release: (signal) => leadership.release(signal),
+    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal),
+    release: (signal) => election.release(signal),
   }
 }
 

@@ -7,7 +7,7 @@ import { isBelow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { decodeAccess, heldEngineVersion } from '../registry/codec.ts'
+import { decodeAccess, migrationEngineVersion } from '../registry/codec.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import { planCopy } from './plan-copy.ts'
 
@@ -20,14 +20,14 @@ export type Migration = {
   readonly clock: Clock
 }
 
-export type Copied = {
+export type CopyResult = {
   /** Entries that are the same in both stores. */
   readonly entries: number
   readonly written: number
   readonly removed: number
 }
 
-const heldVersion = String(heldEngineVersion)
+const heldVersion = String(migrationEngineVersion)
 
 /** So often a cluster may change while it is copied. */
 const passesMax = 10
@@ -39,7 +39,7 @@ const passesMax = 10
  * @throws FleetError `fleet/store-in-use` when the other store has machines, or state that is of no earlier copy
  * @throws FleetError `fleet/migration-failed`; errors of both stores
  */
-export async function copyState(migration: Migration, signal?: AbortSignal): Promise<Copied> {
+export async function copyState(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
   await claimTarget(migration, signal)
   let [written, removed] = [0, 0]
   for (let pass = 0; pass < passesMax; pass++) {
@@ -69,7 +69,7 @@ export async function copyState(migration: Migration, signal?: AbortSignal): Pro
  *
  * @throws as `copyState`
  */
-export async function switchStore(migration: Migration, signal?: AbortSignal): Promise<Copied> {
+export async function switchStore(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
   const { from, keyspace } = migration
   // Most of it while the engines still work.
   await copyState(migration, signal)
@@ -93,7 +93,7 @@ export async function switchStore(migration: Migration, signal?: AbortSignal): P
   }
 }
 
-export type Finished =
+export type FinishResult =
   /** Machines that are not in the new store, though units are placed on them or they are still in the old one. */
   | { readonly kind: 'waits'; readonly missing: readonly string[] }
   /** @property leftBehind units that only the old store has: submitted there after the last copy, or destroyed since */
@@ -111,7 +111,7 @@ export async function finishMigration(
   { from, to, keyspace }: Pick<Migration, 'from' | 'to' | 'keyspace'>,
   isComplete: boolean,
   signal?: AbortSignal,
-): Promise<Finished> {
+): Promise<FinishResult> {
   const after = clusterOf((await to.range(keyspace.prefix, signal)).entries, keyspace)
   const old = await from.range(keyspace.prefix, signal).catch((error: unknown) => {
     if (goneCodes.some((code) => isClusterError(error, code))) return { entries: [] }

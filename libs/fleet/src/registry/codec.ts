@@ -11,16 +11,16 @@ import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file'
 import {
   countOr,
-  type Damage,
+  type DecodeError,
   foldNames,
   isOrderId,
   lineOr,
   linesOr,
   objectOr,
-  plainReport,
   readFields,
   registryLimits,
   reportOr,
+  sanitizeReport,
   textsOf,
   timeOr,
 } from './stored-value.ts'
@@ -108,7 +108,7 @@ export function decodeAccess(value: string | undefined): AccessRules {
 /** The value of `unit/HASH`. */
 export const encodeUnitText = (text: string): string => renderGoJson({ Raw: text })
 
-export function decodeUnitText(value: string): Result<string, Damage> {
+export function decodeUnitText(value: string): Result<string, DecodeError> {
   const fields = readFields(value, registryLimits.unitLengthMax)
   if (!fields.ok) return fields
   const text = fields.value.get('raw')
@@ -119,7 +119,7 @@ export function decodeUnitText(value: string): Result<string, Damage> {
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
-export function decodeJobObject(value: string): Result<JobObject, Damage> {
+export function decodeJobObject(value: string): Result<JobObject, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const name = fields.value.get('name')
@@ -156,7 +156,7 @@ export const encodeMachine = ({
     SeesSlice: seesSlice,
   })
 
-export function decodeMachine(value: string): Result<MachineObject, Damage> {
+export function decodeMachine(value: string): Result<MachineObject, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const id = fields.value.get('id')
@@ -182,11 +182,11 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     subState,
     machineState: { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' },
     unitHash: hash,
-    report: report === undefined ? undefined : encodeReport(plainReport(report)),
+    report: report === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
 /** A state without a machine is none of use: its `machine` is `''`. */
-export function decodeUnitState(value: string): Result<UnitState, Damage> {
+export function decodeUnitState(value: string): Result<UnitState, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const machine = foldNames(objectOr(fields.value.get('machinestate'))).get('id')
@@ -207,7 +207,7 @@ export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
 /** The value of `job/N/order` and `job/N/order-ID`. */
 export const encodeOrder = ({ id, kind }: StoredOrder): string => renderGoJson({ id, kind })
 
-export function decodeOrder(value: string): Result<StoredOrder, Damage> {
+export function decodeOrder(value: string): Result<StoredOrder, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const id = fields.value.get('id')
@@ -238,10 +238,11 @@ export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): 
     bootId,
     hash,
     machine,
-    report: report.reason === undefined && report.order === undefined ? undefined : encodeReport(plainReport(report)),
+    report:
+      report.reason === undefined && report.order === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
-export function decodeEndedRun(value: string): Result<EndedRun, Damage> {
+export function decodeEndedRun(value: string): Result<EndedRun, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const hash = lineOr(fields.value.get('hash'))
@@ -260,7 +261,7 @@ export function decodeEndedRun(value: string): Result<EndedRun, Damage> {
 export const engineVersion = 1
 
 /** Newer than every engine that there will be: while a cluster moves to another store, none of them acts. */
-export const heldEngineVersion = 999
+export const migrationEngineVersion = 999
 
 /** The value of `lease/engine-leader`. */
 export const encodeLease = ({ machine, version }: EngineLease): string =>
@@ -282,7 +283,7 @@ export type Cordon = {
 /** The value of `cordon/ID`. */
 export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
 
-export function decodeCordon(value: string): Result<Cordon, Damage> {
+export function decodeCordon(value: string): Result<Cordon, DecodeError> {
   const fields = readFields(value)
   return fields.ok ? ok({ drain: fields.value.get('drain') === true }) : fields
 }
@@ -303,7 +304,7 @@ export const encodeBrakeRecord = ({
   sinceMs,
 }: BrakeRecord): string => renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
 
-export function decodeBrakeRecord(value: string): Result<BrakeRecord, Damage> {
+export function decodeBrakeRecord(value: string): Result<BrakeRecord, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const lostMachines = linesOr(fields.value.get('lostmachines'))
@@ -324,7 +325,7 @@ export type BrakeRelease = { readonly machines: readonly string[] }
 /** The value of `brake/release`. */
 export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
 
-export function decodeBrakeRelease(value: string): Result<BrakeRelease, Damage> {
+export function decodeBrakeRelease(value: string): Result<BrakeRelease, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
   const machines = linesOr(fields.value.get('machines'))
@@ -332,14 +333,14 @@ export function decodeBrakeRelease(value: string): Result<BrakeRelease, Damage> 
 }
 
 /** What a machine that sees only its slice has to read, and from which revision on a reading is current. Ours. */
-export type Notice = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
+export type Assignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
 
 /** The value of `PREFIX-slices/ID/notice`. */
-export const encodeNotice = ({ machine, units }: Notice): string =>
+export const encodeAssignment = ({ machine, units }: Assignment): string =>
   JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
 
 /** `undefined` for one that cannot be read: it is as good as none. */
-export function decodeNotice(value: string): Notice | undefined {
+export function decodeAssignment(value: string): Assignment | undefined {
   const fields = readFields(value, registryLimits.unitLengthMax)
   if (!fields.ok) return undefined
   const units = Object.entries(objectOr(fields.value.get('units'))).filter(([name]) => checkUnitName(name).ok)

@@ -45,9 +45,9 @@ export type EngineWrites = {
   ) => Promise<Result<Revision, Conflict>>
 
   /** The stored notices by machine. */
-  readonly readNotices: (signal: AbortSignal) => Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>>
+  readonly readAssignments: (signal: AbortSignal) => Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>>
   /** Replaces the notice of a machine, if it is still of the revision `before`; `undefined` stands for none. */
-  readonly swapNotice: (
+  readonly swapAssignment: (
     machine: string,
     before: Revision | undefined,
     after: string | undefined,
@@ -104,19 +104,19 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {
       return kv.put(keyspace.brakeRelease, value, { onlyIf, ttlSeconds: releaseTtlSeconds, signal })
     },
 
-    async readNotices(signal) {
+    async readAssignments(signal) {
       const { entries } = await kv.range(keyspace.slices, signal)
       return new Map(
         entries.flatMap(({ key, value, revision }) => {
           const machine = key.split('/').at(-2) ?? ''
-          return key === keyspace.notice(machine) ? [[machine, { value, revision }] as const] : []
+          return key === keyspace.assignment(machine) ? [[machine, { value, revision }] as const] : []
         }),
       )
     },
-    swapNotice(machine, before, after, signal) {
+    swapAssignment(machine, before, after, signal) {
       const onlyIf =
         before === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision: before } as const)
-      const key = keyspace.notice(machine)
+      const key = keyspace.assignment(machine)
       return after === undefined ? kv.delete(key, { onlyIf, signal }) : kv.put(key, after, { onlyIf, signal })
     },
 

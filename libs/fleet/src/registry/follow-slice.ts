@@ -19,7 +19,7 @@ import {
   toRevision,
 } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
-import { decodeJobObject, decodeNotice } from './codec.ts'
+import { decodeAssignment, decodeJobObject } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type SliceOptions = FollowOptions & {
@@ -75,7 +75,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
   const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
   const units = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
-  let noticed: readonly string[] = []
+  let assigned: readonly string[] = []
 
   async function readUnit(name: string): Promise<KvSnapshot> {
     const job = await kv.range(keyspace.job(name), signal)
@@ -103,22 +103,22 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
     async read(update: FollowView): Promise<FollowView> {
       const isRewound = update.resync && update.revision < mirror.revision()
       if (isRewound) units.clear()
-      const notice = decodeNotice(update.entries.get(keyspace.notice(machine))?.value ?? '')
+      const assignment = decodeAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
       const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
         part !== undefined && part.revision >= from
-      const names = new Set([...(notice?.units.keys() ?? []), ...noticed, ...(await loadedUnits())])
-      const due = [...names].filter((name) => !isCurrent(units.get(name), notice?.units.get(name)))
+      const names = new Set([...(assignment?.units.keys() ?? []), ...assigned, ...(await loadedUnits())])
+      const due = [...names].filter((name) => !isCurrent(units.get(name), assignment?.units.get(name)))
       for (const name of due) {
         const part = await readUnit(name)
         if (part.revision < update.revision)
           throw new KvError('kv/compacted', 'the store went back to an older revision while it was read')
         units.set(name, part)
       }
-      if (update.resync || !own.every((part) => isCurrent(part, notice?.machine))) {
+      if (update.resync || !own.every((part) => isCurrent(part, assignment?.machine))) {
         own = await Promise.all(keyspace.ofMachine(machine).map((prefix) => kv.range(prefix, signal)))
       }
       for (const name of units.keys()) if (!names.has(name)) units.delete(name)
-      noticed = [...(notice?.units.keys() ?? [])]
+      assigned = [...(assignment?.units.keys() ?? [])]
 
       const parts = [...units.values(), ...own]
       const revision = toRevision(Math.max(update.revision, ...parts.map((part) => part.revision)))

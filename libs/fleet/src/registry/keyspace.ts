@@ -10,7 +10,7 @@ import { isPlainName } from './stored-value.ts'
 export const defaultPrefix = '/_coreos.com/fleet'
 
 /** What a key under the prefix stands for. */
-export type KeyMeaning =
+export type ParsedKey =
   | { readonly kind: 'unit-text'; readonly hash: string }
   | { readonly kind: 'job-object'; readonly unit: string }
   | { readonly kind: 'target-state'; readonly unit: string }
@@ -81,11 +81,11 @@ export type Keyspace = {
   /** Not under the prefix: what the leader tells machines that see only their slice. */
   readonly slices: Key
   readonly slice: (machine: string) => Key
-  readonly notice: (machine: string) => Key
+  readonly assignment: (machine: string) => Key
   /** Not under the prefix, which agents read: hashes of passwords. */
   readonly passwords: Key
   readonly password: (id: string) => Key
-  readonly parse: (key: Key) => KeyMeaning
+  readonly parse: (key: Key) => ParsedKey
 }
 
 /** The keys under a prefix. Leading, doubled and trailing slashes of the prefix do not matter. */
@@ -126,16 +126,16 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
     ofMachine: (machine) => [`${base}/machines/${machine}`, `${base}/log/${machine}`],
     slices: `${prefix}-slices`,
     slice: (machine) => `${prefix}-slices/${machine}`,
-    notice: (machine) => `${prefix}-slices/${machine}/notice`,
+    assignment: (machine) => `${prefix}-slices/${machine}/notice`,
     passwords: `${prefix}-passwords`,
     password: (id) => `${prefix}-passwords/${id}`,
     parse: (key) => (key.startsWith(`${base}/`) ? meaningOf(key.slice(base.length + 1).split('/')) : unknown),
   }
 }
 
-const unknown: KeyMeaning = { kind: 'unknown' }
+const unknown: ParsedKey = { kind: 'unknown' }
 
-function meaningOf(parts: readonly string[]): KeyMeaning {
+function meaningOf(parts: readonly string[]): ParsedKey {
   const [top, first = '', second, third, ...rest] = parts
   if (rest.length > 0 || !parts.every(isPlainName)) return unknown
   switch (top) {
@@ -176,7 +176,7 @@ function meaningOf(parts: readonly string[]): KeyMeaning {
   }
 }
 
-function jobMeaning(unit: string, part: string | undefined): KeyMeaning {
+function jobMeaning(unit: string, part: string | undefined): ParsedKey {
   switch (part) {
     case 'object':
       return { kind: 'job-object', unit }

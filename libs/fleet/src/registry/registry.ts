@@ -3,7 +3,7 @@
  * write has a condition. Source: docs/rules/fleet.md §4.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
-import { inSlices } from '../slices.ts'
+import { runYielding } from '../yielding.ts'
 import { type AgentWrites, createAgentWrites } from './agent-writes.ts'
 import { type ApiWrites, createApiWrites } from './api-writes.ts'
 import { type ClaimWrites, createClaimWrites } from './claim-writes.ts'
@@ -45,8 +45,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     async readView(signal) {
       const { entries, revision } = await kv.range(keyspace.prefix, signal)
       const read = async (): Promise<ClusterView> => {
-        const view = await inSlices(reader.readSliced(entries, revision))
-        reader.takeTouched()
+        const view = await runYielding(reader.readYielding(entries, revision))
+        reader.takeChanged()
         return view
       }
       // One at a time: the reader keeps what it read.

@@ -7,7 +7,7 @@ import { decodeReport, type UnitReason, type UnitReport } from '@cluster/fleet-a
 import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
 
 /** Why a stored value cannot be used. */
-export type Damage = { readonly message: string }
+export type DecodeError = { readonly message: string }
 
 /** Members of a JSON object by their names in lower case; of two that differ in case only the later counts, as in fleet. */
 export type StoredFields = ReadonlyMap<string, unknown>
@@ -28,7 +28,7 @@ const entriesMax = 1000
 export function readFields(
   value: string,
   lengthMax: number = registryLimits.valueLengthMax,
-): Result<StoredFields, Damage> {
+): Result<StoredFields, DecodeError> {
   if (value.length > lengthMax) return err({ message: `${value.length} characters, at most ${lengthMax} are read` })
   let parsed: unknown
   try {
@@ -78,20 +78,24 @@ export const linesOr = (value: unknown): readonly string[] | undefined =>
 /** What a machine says of a unit beyond its states; `undefined` for what is none. */
 export function reportOr(value: unknown): UnitReport | undefined {
   const report = decodeReport(value)
-  return report && plainReport(report)
+  return report && sanitizeReport(report)
 }
 
 /** The report as everybody reads it. Written so, too: it is compared with what stands there. */
-export const plainReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
+export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
   invocation: lineOf(invocation),
   job: job && { kind: job.kind, result: lineOr(job.result) },
   order: order !== undefined && isOrderId(order) ? order : undefined,
   hasEnded,
-  reason: reason && plainReason(reason),
-  start: start && { status: start.status, outcome: start.outcome, reason: start.reason && plainReason(start.reason) },
+  reason: reason && sanitizeReason(reason),
+  start: start && {
+    status: start.status,
+    outcome: start.outcome,
+    reason: start.reason && sanitizeReason(start.reason),
+  },
 })
 
-const plainReason = (reason: UnitReason): UnitReason => ({
+const sanitizeReason = (reason: UnitReason): UnitReason => ({
   kind: lineOr(reason.kind),
   text: lineOr(reason.text),
   about: lineOf(reason.about),

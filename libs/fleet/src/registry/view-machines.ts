@@ -1,29 +1,29 @@
 /** The machines of a view: what each one published, what was set through the API, and its cordon. */
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
-import { eachSliced, type Sliced } from '../slices.ts'
+import { forEachYielding, type Yielding } from '../yielding.ts'
 import { type ClusterView, overlayMetadata, type RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
-import type { KeyMeaning } from './keyspace.ts'
-import { createSharedMap } from './shared-map.ts'
+import type { ParsedKey } from './keyspace.ts'
+import { createSnapshotMap } from './snapshot-map.ts'
 import { lineOr } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
-export type MachineKey = Extract<KeyMeaning, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
+export type MachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
 
 export type ViewMachines = {
   /** Takes one key as it is now; `undefined`: gone. */
   readonly take: (meaning: MachineKey, entry: KvEntry | undefined) => void
   /** Makes the machines whole again that were touched, and tells which. */
-  readonly settle: (sliceSize: number) => Sliced<ReadonlySet<string>>
-  readonly share: () => Pick<ClusterView, 'machines' | 'dynamicMetadata' | 'cordons'>
+  readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
+  readonly snapshot: () => Pick<ClusterView, 'machines' | 'dynamicMetadata' | 'cordons'>
 }
 
 export function createViewMachines({ report, usable }: ViewProblems): ViewMachines {
   const objects = new Map<string, MachineObject>()
-  const machines = createSharedMap<string, RegistryMachine>()
-  const dynamicMetadata = createSharedMap<string, Readonly<Record<string, string>>>()
-  const cordons = createSharedMap<string, Cordon>()
+  const machines = createSnapshotMap<string, RegistryMachine>()
+  const dynamicMetadata = createSnapshotMap<string, Readonly<Record<string, string>>>()
+  const cordons = createSnapshotMap<string, Cordon>()
   let stale = new Set<string>()
 
   const takeMetadata = (machine: string, name: string, entry: KvEntry | undefined): void => {
@@ -58,16 +58,16 @@ export function createViewMachines({ report, usable }: ViewProblems): ViewMachin
       // Whatever stands there, somebody wanted the machine to get no more units.
       else cordons.set(machine, usable(entry, decodeCordon) ?? { drain: false })
     },
-    *settle(sliceSize) {
+    *settle(batchSize) {
       const touched = stale
       stale = new Set()
-      yield* eachSliced(touched, sliceSize, settleMachine)
+      yield* forEachYielding(touched, batchSize, settleMachine)
       return touched
     },
-    share: () => ({
-      machines: machines.share(),
-      dynamicMetadata: dynamicMetadata.share(),
-      cordons: cordons.share(),
+    snapshot: () => ({
+      machines: machines.snapshot(),
+      dynamicMetadata: dynamicMetadata.snapshot(),
+      cordons: cordons.snapshot(),
     }),
   }
 }

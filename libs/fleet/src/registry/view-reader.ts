@@ -4,7 +4,7 @@
  */
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
-import { atOnce, eachSliced, type Sliced } from '../slices.ts'
+import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
 import type { ClusterView, KeyAt } from './cluster-view.ts'
 import { type BrakeRecord, type BrakeRelease, decodeBrakeRecord, decodeBrakeRelease, decodeLease } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -14,7 +14,7 @@ import { createViewStates } from './view-states.ts'
 import { createViewUnits } from './view-units.ts'
 
 /** What a view shows differently from an earlier one, or may. */
-export type Touched = {
+export type ChangedNames = {
   /** Names of units that came, went, or have another text, target state or place. */
   readonly units: ReadonlySet<string>
   /** IDs of machines that came, went, or have other metadata or another cordon. */
@@ -25,7 +25,7 @@ export type ViewReader = {
   /** The view of exactly these entries. Each is compared with what it was at the last call. */
   readonly read: (entries: Iterable<KvEntry>, revision: Revision) => ClusterView
   /** The same with pauses, in which neither the entries may change nor the reader be asked for anything else. */
-  readonly readSliced: (entries: Iterable<KvEntry>, revision: Revision) => Sliced<ClusterView>
+  readonly readYielding: (entries: Iterable<KvEntry>, revision: Revision) => Yielding<ClusterView>
   /**
    * The view after changes of these keys: as `read` of all entries gives it, at the price of the changes and of copying
    * the maps they are in.
@@ -34,18 +34,18 @@ export type ViewReader = {
    * @param entries all entries
    */
   readonly update: (changedKeys: Iterable<Key>, entries: ReadonlyMap<Key, KvEntry>, revision: Revision) => ClusterView
-  /** The same with pauses; see `readSliced`. */
-  readonly updateSliced: (
+  /** The same with pauses; see `readYielding`. */
+  readonly updateYielding: (
     changedKeys: Iterable<Key>,
     entries: ReadonlyMap<Key, KvEntry>,
     revision: Revision,
-  ) => Sliced<ClusterView>
+  ) => Yielding<ClusterView>
   /** What the views since the last call of this show differently. */
-  readonly takeTouched: () => Touched
+  readonly takeChanged: () => ChangedNames
 }
 
 /** So many keys, or units, are read before others get their turn: some milliseconds in a process that just began. */
-const sliceSize = 128
+const batchSize = 128
 
 /** A reader of views; it keeps what it read from one call to the next. */
 export function createViewReader(keyspace: Keyspace): ViewReader {
@@ -112,10 +112,10 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
     }
   }
 
-  function* settle(): Sliced<void> {
-    for (const unit of yield* units.settle(sliceSize)) touchedUnits.add(unit)
-    for (const machine of yield* machines.settle(sliceSize)) touchedMachines.add(machine)
-    yield* states.settle(sliceSize)
+  function* settle(): Yielding<void> {
+    for (const unit of yield* units.settle(batchSize)) touchedUnits.add(unit)
+    for (const machine of yield* machines.settle(batchSize)) touchedMachines.add(machine)
+    yield* states.settle(batchSize)
   }
 
   /** Revisions move when a value is written again, which is no change: they are looked up. */
@@ -124,12 +124,12 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
     const lease = entries.get(keyspace.engineLease)
     return {
       revision,
-      ...units.share(),
+      ...units.snapshot(),
       leftovers: units.leftovers(at),
-      ...machines.share(),
+      ...machines.snapshot(),
       brake,
       brakeRelease,
-      ...states.share(),
+      ...states.snapshot(),
       lease: lease && { ...decodeLease(lease.value), revision: lease.revision, ttlSeconds: lease.ttlSeconds },
       engineVersion,
       unreferencedTexts: new Map(
@@ -139,34 +139,34 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
     }
   }
 
-  function* readSliced(entries: Iterable<KvEntry>, revision: Revision): Sliced<ClusterView> {
+  function* readYielding(entries: Iterable<KvEntry>, revision: Revision): Yielding<ClusterView> {
     const fresh = new Map<Key, KvEntry>()
-    yield* eachSliced(entries, sliceSize, (entry) => {
+    yield* forEachYielding(entries, batchSize, (entry) => {
       fresh.set(entry.key, entry)
       if (known.get(entry.key) !== entry.value) take(entry.key, entry)
     })
     const gone = [...known.keys()].filter((key) => !fresh.has(key))
-    yield* eachSliced(gone, sliceSize, (key) => take(key, undefined))
+    yield* forEachYielding(gone, batchSize, (key) => take(key, undefined))
     yield* settle()
     return viewOf(fresh, revision)
   }
 
-  function* updateSliced(
+  function* updateYielding(
     changedKeys: Iterable<Key>,
     entries: ReadonlyMap<Key, KvEntry>,
     revision: Revision,
-  ): Sliced<ClusterView> {
-    yield* eachSliced(changedKeys, sliceSize, (key) => take(key, entries.get(key)))
+  ): Yielding<ClusterView> {
+    yield* forEachYielding(changedKeys, batchSize, (key) => take(key, entries.get(key)))
     yield* settle()
     return viewOf(entries, revision)
   }
 
   return {
-    readSliced,
-    updateSliced,
-    read: (entries, revision) => atOnce(readSliced(entries, revision)),
-    update: (changedKeys, entries, revision) => atOnce(updateSliced(changedKeys, entries, revision)),
-    takeTouched() {
+    readYielding,
+    updateYielding,
+    read: (entries, revision) => runSync(readYielding(entries, revision)),
+    update: (changedKeys, entries, revision) => runSync(updateYielding(changedKeys, entries, revision)),
+    takeChanged() {
       const touched = { units: touchedUnits, machines: touchedMachines }
       touchedUnits = new Set()
       touchedMachines = new Set()

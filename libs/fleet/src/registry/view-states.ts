@@ -1,26 +1,26 @@
 /** What machines publish about units, and their orders. */
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
-import { eachSliced, type Sliced } from '../slices.ts'
+import { forEachYielding, type Yielding } from '../yielding.ts'
 import type { ClusterView, RegistryOrder } from './cluster-view.ts'
 import { decodeOrder, decodeUnitState, type UnitState } from './codec.ts'
-import type { KeyMeaning } from './keyspace.ts'
-import { createSharedMap } from './shared-map.ts'
+import type { ParsedKey } from './keyspace.ts'
+import { createSnapshotMap } from './snapshot-map.ts'
 import type { ViewProblems } from './view-problems.ts'
 
-export type StateKey = Extract<KeyMeaning, { readonly kind: 'unit-state' | 'order' }>
+export type StateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
 
 export type ViewStates = {
   /** Takes one key as it is now; `undefined`: gone. */
   readonly take: (meaning: StateKey, entry: KvEntry | undefined) => void
-  readonly settle: (sliceSize: number) => Sliced<void>
-  readonly share: () => Pick<ClusterView, 'states' | 'orders'>
+  readonly settle: (batchSize: number) => Yielding<void>
+  readonly snapshot: () => Pick<ClusterView, 'states' | 'orders'>
 }
 
 export function createViewStates({ report, usable }: ViewProblems): ViewStates {
   const byMachine = new Map<string, Map<string, UnitState>>()
-  const states = createSharedMap<string, ReadonlyMap<string, UnitState>>()
-  const orders = createSharedMap<string, readonly RegistryOrder[]>()
+  const states = createSnapshotMap<string, ReadonlyMap<string, UnitState>>()
+  const orders = createSnapshotMap<string, readonly RegistryOrder[]>()
   let stale = new Set<string>()
 
   const takeOrder = (unit: string, machine: string | undefined, entry: KvEntry | undefined): void => {
@@ -58,12 +58,12 @@ export function createViewStates({ report, usable }: ViewProblems): ViewStates {
       if (meaning.kind === 'order') takeOrder(unit, machine, entry)
       else takeState(unit, meaning.machine, entry)
     },
-    *settle(sliceSize) {
+    *settle(batchSize) {
       const touched = stale
       stale = new Set()
-      yield* eachSliced(touched, sliceSize, settleUnit)
+      yield* forEachYielding(touched, batchSize, settleUnit)
     },
-    share: () => ({ states: states.share(), orders: orders.share() }),
+    snapshot: () => ({ states: states.snapshot(), orders: orders.snapshot() }),
   }
 }
 

@@ -4,14 +4,14 @@
  */
 import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
-import { createCompanions, type TargetState } from '@cluster/scheduler'
+import { createTriggerAffinity, type TargetState } from '@cluster/scheduler'
 import { checkUnitName, parseFleetName, readOptions, readRequirements, type UnitOption } from '@cluster/unit-file'
-import { eachSliced, type Sliced } from '../slices.ts'
+import { forEachYielding, type Yielding } from '../yielding.ts'
 import type { ClusterView, KeyAt, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeEndedRun, decodeJobObject, decodeUnitText } from './codec.ts'
-import type { KeyMeaning } from './keyspace.ts'
-import { createSharedMap } from './shared-map.ts'
-import { type Damage, lineOr } from './stored-value.ts'
+import type { ParsedKey } from './keyspace.ts'
+import { createSnapshotMap } from './snapshot-map.ts'
+import { type DecodeError, lineOr } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
 /** What is below the directory of a unit beside its object. */
@@ -19,14 +19,14 @@ const leftoverKinds = ['heartbeat', 'target', 'target-state', 'ended', 'came-fro
 type JobKind = 'job-object' | (typeof leftoverKinds)[number]
 type Job = Map<JobKind, KvEntry>
 
-export type UnitKey = Extract<KeyMeaning, { readonly kind: JobKind | 'unit-text' }>
+export type UnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' }>
 
 export type ViewUnits = {
   /** Takes one key as it is now; `undefined`: gone. */
   readonly take: (meaning: UnitKey, entry: KvEntry | undefined) => void
   /** Reads the units again that were touched, and tells which. */
-  readonly settle: (sliceSize: number) => Sliced<ReadonlySet<string>>
-  readonly share: () => Pick<ClusterView, 'units' | 'unreadableUnits'>
+  readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
+  readonly snapshot: () => Pick<ClusterView, 'units' | 'unreadableUnits'>
   /** Keys of units that have no object. */
   readonly leftovers: (at: (key: Key) => KeyAt) => ClusterView['leftovers']
   /** Hashes of texts that no unit refers to. */
@@ -42,11 +42,11 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
   const users = createTextUsers()
   const leftoverUnits = new Set<string>()
   const unusedTexts = new Set<string>()
-  const units = createSharedMap<string, RegistryUnit>()
+  const units = createSnapshotMap<string, RegistryUnit>()
   /** What the units say of themselves. */
   const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements'>>()
-  const companions = createCompanions()
-  const unreadableUnits = createSharedMap<string, UnreadableUnit>()
+  const affinity = createTriggerAffinity()
+  const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
   let stale = new Set<string>()
   let staleTexts = new Set<string>()
 
@@ -121,7 +121,7 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
     if (object === undefined) use(name, undefined)
     const found = job && object && readUnit(name, object, job)
     const unit = found !== undefined && 'hash' in found ? found : undefined
-    companions.take(name, unit)
+    affinity.take(name, unit)
     if (unit !== undefined) units.set(name, unit)
     else {
       units.delete(name)
@@ -142,13 +142,13 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
       staleTexts.add(hash)
       for (const unit of users.of(hash)) stale.add(unit)
     },
-    *settle(sliceSize) {
+    *settle(batchSize) {
       const touched = stale
       stale = new Set()
-      yield* eachSliced(touched, sliceSize, settleUnit)
-      for (const name of companions.concernedBy(touched)) {
+      yield* forEachYielding(touched, batchSize, settleUnit)
+      for (const name of affinity.triggersAffectedBy(touched)) {
         const unit = units.get(name)
-        const requirements = companions.understood(name)
+        const requirements = affinity.effectiveRequirements(name)
         if (unit === undefined || requirements === undefined) continue
         if (unit.requirements.machineOf.join(' ') === requirements.machineOf.join(' ')) continue
         units.set(name, { ...unit, requirements })
@@ -161,7 +161,7 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
       staleTexts = new Set()
       return touched
     },
-    share: () => ({ units: units.share(), unreadableUnits: unreadableUnits.share() }),
+    snapshot: () => ({ units: units.snapshot(), unreadableUnits: unreadableUnits.snapshot() }),
     leftovers: (at) =>
       new Map(
         Array.from(leftoverUnits, (unit) => {
@@ -200,7 +200,7 @@ function createTextUsers() {
   }
 }
 
-function parseText(value: string): Result<ParsedText, Damage> {
+function parseText(value: string): Result<ParsedText, DecodeError> {
   const text = decodeUnitText(value)
   if (!text.ok) return text
   const options = readOptions(text.value)

@@ -1,6 +1,7 @@
 /** Verdicts and explanations in words. */
-import type { Verdict } from '../rules/able-to-run.ts'
+
 import type { MissingMetadata } from '../rules/metadata.ts'
+import type { Verdict } from '../rules/placement-rules.ts'
 import type { Explanation, PeerState } from './explanation.ts'
 import { type RuleLine, ruleLineText } from './rule-line.ts'
 

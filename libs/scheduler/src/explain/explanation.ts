@@ -1,7 +1,7 @@
 /** What there is to say about where a unit runs. */
 import type { TargetState } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import type { MachineVerdict } from '../rules/able-to-run.ts'
+import type { MachineVerdict } from '../rules/placement-rules.ts'
 import type { RuleLine, TextOf } from './rule-line.ts'
 
 /** Where a unit is, or why it is nowhere. */

@@ -1,11 +1,11 @@
 /** For a unit that nobody can run: the smallest changes that would make it fit, each tried before it is offered. */
 import { matchGlob } from '@cluster/unit-file'
-import type { Attempt } from '../attempt.ts'
 import type { ClusterChange } from '../change.ts'
+import type { Attempt } from '../dry-run.ts'
 import type { Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Planner } from '../planner.ts'
-import type { MachineVerdict } from '../rules/able-to-run.ts'
+import type { MachineVerdict } from '../rules/placement-rules.ts'
 
 /** What to do; `remedyText` says it in words. */
 export type Repair =

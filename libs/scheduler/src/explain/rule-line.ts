@@ -1,6 +1,6 @@
 /** Which line of which unit file a verdict rests on. */
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
-import type { Verdict } from '../rules/able-to-run.ts'
+import type { Verdict } from '../rules/placement-rules.ts'
 
 /** A line of a unit file that decides a verdict. */
 export type RuleLine = {

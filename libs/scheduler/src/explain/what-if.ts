@@ -1,7 +1,7 @@
 /** What would happen: drain, lose or add machines, add, remove or edit units, one set of changes or many of them. */
 import { assert } from '@cluster/prelude'
-import type { Attempt } from '../attempt.ts'
 import type { ClusterChange } from '../change.ts'
+import type { Attempt } from '../dry-run.ts'
 import type { ClusterState, Machine } from '../model.ts'
 import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'

@@ -7,21 +7,21 @@
 import type { ClusterChange } from '../change.ts'
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import { type Attention, createAttention } from './attention.ts'
+import { createDirtyUnits, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnits } from './global-units.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
 import { type PreparedUnits, prepareUnits } from './prepare-units.ts'
 import type { Shape } from './shape.ts'
-import { createStoredMachines, type StoredMachines } from './stored-machines.ts'
+import { createStoredPlacements, type StoredPlacements } from './stored-placements.ts'
 import { createUnitTable, type UnitTable } from './unit-table.ts'
 
 export type ClusterModel = {
   readonly policy: Policy
-  readonly machines: Pick<MachineTable, 'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'noteLoads'>
+  readonly machines: Pick<MachineTable, 'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads'>
   readonly units: Pick<UnitTable, 'byName' | typeof Symbol.iterator>
-  readonly stored: StoredMachines
-  readonly attention: Attention
+  readonly stored: StoredPlacements
+  readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
   readonly hasMetadata: (entry: UnitEntry, machine: MachineEntry) => boolean
   /** Gives a unit another machine in the plan in the making, or none. */
@@ -44,23 +44,23 @@ export function createClusterModel(
   prepared: PreparedUnits = prepareUnits(state.units, policy),
 ): ClusterModel {
   const machines = createMachineTable(state.machines)
-  const attention = createAttention()
+  const dirty = createDirtyUnits()
   const units = createUnitTable(prepared, policy, reshape)
-  const globals = createGlobalUnits(prepared.entries, machines, attention)
-  const stored = createStoredMachines(state, prepared.entries, machines, policy)
-  const { review, waiting } = attention
+  const globals = createGlobalUnits(prepared.entries, machines, dirty)
+  const stored = createStoredPlacements(state, prepared.entries, machines, policy)
+  const { review, waiting } = dirty
 
   function enter(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = machine
     machine.units.add(entry)
     machines.changeLoad(machine, 1)
-    attention.entered(machine, entry)
+    dirty.entered(machine, entry)
   }
   function leave(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = undefined
     machine.units.remove(entry)
     machines.changeLoad(machine, -1)
-    attention.left(machine, entry)
+    dirty.left(machine, entry)
   }
   function move(entry: UnitEntry, id: string | undefined): void {
     const from = entry.machine
@@ -68,7 +68,7 @@ export function createClusterModel(
     if (before !== undefined) leave(before, entry)
     entry.machine = id
     if (entry.role !== 'scheduled') return
-    attention.moved(entry, from)
+    dirty.moved(entry, from)
     const after = id === undefined ? undefined : machines.byId(id)
     if (after !== undefined) enter(after, entry)
     if (!globals.isNear(entry)) return
@@ -104,7 +104,7 @@ export function createClusterModel(
     if (machine !== undefined) leave(machine, entry)
     else if (entry.role === 'scheduled' && entry.machine === undefined) waiting.remove(entry)
     units.remove(entry)
-    attention.forget(entry)
+    dirty.forget(entry)
     stored.remove(entry)
     if (entry.role === 'global') globals.remove(entry)
     else if (machine !== undefined && globals.isNear(entry)) globals.fill(machine)
@@ -139,7 +139,7 @@ export function createClusterModel(
     const known = machines.byId(machine.id)
     if (known !== undefined) machines.relabel(known, machine)
     const entry = known ?? machines.join(machine)
-    attention.machinesChanged()
+    dirty.machinesChanged()
     entry.version++
     for (const member of stored.machineCame(machine.id)) {
       if (member.machine === undefined) move(member, machine.id)
@@ -148,7 +148,7 @@ export function createClusterModel(
     globals.fill(entry)
     for (const member of entry.units.members) {
       review.add(member)
-      attention.wakeFollowers(member.followers, entry)
+      dirty.wakeFollowers(member.followers, entry)
     }
     waiting.wakeByMachine(entry, (requirement) => machines.meets(entry, requirement))
     if (known === undefined) waiting.wakeByMachineId(machine.id)
@@ -159,7 +159,7 @@ export function createClusterModel(
     const members = entry?.units.scheduled ?? []
     if (entry !== undefined) {
       machines.leave(entry)
-      attention.machinesChanged()
+      dirty.machinesChanged()
       for (const member of members) member.liveMachine = undefined
       waiting.wakeByMachineId(id)
     }
@@ -179,7 +179,7 @@ export function createClusterModel(
     machines,
     units,
     stored,
-    attention,
+    dirty,
     hasMetadata: (entry, machine) => machines.meets(machine, entry.shape.metadata),
     move,
     store: stored.set,

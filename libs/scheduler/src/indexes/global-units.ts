@@ -1,5 +1,5 @@
 /** Global units: on each machine those with the right metadata that find room beside its scheduled units. */
-import type { OpenAttention } from './attention.ts'
+import type { DirtyUnitsWriter } from './dirty-units.ts'
 import { byName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
@@ -18,7 +18,7 @@ export type GlobalUnits = {
 export function createGlobalUnits(
   entries: readonly UnitEntry[],
   machines: MachineTable,
-  attention: OpenAttention,
+  dirty: DirtyUnitsWriter,
 ): GlobalUnits {
   const globals = entries.filter(({ role }) => role === 'global')
   let conflicts: ReadonlySet<number> = new Set()
@@ -41,8 +41,8 @@ export function createGlobalUnits(
     }
     machine.globals = after
     if (after.size !== before.size) machines.changeLoad(machine, after.size - before.size)
-    for (const entry of before) if (!machine.units.has(entry)) attention.left(machine, entry)
-    for (const entry of after) if (!before.has(entry)) attention.entered(machine, entry)
+    for (const entry of before) if (!machine.units.has(entry)) dirty.left(machine, entry)
+    for (const entry of after) if (!before.has(entry)) dirty.entered(machine, entry)
   }
   const refill = (): void => {
     reshaped()

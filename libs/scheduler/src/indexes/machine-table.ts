@@ -19,7 +19,7 @@ export type MachineTable = {
   readonly byShortId: (shortId: string) => readonly MachineEntry[]
   readonly changeLoad: (machine: MachineEntry, by: number) => void
   /** From now on notes each machine whose load changes; `undefined`: no more. */
-  readonly noteLoads: (notes: LoadNotes | undefined) => void
+  readonly trackLoads: (notes: LoadChanges | undefined) => void
   readonly meets: (machine: MachineEntry, requirement: MetadataRequirement | undefined) => boolean
   /** The one with the fewest units, then the smallest ID, of those that meet the requirement and pass the test. */
   readonly leastLoaded: (
@@ -35,7 +35,7 @@ export type MachineTable = {
 }
 
 /** Machines whose load changed, with what it was before; `undefined` for a machine that came. */
-export type LoadNotes = Map<MachineEntry, number | undefined>
+export type LoadChanges = Map<MachineEntry, number | undefined>
 
 /** The machines that meet a requirement: by rank whether one does, and in order of load. */
 type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
@@ -57,7 +57,7 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
   let loads = createLoadIndex(capacity)
   const classes = new Map<MetadataRequirement, MachineClass>()
   let classList: readonly MachineClass[] = []
-  let notes: LoadNotes | undefined
+  let notes: LoadChanges | undefined
   const note = (entry: MachineEntry, before: number | undefined): void => {
     if (notes !== undefined && !notes.has(entry)) notes.set(entry, before)
   }
@@ -137,7 +137,7 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
       loads.move(rank, load, entry.load)
       for (const group of classList) if (group.fits[rank] === 1) group.loads.move(rank, load, entry.load)
     },
-    noteLoads: (given) => {
+    trackLoads: (given) => {
       notes = given
     },
     meets: (machine, requirement) => requirement === undefined || classOf(requirement).fits[machine.rank] === 1,

@@ -21,7 +21,7 @@ export type PreparedUnits = {
  * @throws SchedulerError scheduler/duplicate-unit
  */
 export function prepareUnits(units: ClusterState['units'], policy: Policy): PreparedUnits {
-  const work = prepareUnitsSliced(units, policy)
+  const work = prepareUnitsYielding(units, policy)
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
@@ -29,15 +29,15 @@ export function prepareUnits(units: ClusterState['units'], policy: Policy): Prep
 }
 
 /** At most this many units are prepared between two pauses. */
-export const unitsPerSlice = 1000
+export const unitsPerBatch = 1000
 
 /** The same with pauses. */
-export function* prepareUnitsSliced(
+export function* prepareUnitsYielding(
   units: ClusterState['units'],
   policy: Policy,
 ): Generator<undefined, PreparedUnits, undefined> {
   const sorted = sortByName(units)
-  if (sorted.length >= unitsPerSlice) yield
+  if (sorted.length >= unitsPerBatch) yield
   const globs = globsOf(sorted)
   const shapes = createShapeTable()
   const entries: UnitEntry[] = []
@@ -48,9 +48,9 @@ export function* prepareUnitsSliced(
       entries.push(createEntry(unit, entries.length, shape, policy))
     }
   }
-  for (let from = 0; from < sorted.length; from += unitsPerSlice) {
-    prepareSome(sorted.slice(from, from + unitsPerSlice))
-    if (entries.length % unitsPerSlice === 0) yield
+  for (let from = 0; from < sorted.length; from += unitsPerBatch) {
+    prepareSome(sorted.slice(from, from + unitsPerBatch))
+    if (entries.length % unitsPerBatch === 0) yield
   }
   return { entries, globs, shapes }
 }

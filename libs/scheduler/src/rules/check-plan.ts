@@ -6,9 +6,9 @@ import { applyTasks } from '../apply-tasks.ts'
 import type { ClusterState, ClusterTask, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
-import { isMachine } from './able-to-run.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { hasMetadata, missingMetadata } from './metadata.ts'
+import { isMachine } from './placement-rules.ts'
 import { isWanted } from './target-state.ts'
 
 /** A rule that a plan breaks, and the unit it breaks it for. */
@@ -139,9 +139,9 @@ type Place = {
 }
 
 /** The live machines by ID. */
-type Scene = ReadonlyMap<string, Place>
+type MachinesById = ReadonlyMap<string, Place>
 
-function sceneOf({ machines, units }: ClusterState, policy: Policy): Scene {
+function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesById {
   const globals = units
     .filter((unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || isWanted(unit, policy)))
     .sort((one, other) => compareText(one.name, other.name))
@@ -194,7 +194,7 @@ const missingPeers = ({ requirements }: Unit, present: readonly Unit[]): readonl
 function checkReplaced(
   unit: Unit,
   here: Place,
-  scene: Scene,
+  scene: MachinesById,
   { replacement }: Policy,
   broken: Report,
 ): readonly PlanViolation[] {
@@ -208,7 +208,7 @@ function checkReplaced(
 }
 
 /** A machine that takes the unit and what is here because of it, when those that stay lack nobody. */
-function destinationOf(unit: Unit, here: Place, scene: Scene): Place | undefined {
+function destinationOf(unit: Unit, here: Place, scene: MachinesById): Place | undefined {
   const group = new Set([unit])
   for (const { name } of group) {
     for (const other of here.scheduled) if (other.requirements.machineOf.includes(name)) group.add(other)

@@ -2,47 +2,46 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
-import { verdictToStay } from './able-to-run.ts'
+import { converge } from './converge.ts'
 import { createDraft, type Step } from './draft.ts'
-import { placelessReason, planRound } from './plan-round.ts'
-import { settle } from './settle.ts'
+import { verdictToStay } from './placement-rules.ts'
+import { planRound, unscheduleReason } from './plan-round.ts'
 import { clearStaleTargets } from './stale-targets.ts'
 
 /** The tasks of the engine. The model afterwards is the one of the state in which they are done. */
 export function decide(model: ClusterModel): readonly ClusterTask[] {
   const { policy } = model
   const draft = createDraft(model)
-  const decided = policy.rounds === 'until-settled' ? settle(draft) : planRound(draft)
+  const decided = policy.rounds === 'until-settled' ? converge(draft) : planRound(draft)
   const complete = draft.withLateLeaves(decided)
-  const moves = policy.lostPlaces === 'given-up' ? complete : withoutVainMoves(model, complete)
+  const moves = policy.lostPlaces === 'given-up' ? complete : withoutFutileMoves(model, complete)
   const stale = policy.staleTargets === 'cleared' ? clearStaleTargets(model) : []
   for (const { unit, machine } of stale) clearTarget(model, unit, machine)
   if (draft.hasDetours() || policy.rounds === 'one') for (const { task, entry } of moves) carryOut(model, entry, task)
   else for (const { entry } of moves) if (entry.storedMachine !== entry.machine) model.store(entry, entry.machine)
   for (const { entry } of draft.steps) {
     // A unit that found no other machine keeps its place in the registry and waits in the model.
-    if (entry.machine === entry.storedMachine || isVainly(model, entry)) continue
+    if (entry.machine === entry.storedMachine || keepsLostMachine(model, entry)) continue
     model.move(entry, entry.storedMachine)
-    model.attention.review.add(entry)
+    model.dirty.review.add(entry)
   }
   return [...stale, ...moves.map(({ task }) => task)]
 }
 
 /** Takes the units off the agenda that are certain to stay. Without it a next plan looks at them in vain. */
-export function clearAgenda(model: ClusterModel): void {
-  for (const entry of [...model.attention.review.members])
-    if (isContent(model, entry)) model.attention.review.delete(entry)
+export function pruneReviewQueue(model: ClusterModel): void {
+  for (const entry of [...model.dirty.review.members]) if (canStay(model, entry)) model.dirty.review.delete(entry)
 }
 
-const isVainly = (model: ClusterModel, { machine, storedMachine }: UnitEntry): boolean =>
+const keepsLostMachine = (model: ClusterModel, { machine, storedMachine }: UnitEntry): boolean =>
   machine === undefined &&
   storedMachine !== undefined &&
   model.policy.lostPlaces === 'kept-until-another-fits' &&
   model.machines.byId(storedMachine) === undefined &&
   !model.stored.mayBeAlive(storedMachine)
 
-function isContent(model: ClusterModel, entry: UnitEntry): boolean {
-  if (placelessReason(model, entry) !== undefined) return false
+function canStay(model: ClusterModel, entry: UnitEntry): boolean {
+  if (unscheduleReason(model, entry) !== undefined) return false
   if (entry.liveMachine === undefined) return true
   const { kind } = verdictToStay(model, entry, entry.liveMachine)
   return kind === 'fits' || (kind === 'replace' && model.policy.replacement === 'replaced-unit-if-it-fits')
@@ -69,7 +68,7 @@ function clearTarget(model: ClusterModel, unit: string, machine: string): void {
  * The steps but for those that only take a unit off a lost machine and find no other for it. Nothing else in the plan
  * depends on them: what is on a lost machine takes no room and is nobody's peer.
  */
-function withoutVainMoves(model: ClusterModel, steps: readonly Step[]): readonly Step[] {
+function withoutFutileMoves(model: ClusterModel, steps: readonly Step[]): readonly Step[] {
   const isMove = ({ entry, task }: Step): boolean =>
     task.kind === 'schedule' ||
     entry.machine !== undefined ||

@@ -65,7 +65,7 @@ export function createDraft(model: ClusterModel): Draft {
       push(task, entry)
     },
     forEachToReview: (visit) => {
-      model.attention.review.inOrder((entry) => {
+      model.dirty.review.inOrder((entry) => {
         cause = entry
         visit(entry)
       })

@@ -1,13 +1,13 @@
 /** The machine for a unit that has none: of those that can run it, the one with the fewest units, then the smallest ID. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { suitability } from './able-to-run.ts'
+import { suitability } from './placement-rules.ts'
 
 /**
  * The machine fleet's engine chooses for a unit that waits: a Replaces relation there does not count against it. Under
  * the repaired rule of docs/rules/fleet.md trap 9 it is the last resort, so that no unit is pushed away without need.
  */
-export function choosePlace(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
+export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
   const isRepaired = model.policy.replacement === 'replaced-unit-if-it-fits'
   let replacing: MachineEntry | undefined
   let replaced: MachineEntry | undefined
@@ -25,14 +25,14 @@ export function choosePlace(model: ClusterModel, entry: UnitEntry): MachineEntry
       ? model.machines.leastLoaded(entry.shape.metadata, isGood)
       : [...candidates].sort(byLoad).find((machine) => isGood(machine))
   const found = best ?? replacing ?? replaced
-  if (found === undefined) model.attention.waiting.sleep(entry.shape)
+  if (found === undefined) model.dirty.waiting.sleep(entry.shape)
   return found
 }
 
 /** The machines beside which no other needs a look. */
 function candidatesFor(model: ClusterModel, entry: UnitEntry): 'all' | readonly MachineEntry[] {
   const named = namedByRules(model, entry)
-  const awake = model.attention.waiting.candidatesOf(entry.shape)
+  const awake = model.dirty.waiting.candidatesOf(entry.shape)
   if (awake === 'unknown') return named
   if (named !== 'all') return named.filter((machine) => awake.has(machine))
   return [...awake].filter(({ isGone }) => !isGone)

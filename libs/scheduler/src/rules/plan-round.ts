@@ -1,9 +1,9 @@
 /** One round as fleet's engine goes through it, in name order. Rules: docs/rules/fleet.md §5.4. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { verdictToStay } from './able-to-run.ts'
 import type { Draft, Step } from './draft.ts'
-import { choosePlace } from './place.ts'
+import { selectMachine } from './place.ts'
+import { verdictToStay } from './placement-rules.ts'
 import { inactiveReason, unableReason, waitingReason } from './reason.ts'
 import { moveReplaced } from './replace.ts'
 import { targetStateWord } from './target-state.ts'
@@ -14,9 +14,9 @@ export function planRound(draft: Draft): readonly Step[] {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
   draft.endFirstPhase()
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplaced(draft)
-  model.attention.waiting.inOrder((entry) => {
+  model.dirty.waiting.inOrder((entry) => {
     if (!isWaiting(entry)) return
-    const machine = choosePlace(model, entry)
+    const machine = selectMachine(model, entry)
     if (machine !== undefined) draft.schedule(entry, machine, waitingReason(targetStateWord(entry.unit)))
   })
   return draft.steps
@@ -29,7 +29,7 @@ export const isWaiting = ({ role, machine }: UnitEntry): boolean => role === 'sc
  * Why a scheduled unit has no place at all, whatever its requirements say; `undefined` when it has one. A machine that
  * may be alive is neither: the unit is left alone.
  */
-export function placelessReason(model: ClusterModel, entry: UnitEntry): string | undefined {
+export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string | undefined {
   const { machine: id } = entry
   if (entry.isGlobal || id === undefined) return undefined
   if (!entry.isWanted) return inactiveReason
@@ -41,7 +41,7 @@ export function placelessReason(model: ClusterModel, entry: UnitEntry): string |
 /** First phase of a round, for one unit. */
 function reviewPlace(draft: Draft, entry: UnitEntry): void {
   const { model } = draft
-  const reason = placelessReason(model, entry)
+  const reason = unscheduleReason(model, entry)
   if (reason !== undefined) draft.unschedule(entry, reason)
   const machine = entry.liveMachine
   if (machine === undefined) return
@@ -67,7 +67,7 @@ function displace(draft: Draft, machine: MachineEntry, name: string, reason: str
   draft.note(displaced, { kind: 'unschedule', unit: name, machine: machine.machine.id, reason })
   if (other === undefined) return
   draft.schedule(displaced, other, reason)
-  model.attention.review.add(displaced)
+  model.dirty.review.add(displaced)
 }
 
 /** The replacements of one round of fleet's engine, for a plan that settles the rest by itself. */

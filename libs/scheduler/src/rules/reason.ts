@@ -1,6 +1,6 @@
 /** The reasons of tasks in fleet's words (docs/rules/fleet.md §5.3, §5.4, §6.3), all in this place. */
 import { goQuote } from '@cluster/go-text'
-import type { Verdict } from './able-to-run.ts'
+import type { Verdict } from './placement-rules.ts'
 
 /** Why a unit cannot stay on its machine. `''` for the verdict that it fits. */
 export function unableReason(unit: string, machine: string, verdict: Verdict): string {

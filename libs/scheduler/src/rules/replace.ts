@@ -4,8 +4,8 @@
  */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
-import { missingPeer, suitability } from './able-to-run.ts'
 import type { Draft } from './draft.ts'
+import { missingPeer, suitability } from './placement-rules.ts'
 import { followReason, unableReason } from './reason.ts'
 
 /**
@@ -17,7 +17,7 @@ import { followReason, unableReason } from './reason.ts'
 export function moveReplaced(draft: Draft): boolean {
   let moved = false
   const { model } = draft
-  const { replaced, stuck, version } = model.attention
+  const { replaced, stuck, version } = model.dirty
   replaced.inOrder((entry) => {
     const machine = entry.liveMachine
     const by = machine && replacedBy(entry, machine)
@@ -68,7 +68,7 @@ function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly Unit
 
 /** The least loaded other machine that fits all, and whose choice breaks nothing on the one they leave. */
 function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: MachineEntry): MachineEntry | undefined {
-  return model.attention.inSilence(() => tryDestinations(model, group, from))
+  return model.dirty.untracked(() => tryDestinations(model, group, from))
 }
 
 function tryDestinations(

@@ -4,8 +4,8 @@ import { Occupancy } from '../indexes/occupancy.ts'
 import { prepareUnits } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
-import { conflictWith, type Verdict } from './able-to-run.ts'
 import { hasMetadata } from './metadata.ts'
+import { conflictWith, type Verdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
 export type OwnMachine = Machine & {

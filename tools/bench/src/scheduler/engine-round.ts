@@ -1,5 +1,5 @@
 /** What a round of the engine costs: from entries of the store to tasks, without the store itself. */
-import { createHeldPlan, createKeyspace, createViewReader } from '@cluster/fleet'
+import { createIncrementalPlan, createKeyspace, createViewReader } from '@cluster/fleet'
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { type ClusterState, defaultPolicy, planCluster, type Unit } from '@cluster/scheduler'
 
@@ -38,13 +38,13 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
   const nobody: ReadonlySet<string> = new Set()
 
   const reader = createViewReader(keyspace)
-  const held = createHeldPlan(defaultPolicy)
+  const held = createIncrementalPlan(defaultPolicy)
   const startMs = nowMs()
-  held.look(inSlices(reader.readSliced(entries.values(), toRevision(revision))))
+  held.look(inSlices(reader.readYielding(entries.values(), toRevision(revision))))
   inSlices(held.plan(nobody))
   const firstMs = nowMs() - startMs
   const longestFirstMs = longestWithoutPauseMs
-  reader.takeTouched()
+  reader.takeChanged()
 
   let changed: Key[] = []
   const changesMs = Array.from({ length: changeCount }, (_, index) => {
@@ -53,7 +53,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
     write(key, entries.get(key)?.value === 'launched' ? 'inactive' : 'launched')
     const changeMs = nowMs()
     const view = reader.update([...changed, key], entries, toRevision(revision))
-    held.note(reader.takeTouched())
+    held.note(reader.takeChanged())
     held.look(view)
     const tasks = inSlices(held.plan(nobody))
     const spentMs = nowMs() - changeMs
@@ -68,7 +68,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
   })
 
   const anewMs = Array.from({ length: anewCount }, () => {
-    const anew = createHeldPlan(defaultPolicy)
+    const anew = createIncrementalPlan(defaultPolicy)
     const roundMs = nowMs()
     anew.look(createViewReader(keyspace).read(entries.values(), toRevision(revision)))
     inSlices(anew.plan(nobody))

@@ -1,0 +1,93 @@
+import { toRevision } from '@cluster/kv'
+import { silentLogger } from '@cluster/prelude'
+import { expect, it } from 'vitest'
+import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'
+import { createKeyspace } from '../registry/keyspace.ts'
+import { createViewReader } from '../registry/view-reader.ts'
+import { createVolatileRecordStore, openCheckpointer } from './checkpoint.ts'
+import { createDataLossGuard } from './data-loss-guard.ts'
+
+const keyspace = createKeyspace('/f')
+const hash = '8385c9176f09a5ee3bbb88d45c6fc3f0b69d1f52'
+
+/** A registry with one unit as `fleetctl start` makes it: submitted first, then wanted, then placed. */
+function viewWith(at: number, keys: Readonly<Record<string, string>> = {}) {
+  const revision = toRevision(at)
+  const text = [keyspace.unitText(hash), encodeUnitText('[Service]\nExecStart=/bin/sleep infinity\n')] as const
+  const entries = Object.keys(keys).length === 0 ? [] : [text, ...Object.entries(keys)]
+  return createViewReader(keyspace).read(
+    entries.map(([key, value]) => ({ key, value, revision })),
+    revision,
+  )
+}
+
+const submitted = { [keyspace.jobObject('a.service')]: encodeJobObject({ name: 'a.service', hash }) }
+const wanted = { ...submitted, [keyspace.targetState('a.service')]: 'launched' }
+const placed = { ...wanted, [keyspace.target('a.service')]: 'm2' }
+
+async function live(store = createVolatileRecordStore()) {
+  const checkpointer = await openCheckpointer(store, { machine: 'm1', bootId: 'b' }, silentLogger)
+  const told: string[] = []
+  const dataLossGuard = createDataLossGuard(checkpointer, { storeLostData: ({ units }) => void told.push(units) })
+  return { store, checkpointer, told, ...dataLossGuard }
+}
+
+it('a store that was wiped says nothing of the units that run here, also after a restart of fleetd', async () => {
+  const first = await live()
+  first.checkpointer.update({ presenceRevision: 900, launched: { 'a.service': hash } })
+  await first.checkpointer.flushed()
+  const second = await live(first.store)
+  second.observe(viewWith(3), true)
+  expect([second.told, second.protects('a.service'), second.protects('other.service')]).toEqual([
+    ['a.service'],
+    true,
+    false,
+  ])
+  // The machine registers in the new store, and from then on that is all it remembers.
+  second.checkpointer.update({ presenceRevision: 4 })
+  await second.checkpointer.flushed()
+  const third = await live(first.store)
+  third.observe(viewWith(9), true)
+  expect([third.told, third.protects('a.service')]).toEqual([[], true])
+})
+
+it('a unit is kept while it is submitted again, and given up when it has a machine', async () => {
+  const agent = await live()
+  agent.checkpointer.update({ launched: { 'a.service': hash } })
+  agent.observe(viewWith(900, placed), true)
+  agent.observe(viewWith(3), true)
+  const keeps = [submitted, wanted, placed].map((keys, step) => {
+    agent.observe(viewWith(10 + step, keys), false)
+    return agent.protects('a.service')
+  })
+  expect(keeps).toEqual([true, true, false])
+})
+
+it('a backup that is older than a unit does not end it; one that it has is as the backup says', async () => {
+  const agent = await live()
+  agent.checkpointer.update({ launched: { 'a.service': hash, 'new.service': hash } })
+  agent.observe(viewWith(900, placed), true)
+  agent.observe(viewWith(500, placed), true)
+  expect([agent.told, agent.protects('a.service'), agent.protects('new.service')]).toEqual([
+    ['new.service'],
+    false,
+    true,
+  ])
+})
+
+it('a store that has all units is no news, however young it is: the cluster has moved there', async () => {
+  const agent = await live()
+  agent.checkpointer.update({ presenceRevision: 900, launched: { 'a.service': hash } })
+  agent.observe(viewWith(30, placed), true)
+  expect([agent.told, agent.protects('a.service')]).toEqual([[], false])
+})
+
+it('a unit that was submitted again and destroyed is not kept', async () => {
+  const agent = await live()
+  agent.checkpointer.update({ launched: { 'a.service': hash } })
+  agent.observe(viewWith(900, placed), true)
+  agent.observe(viewWith(3), true)
+  agent.observe(viewWith(10, submitted), false)
+  agent.observe(viewWith(11), false)
+  expect(agent.protects('a.service')).toBe(false)
+})

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest'
+import { createLogTails } from './log-tails.ts'
+
+/** Time stands still, and every wait is over at once. */
+const clock = { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined }
+
+it('lines that come late are not waited for, and not lost', async () => {
+  let answer = (_lines: readonly string[]): void => undefined
+  const lines = new Promise<readonly string[]>((resolve) => {
+    answer = resolve
+  })
+  const words = createLogTails({ lastLines: () => lines }, clock, () => undefined)
+  await expect.poll(() => words.of('web', 'run', 'text')).toEqual([])
+  answer(['no such image'])
+  await expect.poll(() => words.of('web', 'run', 'text')).toEqual(['no such image'])
+})
+
+it('the lines of one run stand for those right after it, but not for a run of another text', async () => {
+  const words = createLogTails({ lastLines: async (_unit, run) => [run] }, clock, () => undefined)
+  await expect.poll(() => words.of('web', 'first', 'old')).toEqual(['first'])
+  expect(words.of('web', 'second', 'old')).toEqual(['first'])
+  await expect.poll(() => words.of('web', 'third', 'new')).toEqual(['third'])
+})

@@ -1,0 +1,156 @@
+/**
+ * Tells each machine that sees only its slice which units to read, and when they last changed. Every engine keeps these
+ * revisions, so that a new leader does not make all machines read everything. Only the leader writes.
+ *
+ * @see docs/decisions/021-machines-that-see-their-slice.md
+ */
+import { type Clock, createTrigger, type Random } from '@cluster/prelude'
+import type { FleetEvents } from '../events.ts'
+import { forEachLimited } from '../for-each-limited.ts'
+import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { encodeAssignment } from '../registry/codec.ts'
+import type { EngineWrites } from '../registry/engine-writes.ts'
+
+export type AssignmentsOptions = {
+  readonly machine: string
+  readonly registry: Pick<EngineWrites, 'readAssignments' | 'swapAssignment'>
+  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+  readonly events: Pick<FleetEvents, 'engineFailed'>
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** The revisions of the last changes. What has none has not changed after `since`. */
+type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
+
+const writesAtOnce = 16
+/** How often the leader checks that the store has the notices that it wrote. */
+const checkEveryMs = 60_000
+
+/** Runs until the signal fires. It asks the store nothing while no machine sees only its slice. */
+export function runAssignments(
+  { machine, registry, observed, events, clock, random }: AssignmentsOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const trigger = createTrigger(clock)
+  let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
+  let changes: Changes = { since: revision, units: new Map(), machines: new Map() }
+  let stored: Awaited<ReturnType<EngineWrites['readAssignments']>> = new Map()
+  let checkAtMs = 0
+  let states: ClusterView['states'] = new Map()
+
+  observed.onChange((change) => {
+    const view = observed.view()
+    if (view === undefined) return
+    // The first view, or a store that was restored.
+    if (view.revision < revision) changes = { since: view.revision, units: new Map(), machines: new Map() }
+    revision = view.revision
+    if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
+    const news = change.resync ? newsOfResync(change, states, view) : change
+    states = view.states
+    if (noteChanges(changes, news, view) || checkAtMs === 0) trigger.notify()
+  })
+
+  const round = async (): Promise<number> => {
+    const view = observed.view()
+    if (view?.lease?.machine !== machine) return checkEveryMs
+    const startedMs = clock.monotonicMs()
+    const wanted = assignmentsOf(view, changes)
+    const busyMs = clock.monotonicMs() - startedMs
+    if (wanted.size + stored.size === 0) return checkEveryMs
+    if (startedMs >= checkAtMs) {
+      stored = await registry.readAssignments(signal)
+      checkAtMs = startedMs + checkEveryMs
+    }
+    const due = [...new Set([...wanted.keys(), ...stored.keys()])].filter(
+      (id) => wanted.get(id) !== stored.get(id)?.value,
+    )
+    await forEachLimited(due, writesAtOnce, async (id) => {
+      const value = wanted.get(id)
+      const written = await registry.swapAssignment(id, stored.get(id)?.revision, value, signal)
+      if (!written.ok) checkAtMs = 0
+      else if (value === undefined) stored.delete(id)
+      else stored.set(id, { value, revision: written.value })
+    })
+    // Changes gather meanwhile, and the engine keeps most of the processor.
+    await clock.sleep(10 + Math.min(500, 4 * busyMs), signal)
+    return checkAtMs === 0 ? 500 : checkEveryMs
+  }
+  return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
+}
+
+/** After a new start of the watch, every key counts as changed, and removed ones are not told. The views know better. */
+function newsOfResync(change: RegistryChange, before: ClusterView['states'], { states }: ClusterView): RegistryChange {
+  const keys = change.keys.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
+  for (const unit of change.units) keys.push({ kind: 'job-object', unit })
+  for (const machine of change.machines) keys.push({ kind: 'machine', machine })
+  for (const [unit, byMachine] of before) {
+    for (const machine of byMachine.keys()) {
+      if (states.get(unit)?.has(machine) !== true) keys.push({ kind: 'unit-state', unit, machine })
+    }
+  }
+  return { ...change, keys }
+}
+
+/** Returns whether an agent has to know any of it. */
+function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
+  const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
+  const machines = new Set<string>()
+  for (const meaning of keys) {
+    switch (meaning.kind) {
+      case 'job-object':
+      case 'target-state':
+      case 'target':
+      case 'order':
+      case 'ended':
+        units.add(meaning.unit)
+        break
+      case 'unit-state': {
+        // A machine knows what it has published, and nobody waits for a global unit.
+        const unit = view.units.get(meaning.unit)
+        const isOwn = unit?.machine === meaning.machine && view.states.get(meaning.unit)?.has(meaning.machine) === true
+        if (!isOwn && unit?.requirements.global !== true) units.add(meaning.unit)
+        break
+      }
+      case 'machine':
+      case 'machine-metadata':
+      case 'log-question':
+        machines.add(meaning.machine)
+        break
+      default:
+    }
+  }
+  for (const unit of units) {
+    if (view.units.has(unit)) changes.units.set(unit, view.revision)
+    else changes.units.delete(unit)
+  }
+  for (const id of machines) changes.machines.set(id, view.revision)
+  return units.size + machines.size > 0
+}
+
+/** By machine: the units that are placed on it, that it still reports, that will follow one of its units, and global ones. */
+function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): ReadonlyMap<string, string> {
+  const slices = new Map<string, Map<string, number>>()
+  for (const { id, seesSlice } of view.machines.values()) if (seesSlice) slices.set(id, new Map())
+  if (slices.size === 0) return new Map()
+  for (const { name, machine, requirements } of view.units.values()) {
+    const changedAt = units.get(name) ?? since
+    if (requirements.global) {
+      for (const slice of slices.values()) slice.set(name, changedAt)
+      continue
+    }
+    const holders = [machine ?? '', ...(view.states.get(name)?.keys() ?? [])]
+    for (const id of [...holders, ...requirements.machineOf.map((peer) => view.units.get(peer)?.machine ?? '')]) {
+      // What another machine says of the unit counts only while that machine is listed.
+      const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
+      slices.get(id)?.set(name, Math.max(changedAt, ...others))
+    }
+  }
+  // Such a unit stays where it is, and its machine must hear when it is destroyed.
+  for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
+  return new Map(
+    Array.from(slices, ([id, slice]) => [id, encodeAssignment({ machine: machines.get(id) ?? since, units: slice })]),
+  )
+}

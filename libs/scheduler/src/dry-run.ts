@@ -1,0 +1,132 @@
+/** What changes would lead to: they are done, planned, and taken back. */
+import type { ClusterChange } from './change.ts'
+import type { ClusterModel } from './indexes/cluster-model.ts'
+import type { UnitEntry } from './indexes/entries.ts'
+import type { LoadChanges } from './indexes/machine-table.ts'
+import type { ClusterTask, Unit } from './model.ts'
+import { compareText } from './order.ts'
+
+/** What one change led to. */
+export type Replan = {
+  /** In the order in which they must be done; as `planCluster` has them for the changed state. */
+  readonly tasks: readonly ClusterTask[]
+  /** Units that had a live machine, or were not there, and now should run and have none. In name order. */
+  readonly newlyUnplaced: readonly string[]
+  /** Units that had none, and now have one, should not run, or are gone. In name order. */
+  readonly noLongerUnplaced: readonly string[]
+}
+
+/** What changes would lead to. */
+export type Attempt = Replan & {
+  /** Units whose place would be another, in the order of the tasks; `from` is absent for one that had none. */
+  readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
+  /** Machines whose number of units, globals included, would be another. Absent: the machine is not there. By ID. */
+  readonly loads: readonly {
+    readonly machine: string
+    readonly before?: number | undefined
+    readonly after?: number | undefined
+  }[]
+}
+
+/** Plans the changes, and leaves the model as it was. @param plan plans what the model holds */
+export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => Replan): Attempt {
+  const { dirty, machines, stored, units } = model
+  const { review } = dirty
+  const orphans = [...stored.orphans]
+  const toReview = Array.from(review.members, ({ unit }) => unit.name)
+  // A unit that the changes are about is another entry afterwards: those are known by name.
+  const named = new Map(changes.flatMap((change) => unitOf(change) ?? []).map((name) => [name, storedOf(model, name)]))
+  const loadsBefore: LoadChanges = new Map()
+  const storedBefore = new Map<UnitEntry, string | undefined>()
+
+  machines.trackLoads(loadsBefore)
+  const back = changes.map((change) => {
+    const inverse = inverseOf(model, change)
+    model.apply(change)
+    return inverse
+  })
+  stored.noteChanges(storedBefore)
+  const replan = plan()
+  stored.noteChanges(undefined)
+  const moves: Attempt['moves'][number][] = []
+  for (const [name, from] of named) noteMove(moves, units.byName(name), from)
+  for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(moves, entry, from)
+  const answer = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
+  machines.trackLoads(undefined)
+
+  for (const change of back.toReversed()) model.apply(change)
+  for (const [entry, machine] of storedBefore) if (!named.has(entry.unit.name)) restore(model, entry, machine)
+  for (const [name, machine] of named) {
+    const entry = units.byName(name)
+    if (entry !== undefined) restore(model, entry, machine)
+  }
+  // All is as before, and so is who needs another look; but units that came back onto a lost machine are to leave it.
+  const stranded = [...review.members].filter(
+    ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
+  )
+  review.clear()
+  for (const entry of stranded) review.add(entry)
+  for (const name of [...toReview, ...named.keys()]) {
+    const entry = units.byName(name)
+    if (entry !== undefined) review.add(entry)
+  }
+  stored.updateUnplaced()
+  stored.orphans.clear()
+  for (const [unit, machine] of orphans) stored.orphans.set(unit, machine)
+  return answer
+}
+
+/** A unit has the machine again that it had, in registry and plan. */
+function restore(model: ClusterModel, entry: UnitEntry, machine: string | undefined): void {
+  if (entry.storedMachine === machine) return
+  // A unit that kept its place on a machine that is gone waits.
+  const isThere =
+    machine !== undefined &&
+    (entry.isGlobal || model.machines.byId(machine) !== undefined || model.stored.mayBeAlive(machine))
+  model.move(entry, isThere ? machine : undefined)
+  model.store(entry, machine)
+}
+
+const unitOf = (change: ClusterChange): string | undefined => {
+  if (change.kind === 'put-unit') return change.unit.name
+  return change.kind === 'remove-unit' ? change.unit : undefined
+}
+
+const storedOf = ({ units }: ClusterModel, name: string): string | undefined => units.byName(name)?.storedMachine
+
+/** The change that takes another one back, but for the places of units. */
+function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterChange): ClusterChange {
+  if (change.kind === 'put-unit' || change.kind === 'remove-unit') {
+    const name = change.kind === 'put-unit' ? change.unit.name : change.unit
+    const entry = units.byName(name)
+    return entry === undefined
+      ? { kind: 'remove-unit', unit: name }
+      : { kind: 'put-unit', unit: unitWithMachine(entry) }
+  }
+  const id = change.kind === 'put-machine' ? change.machine.id : change.machine
+  const machine = machines.byId(id)?.machine
+  if (machine !== undefined) return { kind: 'put-machine', machine }
+  return { kind: 'remove-machine', machine: id, mayBeAlive: stored.unconfirmed.has(id) }
+}
+
+/** A unit with the machine that it has once everything planned is done. */
+export const unitWithMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
+  unit.machine === storedMachine ? unit : { ...unit, machine: storedMachine }
+
+function changedLoads(notes: LoadChanges, { machines }: ClusterModel): Attempt['loads'] {
+  const left = new Set<string>()
+  for (const [{ machine, isGone }, before] of notes) if (isGone && before !== undefined) left.add(machine.id)
+  const changed: Attempt['loads'][number][] = []
+  for (const [{ machine, isGone, load }, before] of notes) {
+    // A machine that left and came back is another entry under the same ID.
+    if (before === undefined && (isGone || left.has(machine.id))) continue
+    const after = isGone ? machines.byId(machine.id)?.load : load
+    if (after !== before) changed.push({ machine: machine.id, before, after })
+  }
+  return changed.sort((one, other) => compareText(one.machine, other.machine))
+}
+
+function noteMove(moves: Attempt['moves'][number][], entry: UnitEntry | undefined, from: string | undefined): void {
+  const to = entry?.storedMachine
+  if (entry !== undefined && to !== undefined && to !== from) moves.push({ unit: entry.unit.name, from, to })
+}

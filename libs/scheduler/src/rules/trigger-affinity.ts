@@ -1,0 +1,76 @@
+/**
+ * Sockets, timers, paths and automounts belong on the machine of the unit that they start: systemd cannot start it
+ * elsewhere. People rarely say so with `MachineOf=`, so it is understood. Pure.
+ */
+import { triggeredBy, type UnitOption } from '@cluster/unit-file'
+import type { Unit } from '../model.ts'
+
+/** A unit with all that its text says. */
+type WrittenUnit = Pick<Unit, 'requirements' | 'targetState'> & { readonly options: readonly UnitOption[] }
+
+export type TriggerAffinity = {
+  /** Takes a unit as it is now; `undefined`: there is none. */
+  readonly take: (name: string, unit: WrittenUnit | undefined) => void
+  /** The triggers whose place these units decide, themselves included. */
+  readonly triggersAffectedBy: (names: ReadonlySet<string>) => ReadonlySet<string>
+  /** The requirements of a unit, with what is understood. */
+  readonly effectiveRequirements: (name: string) => Unit['requirements'] | undefined
+}
+
+export function createTriggerAffinity(): TriggerAffinity {
+  /** As people wrote them. */
+  const units = new Map<string, Pick<Unit, 'requirements' | 'targetState'> & { readonly starts?: string | undefined }>()
+  const triggersOf = new Map<string, Set<string>>()
+
+  /** Whether a unit follows another one, as it says or as is understood, maybe by way of others. */
+  const follows = (name: string, other: string, seen = new Set<string>()): boolean => {
+    if (seen.has(name)) return false
+    seen.add(name)
+    const { requirements, starts } = units.get(name) ?? {}
+    const said = requirements?.machineOf ?? []
+    const peers = said.length > 0 || starts === undefined ? said : [starts]
+    return peers.some((peer) => peer === other || follows(peer, other, seen))
+  }
+
+  return {
+    take(name, unit) {
+      const before = units.get(name)?.starts
+      const starts = unit && triggeredBy(name, unit.options)
+      if (before !== undefined && before !== starts) {
+        triggersOf.get(before)?.delete(name)
+        if (triggersOf.get(before)?.size === 0) triggersOf.delete(before)
+      }
+      if (starts !== undefined) triggersOf.set(starts, (triggersOf.get(starts) ?? new Set()).add(name))
+      if (unit === undefined) units.delete(name)
+      else units.set(name, { requirements: unit.requirements, targetState: unit.targetState, starts })
+    },
+    triggersAffectedBy(names) {
+      const found = new Set<string>()
+      for (const name of names) {
+        if (units.get(name)?.starts !== undefined) found.add(name)
+        for (const trigger of triggersOf.get(name) ?? []) found.add(trigger)
+      }
+      return found
+    },
+    effectiveRequirements(name) {
+      const unit = units.get(name)
+      const started = units.get(unit?.starts ?? '')
+      if (unit?.starts === undefined || started === undefined) return unit?.requirements
+      const { requirements, starts } = unit
+      // What nobody wants on a machine decides nothing, and what is everywhere is here, too.
+      const isPlaced = started.targetState === 'loaded' || started.targetState === 'launched'
+      const isSaid = requirements.global || requirements.machineOf.length > 0 || started.requirements.global
+      return !isPlaced || isSaid || follows(starts, name) ? requirements : { ...requirements, machineOf: [starts] }
+    },
+  }
+}
+
+/** The units with what is understood of them. */
+export function withCompanions<Given extends Unit & WrittenUnit>(units: readonly Given[]): readonly Given[] {
+  const affinity = createTriggerAffinity()
+  for (const unit of units) affinity.take(unit.name, unit)
+  return units.map((unit) => ({
+    ...unit,
+    requirements: affinity.effectiveRequirements(unit.name) ?? unit.requirements,
+  }))
+}
