@@ -244,7 +244,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
     store: (signal) => request('GET store', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.store)),
     addStoreMember: (url, signal) => request(`ADD ${url}`, signal, () => 'done'),
     removeStoreMember: (id, signal) => request(`REMOVE ${id}`, signal, () => 'done'),
-    changeMetadata: () => Promise.resolve(),
+    changeMetadata: async () => 'done',
     why: (name, signal) =>
       request(`WHY ${name}`, signal, () => {
         if (cluster.isOriginal) return 'unsupported' as const
@@ -253,7 +253,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
         const told = explain({ machines, units: stored }, name)
         return explanationOf(told)
       }),
-    readLog: (name, { machineId = '' }, signal) =>
+    readLog: (name, { machineId = '' } = {}, signal) =>
       request(`LOG ${name} ${machineId}`.trim(), signal, () =>
         cluster.log === undefined ? 'unsupported' : { machineId, lines: cluster.log },
       ),

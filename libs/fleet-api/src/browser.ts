@@ -28,6 +28,7 @@ export type {
   UnitOrder,
   UnitReason,
   UnitReport,
+  UnitStart,
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'

@@ -1,49 +1,16 @@
-/** A client of the fleet v1 API, of our daemon and of the original one alike. Source: docs/rules/fleet.md §8. */
-import { renderGoJson } from '@cluster/go-text'
-import type { Clock, Result } from '@cluster/prelude'
+/**
+ * The client of the fleet v1 API, for our daemon and the original one. Each route in `routes.ts` becomes a method;
+ * this file only adds the few whose arguments or results differ from the route's.
+ */
+import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import {
-  type BadAnswer,
-  decodeAccessRules,
-  decodeBrake,
-  decodeCertificates,
-  decodeCordons,
-  decodeEngine,
-  decodeErrorMessage,
-  decodeEvent,
-  decodeExplanation,
-  decodeLog,
-  decodeMachinePage,
-  decodeOrderId,
-  decodeStatePage,
-  decodeStore,
-  decodeToken,
-  decodeUnit,
-  decodeUnitPage,
-  decodeWhatIf,
-  encodeMetadataChanges,
-  type Page,
-} from './codec.ts'
-import { FleetApiError } from './errors.ts'
-import type {
-  FleetAccessRules,
-  FleetBrake,
-  FleetCertificate,
-  FleetCordon,
-  FleetEngine,
-  FleetLog,
-  FleetMachine,
-  FleetStore,
-  FleetUnit,
-  FleetUnitState,
-  MetadataChange,
-  UnitExplanation,
-  UnitOrder,
-  WhatIfQuestion,
-  WhatIfResult,
-} from './schema.ts'
-import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
+import { isFleetApiError } from './errors.ts'
+import type { InputOf, ReplyOf, Route } from './route.ts'
+import { createRouteCaller, type RouteCaller } from './route-caller.ts'
+import { type Routes, routes } from './routes.ts'
+import type { FleetCordon, FleetUnit, FleetUnitState, WhatIfQuestion, WhatIfResult } from './schema.ts'
+import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
 
 export type UnitChange = {
@@ -54,78 +21,58 @@ export type UnitChange = {
 }
 
 export type PutOutcome = {
-  /** `created`: new, or its content was replaced. `updated`: only what is wanted of it was set. */
+  /** `created`: the unit is new, or its content was replaced. `updated`: only its target state was set. */
   readonly kind: 'created' | 'updated'
-  /** What the daemon has to say about the unit all the same, such as an unknown [X-Fleet] key. */
+  /** The daemon's warnings about the content, such as an unknown [X-Fleet] key. */
   readonly warnings: readonly string[]
 }
 
-/**
- * All methods throw FleetApiError: `fleet-api/unreachable`, `fleet-api/timeout`, `fleet-api/unavailable`,
- * `fleet-api/refused`, `fleet-api/server-failed`, `fleet-api/invalid-answer`, `fleet-api/aborted`.
- */
-export type FleetClient = {
-  /** Where it talks to, as it was given. */
-  readonly endpoint: string
-  /** All units by name; pages are followed. */
-  readonly listUnits: (signal?: AbortSignal) => Promise<readonly FleetUnit[]>
-  /** One unit, or `undefined` when there is none of that name. */
+/** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. */
+export type FleetLogQuery = InputOf<Routes['readLog']>
+
+type NameArgument<Of> = Of extends { path: `${string}{name}${string}` } ? [name: string] : []
+
+type InputArgument<Of> = Of extends { body: unknown }
+  ? [body: InputOf<Of>]
+  : Of extends { query: unknown }
+    ? [query?: InputOf<Of>]
+    : []
+
+type SuccessOf<Of> = Of extends { reply: string }
+  ? string
+  : Of extends { reply: unknown }
+    ? [Of, ReplyOf<Of>] extends [{ isPaged: true }, { items: infer Items }]
+      ? Items
+      : ReplyOf<Of>
+    : 'done'
+
+type OutcomeOf<Of> = Of extends { outcomes: infer Outcomes } ? Outcomes[keyof Outcomes] : never
+
+type Unsupported<Of> = Of extends { isOriginal: true } ? never : 'unsupported'
+
+/** The arguments are `{name}` if the path has it, the query or body if the route has one, and a signal. */
+type RouteMethods = {
+  readonly [Name in keyof Routes]: (
+    ...args: [...NameArgument<Routes[Name]>, ...InputArgument<Routes[Name]>, signal?: AbortSignal]
+  ) => Promise<SuccessOf<Routes[Name]> | OutcomeOf<Routes[Name]> | Unsupported<Routes[Name]>>
+}
+
+type CustomMethods = {
+  /** One unit, or `undefined` if there is none of that name. */
   readonly getUnit: (name: string, signal?: AbortSignal) => Promise<FleetUnit | undefined>
-  /** Creates, replaces or only retargets a unit. Refusals (`fleet-api/refused`) carry the daemon's words. */
+  /** Creates a unit, replaces its content, or only sets its target state. */
   readonly putUnit: (name: string, change: UnitChange, signal?: AbortSignal) => Promise<PutOutcome>
-  /**
-   * Has something done once with a unit that is there; gives the order's ID, which the machines name in their reports
-   * once they have taken it. `unsupported`: the daemon is an original one.
-   */
-  readonly order: (name: string, order: UnitOrder, signal?: AbortSignal) => Promise<string | 'unsupported'>
-  /** Whether the unit was there to be destroyed. */
+  /** Destroys a unit. Returns whether it existed. */
   readonly deleteUnit: (name: string, signal?: AbortSignal) => Promise<boolean>
-  /** What systemd says of units, by name and machine; filters are exact. */
-  readonly listStates: (
-    filter?: { readonly unit?: string | undefined; readonly machineId?: string | undefined },
-    signal?: AbortSignal,
-  ) => Promise<readonly FleetUnitState[]>
-  /** The state of one unit, `undefined` when none is published; of a global unit some machine's. */
+  /** The state of a unit, or `undefined` if none is published. For a global unit, the state on one of its machines. */
   readonly getState: (name: string, signal?: AbortSignal) => Promise<FleetUnitState | undefined>
-  /** Machines that are up, by ID. */
-  readonly listMachines: (signal?: AbortSignal) => Promise<readonly FleetMachine[]>
-  /** Changes dynamic metadata, in order; all changes are checked before the first is made. */
-  readonly changeMetadata: (changes: readonly MetadataChange[], signal?: AbortSignal) => Promise<void>
-  /**
-   * Why the unit runs where it runs, or nowhere. `unsupported`: the daemon is an original one, which cannot tell.
-   */
-  readonly why: (name: string, signal?: AbortSignal) => Promise<UnitExplanation | 'no-such-unit' | 'unsupported'>
-  /** What the unit has logged, from the machine that has it, or from that one. `unsupported`: see `why`. */
-  readonly readLog: (name: string, query: FleetLogQuery, signal?: AbortSignal) => Promise<FleetLog | 'unsupported'>
-  /** Machines that get no further scheduled units, by ID, also those that are away. `unsupported`: see `why`. */
-  readonly listCordons: (signal?: AbortSignal) => Promise<readonly FleetCordon[] | 'unsupported'>
-  /** Keeps further scheduled units off a machine; with `drain` those it has move elsewhere, as far as they fit there. */
+  /** Keeps new scheduled units off a machine. With `drain`, its units move away as far as they fit elsewhere. */
   readonly cordon: (cordon: FleetCordon, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Takes a cordon away, and ends a drain. */
-  readonly uncordon: (machineId: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Whether units of lost machines are held back. */
-  readonly brake: (signal?: AbortSignal) => Promise<FleetBrake | 'unsupported'>
-  /** Lets units leave the machines that are held back now, for as long as those are away, at most 10 minutes. */
-  readonly releaseBrake: (signal?: AbortSignal) => Promise<'done' | 'not-held' | 'unsupported'>
-  /** Which machine places units. */
-  readonly engine: (signal?: AbortSignal) => Promise<FleetEngine | 'unsupported'>
-  /** Of machines that joined by a token, also of those that are away. */
-  readonly certificates: (signal?: AbortSignal) => Promise<readonly FleetCertificate[] | 'unsupported'>
-  /** Who keeps the store together. Refused where no fleetd does. */
-  readonly store: (signal?: AbortSignal) => Promise<FleetStore | 'unsupported'>
-  /** Lets the fleetd with this peer URL keep the store, too. It gets its vote when it runs and has the data. */
-  readonly addStoreMember: (peerUrl: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Takes a member out of the store, for good. Refused where the others would be no majority. */
-  readonly removeStoreMember: (id: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Who may do what. */
-  readonly accessRules: (signal?: AbortSignal) => Promise<FleetAccessRules | 'unsupported'>
-  /** Whether these rules hold. */
-  readonly switchAccess: (isOn: boolean, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Gives a user these roles in the place of those he has; none: removes him, with token and password. */
+  /** Replaces a user's roles. An empty list removes the user, with token and password. */
   readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** Gives a user a password in the place of the one that he had. */
+  /** Replaces a user's password. */
   readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
-  /** A new token for a user; the one that he had is no longer valid. */
+  /** Issues a new token for a user and revokes the previous one. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string } | 'unsupported'>
   /** What the engine would do after a change, without making it. Throws `fleet-api/unsupported` on an original fleetd. */
   readonly whatIf: (question: WhatIfQuestion, signal?: AbortSignal) => Promise<WhatIfResult>
@@ -137,276 +84,77 @@ export type FleetClient = {
   readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
 
-export type FleetLogQuery = {
-  /** The latest so many. */
-  readonly lines: number
-  /** Only what is younger, in milliseconds since 1970. */
-  readonly afterMs?: number | undefined
-  /** Full ID. */
-  readonly machineId?: string | undefined
-}
+/** All methods throw `FleetApiError`. A method returns `unsupported` if the daemon does not have its route. */
+export type FleetClient = Omit<RouteMethods, keyof CustomMethods> &
+  CustomMethods & {
+    /** The daemon's endpoint, as the caller gave it. */
+    readonly endpoint: string
+  }
 
 export type FleetClientOptions = {
-  /** Called with what the daemon remarks on a list, such as that its brake holds; again with every list. */
+  /** Called with each warning that comes with a list, such as that the brake holds. Repeats with every list. */
   readonly onWarning?: ((text: string) => void) | undefined
   /** Times the pause before `watch` reconnects. Default: real time. */
   readonly clock?: Pick<Clock, 'sleep'> | undefined
 }
 
-const base = '/fleet/v1'
-
-/** More pages than a token can count: a server that sends the same page again and again is stopped here. */
-const pagesMax = 65_535
-
-/** The client over any transport; `connectFleet` gives it one over HTTP. */
+/** The client over any transport. `connectFleet` and `fetchFleet` supply one over HTTP. */
 export function createFleetClient(
   endpoint: string,
-  send: FleetTransport,
+  transport: FleetTransport,
   { onWarning, clock }: FleetClientOptions = {},
 ): FleetClient {
-  const place = (request: FleetRequest): string => `${request.method} ${request.path} at ${endpoint}`
-
-  const request = async (sent: FleetRequest, accepted: readonly number[]): Promise<FleetAnswer> => {
-    const answer = await send(sent)
-    if (!accepted.includes(answer.status)) throw failure(place(sent), endpoint, answer)
-    return answer
-  }
-
-  const decoded = <T>(sent: FleetRequest, answer: FleetAnswer, decode: (value: unknown) => Result<T, BadAnswer>): T => {
-    const outcome = decode(parseBody(answer.body, place(sent), endpoint))
-    if (outcome.ok) return outcome.value
-    throw invalidAnswer(place(sent), endpoint, outcome.error.message)
-  }
-
-  const list = async <Item>(
-    path: string,
-    query: URLSearchParams,
-    decode: (value: unknown) => Result<Page<Item>, BadAnswer>,
-    signal: AbortSignal | undefined,
-  ): Promise<readonly Item[]> => {
-    const items: Item[] = []
-    for (let count = 0; count < pagesMax; count++) {
-      const sent = get(query.size === 0 ? path : `${path}?${query}`, signal)
-      const answer = await request(sent, [200])
-      for (const text of count === 0 ? answer.warnings : []) onWarning?.(text)
-      const page = decoded(sent, answer, decode)
-      items.push(...page.items)
-      if (page.nextPageToken === undefined) return items
-      query.set('nextPageToken', page.nextPageToken)
-    }
-    throw invalidAnswer(`GET ${path} at ${endpoint}`, endpoint, `more than ${pagesMax} pages`)
-  }
-
-  const single = async <T>(
-    path: string,
-    decode: (value: unknown) => Result<T, BadAnswer>,
-    signal: AbortSignal | undefined,
-  ): Promise<T | undefined> => {
-    const sent = get(path, signal)
-    const answer = await request(sent, [200, 404])
-    return answer.status === 404 ? undefined : decoded(sent, answer, decode)
-  }
-
-  /** A request that an original daemon does not know: it says 404 with an empty message. */
-  const ours = async (sent: FleetRequest, accepted: readonly number[]): Promise<FleetAnswer | 'unsupported'> => {
-    const answer = await request(sent, [...accepted, 404, 405])
-    if (accepted.includes(answer.status)) return answer
-    if (messageOf(answer.body) === '' || answer.status === 405) return 'unsupported'
-    throw failure(place(sent), endpoint, answer)
-  }
-  const oursRead = async <T>(
-    path: string,
-    decode: (value: unknown) => Result<T, BadAnswer>,
-    signal: AbortSignal | undefined,
-  ): Promise<T | 'unsupported'> => {
-    const sent = get(`${base}/${path}`, signal)
-    const answer = await ours(sent, [200])
-    return answer === 'unsupported' ? answer : decoded(sent, answer, decode)
-  }
-  const oursDone = async (sent: FleetRequest): Promise<'done' | 'unsupported'> =>
-    (await ours(sent, [200, 204])) === 'unsupported' ? 'unsupported' : 'done'
-
-  const supported = async (sent: FleetRequest): Promise<FleetAnswer> => {
-    const answer = await ours(sent, [200])
-    if (answer !== 'unsupported') return answer
-    throw new FleetApiError('fleet-api/unsupported', `${place(sent)}: this daemon does not have the route`, {
-      hint: 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd do not have it',
-    })
-  }
-
+  const caller = createRouteCaller(endpoint, transport, onWarning)
+  const methods = routeMethods(caller)
   return {
+    ...methods,
     endpoint,
-    async whatIf(question, signal) {
-      const sent: FleetRequest = { method: 'POST', path: `${base}/what-if`, body: renderGoJson(question), signal }
-      return decoded(sent, await supported(sent), decodeWhatIf)
+    async getUnit(name, signal) {
+      const unit = await methods.getUnit(name, signal)
+      return unit === 'no-such-unit' ? undefined : unit
     },
+    async putUnit(name, change, signal) {
+      const { status, warnings } = await caller.send(routes.putUnit, { name, input: { ...change, name }, signal })
+      return { kind: status === 201 ? 'created' : 'updated', warnings }
+    },
+    deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
+    // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (trap 14).
+    getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
+    cordon: ({ machineId, drain }, signal) => methods.cordon(machineId, { drain }, signal),
+    async setRoles(user, roles, signal) {
+      if (roles.length === 0) return methods.deleteUser(user, signal)
+      return (await methods.putUser(user, { roles }, signal)) === 'unsupported' ? 'unsupported' : 'done'
+    },
+    setPassword: async (user, password, signal) =>
+      (await methods.putUser(user, { password }, signal)) === 'unsupported' ? 'unsupported' : 'done',
+    async newToken(user, signal) {
+      return (await methods.putUser(user, { token: true }, signal)) ?? 'unsupported'
+    },
+    whatIf: (input, signal) => caller.call(routes.whatIf, { input, signal }) as Promise<WhatIfResult>,
     watch: ({ signal } = {}) =>
       watchEvents({
-        signal,
-        clock,
-        async open(after, signal) {
-          const sent = { ...get(`${base}/watch${after === '' ? '' : `?after=${after}`}`, signal), isStream: true }
-          const answer = await supported(sent)
-          if (answer.stream === undefined) throw invalidAnswer(place(sent), endpoint, 'no event stream')
-          const decode = (kind: string, body: string) =>
-            decoded(sent, { ...answer, body }, (value) => decodeEvent(kind, value))
-          return { chunks: answer.stream, decode }
-        },
         endpoint,
-      }),
-    listUnits: (signal) => list(`${base}/units`, new URLSearchParams(), decodeUnitPage, signal),
-    getUnit: (name, signal) => single(unitPath(name), decodeUnit, signal),
-    async putUnit(name, { options, targetState }, signal) {
-      const body = renderGoJson({
-        desiredState: targetState,
-        name,
-        options: options?.map(({ section, name, value }) => ({ name, section, value })),
-      })
-      const sent: FleetRequest = {
-        method: 'PUT',
-        path: unitPath(name),
-        body,
+        clock,
         signal,
+        open: (after, signal) => caller.send(routes.watch, { input: { after }, signal }),
+      }),
+  }
+}
+
+function routeMethods({ call }: RouteCaller): RouteMethods {
+  const methodOf =
+    (route: Route) =>
+    async (...args: unknown[]): Promise<unknown> => {
+      const name = route.path.includes('{name}') ? String(args.shift()) : undefined
+      const input = (route.body ?? route.query) === undefined ? undefined : args.shift()
+      try {
+        return await call(route, { name, input, signal: args[0] as AbortSignal | undefined })
+      } catch (error) {
+        if (isFleetApiError(error) && error.code === 'fleet-api/unsupported') return 'unsupported'
+        throw error
       }
-      const answer = await request(sent, [200, 201, 204])
-      return { kind: answer.status === 201 ? 'created' : 'updated', warnings: answer.warnings }
-    },
-    async order(name, { kind, machineId }, signal) {
-      const body = renderGoJson({ kind, machineID: machineId })
-      const sent: FleetRequest = { method: 'PUT', path: `${unitPath(name)}/order`, body, signal }
-      const answer = await ours(sent, [200])
-      return answer === 'unsupported' ? answer : decoded(sent, answer, decodeOrderId)
-    },
-    async deleteUnit(name, signal) {
-      const sent: FleetRequest = { method: 'DELETE', path: unitPath(name), signal }
-      return (await request(sent, [200, 204, 404])).status !== 404
-    },
-    listStates({ unit, machineId } = {}, signal) {
-      const query = new URLSearchParams()
-      if (unit !== undefined) query.set('unitName', unit)
-      if (machineId !== undefined) query.set('machineID', machineId)
-      return list(`${base}/state`, query, decodeStatePage, signal)
-    },
-    // The filter, not state/N: the original closes the connection when there is no state (docs/rules/fleet.md trap 14).
-    async getState(name, signal) {
-      const query = new URLSearchParams({ unitName: name })
-      const states = await list(`${base}/state`, query, decodeStatePage, signal)
-      return states[0]
-    },
-    listMachines: (signal) => list(`${base}/machines`, new URLSearchParams(), decodeMachinePage, signal),
-    async changeMetadata(changes, signal) {
-      const body = renderGoJson(encodeMetadataChanges(changes))
-      await request({ method: 'PATCH', path: `${base}/machines`, body, signal }, [200, 204])
-    },
-    async why(name, signal) {
-      const sent = get(`${unitPath(name)}/why`, signal)
-      const answer = await request(sent, [200, 404, 405])
-      if (answer.status === 200) return decoded(sent, answer, decodeExplanation)
-      // An original daemon knows no such path and says 404 with an empty message.
-      return messageOf(answer.body) === '' || answer.status === 405 ? 'unsupported' : 'no-such-unit'
-    },
-    readLog(name, { lines, afterMs, machineId }, signal) {
-      const query = new URLSearchParams({ lines: String(lines) })
-      if (afterMs !== undefined) query.set('after', String(afterMs))
-      if (machineId !== undefined) query.set('machineID', machineId)
-      return oursRead(`units/${encodeURIComponent(name)}/log?${query}`, decodeLog, signal)
-    },
-    listCordons: (signal) => oursRead('cordons', decodeCordons, signal),
-    cordon: ({ machineId, drain }, signal) =>
-      oursDone({ method: 'PUT', path: cordonPath(machineId), body: renderGoJson({ drain }), signal }),
-    uncordon: (machineId, signal) => oursDone({ method: 'DELETE', path: cordonPath(machineId), signal }),
-    brake: (signal) => oursRead('brake', decodeBrake, signal),
-    engine: (signal) => oursRead('engine', decodeEngine, signal),
-    certificates: (signal) => oursRead('certificates', decodeCertificates, signal),
-    store: (signal) => oursRead('store', decodeStore, signal),
-    addStoreMember: (peerUrl, signal) =>
-      oursDone({ method: 'POST', path: `${base}/store`, body: renderGoJson({ peerURL: peerUrl }), signal }),
-    removeStoreMember: (id, signal) =>
-      oursDone({ method: 'DELETE', path: `${base}/store/${encodeURIComponent(id)}`, signal }),
-    accessRules: (signal) => oursRead('access', decodeAccessRules, signal),
-    switchAccess: (isOn, signal) =>
-      oursDone({ method: 'PUT', path: `${base}/access`, body: renderGoJson({ on: isOn }), signal }),
-    setRoles: (user, roles, signal) =>
-      oursDone(
-        roles.length === 0
-          ? { method: 'DELETE', path: userPath(user), signal }
-          : { method: 'PUT', path: userPath(user), body: renderGoJson({ roles }), signal },
-      ),
-    setPassword: (user, password, signal) =>
-      oursDone({ method: 'PUT', path: userPath(user), body: renderGoJson({ password }), signal }),
-    async newToken(user, signal) {
-      const sent: FleetRequest = { method: 'PUT', path: userPath(user), body: renderGoJson({ token: true }), signal }
-      const answer = await ours(sent, [200])
-      return answer === 'unsupported' ? answer : decoded(sent, answer, decodeToken)
-    },
-    async releaseBrake(signal) {
-      const answer = await ours({ method: 'DELETE', path: `${base}/brake`, signal }, [200, 204, 409])
-      if (answer === 'unsupported') return answer
-      return answer.status === 409 ? 'not-held' : 'done'
-    },
-  }
-}
-
-const unitPath = (name: string): string => `${base}/units/${encodeURIComponent(name)}`
-
-const cordonPath = (machineId: string): string => `${base}/cordons/${encodeURIComponent(machineId)}`
-
-const userPath = (name: string): string => `${base}/access/${encodeURIComponent(name)}`
-
-const get = (path: string, signal: AbortSignal | undefined): FleetRequest => ({
-  method: 'GET',
-  path,
-  signal,
-})
-
-function parseBody(body: string, place: string, endpoint: string): unknown {
-  try {
-    return JSON.parse(body)
-  } catch (cause) {
-    throw invalidAnswer(place, endpoint, `no JSON, but ${JSON.stringify(body.slice(0, 60))}`, cause)
-  }
-}
-
-/** The daemon's own words, `''` when it has none. */
-function messageOf(body: string): string {
-  try {
-    return decodeErrorMessage(JSON.parse(body)) ?? ''
-  } catch {
-    return ''
-  }
-}
-
-const invalidAnswer = (place: string, endpoint: string, found: string, cause?: unknown): FleetApiError =>
-  new FleetApiError(
-    'fleet-api/invalid-answer',
-    `${place} answered with something a fleet daemon never says: ${found}`,
-    {
-      hint: `check that ${endpoint} is a fleetd and not another server, such as the store`,
-      cause,
-    },
-  )
-
-/** What the daemon itself says is wrong, ahead of what it may be. Daemons of the original say nothing. */
-const withReasons = ({ warnings }: FleetAnswer, hint: string): string => [...warnings, hint].join('\n')
-
-function failure(place: string, endpoint: string, answer: FleetAnswer): FleetApiError {
-  const message = messageOf(answer.body)
-  const { status, body } = answer
-  const reasons = answer.warnings.flatMap((text) => text.split('\n'))
-  const details = { answer: { status, body: body.slice(0, 4096), message, reasons } }
-  const said = `${place}: HTTP ${answer.status}${message === '' ? '' : `: ${message}`}`
-  if (answer.status === 503) {
-    const hint = 'fleetd cannot reach its store, or has not joined the cluster yet: see its log (journalctl -u fleetd)'
-    return new FleetApiError('fleet-api/unavailable', said, { ...details, hint: withReasons(answer, hint) })
-  }
-  if (answer.status >= 400 && answer.status < 500) {
-    const hint = answer.status === 404 && message === '' ? `check that ${endpoint} is a fleetd` : undefined
-    return new FleetApiError('fleet-api/refused', said, { ...details, hint })
-  }
-  if (answer.status >= 500) {
-    const hint =
-      'the store did not answer in time, or holds something that cannot be read: see the log of fleetd (journalctl -u fleetd)'
-    return new FleetApiError('fleet-api/server-failed', said, { ...details, hint: withReasons(answer, hint) })
-  }
-  return new FleetApiError('fleet-api/invalid-answer', said, { ...details, hint: `check that ${endpoint} is a fleetd` })
+    }
+  const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
+  // `methodOf` does at run time what `RouteMethods` does with the types.
+  return Object.fromEntries(methods) as RouteMethods
 }

@@ -1,244 +1,346 @@
 /**
- * What the fleet v1 API talks about, under our names. How it looks on the wire is `codec.ts`'s business.
- * Source: docs/rules/fleet.md §8; `UnitExplanation`, `FleetCordon`, `FleetBrake` and `FleetEngine` are additions
- * of ours.
+ * The entities of the fleet v1 API. Each schema gives a type, its decoder, its encoder and its part of the OpenAPI
+ * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
+ * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
 import { type Explanation, type Verdict, verdictText } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
+import * as v from 'valibot'
+import { converted, described, named, object, type Schema, type ValueOf } from './wire.ts'
 
-export type FleetUnit = {
-  readonly name: string
-  readonly options: readonly UnitOption[]
-  /** A `TargetState`, or whatever else an old store holds; absent when the store holds nothing. */
-  readonly targetState?: string | undefined
-  /** `inactive`, `loaded`, `launched`; a global unit has `inactive` in lists and none when asked for alone. */
-  readonly currentState?: string | undefined
-  /** Full ID of the machine the unit is placed on. */
-  readonly machineId?: string | undefined
-  /** Full ID of another machine that it was on before: where its older log is. An addition of ours. */
-  readonly cameFrom?: string | undefined
+/** `''` in programs when it is absent on the wire. */
+const stringOrEmpty = v.optional(v.string(), '')
+
+const unlessEmpty = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
+
+/** Absent, on both sides, when it is empty. */
+export const optionalString = converted(v.optional(v.string()), unlessEmpty, unlessEmpty)
+
+export const strings = v.array(v.string())
+
+const invalidMachineId = 'machine ID invalid: expect letters, digits, dots, dashes and underscores'
+
+/** `.` and `..` are refused because a store would resolve them as parts of the key's path. */
+export const machineId = (message = invalidMachineId): Schema<string> =>
+  v.pipe(v.string(message), v.regex(/^(?!\.+$)[A-Za-z0-9_.-]{1,256}$/, message))
+
+export const errorBody = object({ error: object({ code: v.number(), message: v.string() }) })
+
+/** One page of a list. An empty list is omitted, so an empty last page is `{}`. */
+export function page<Item>(wireName: string, item: Schema<Item>) {
+  const items = named(wireName, v.optional(v.array(item), []))
+  const nextPageToken = described('Where the next page begins; absent on the last page', optionalString)
+  return object(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
 }
 
-/**
- * Why a unit is not as it should be, for a person. `kind` is API and never changes: programs recognise a reason by it,
- * not by its words.
- */
-export type UnitReason = {
-  readonly kind: string
-  /** One sentence: `/usr/bin/web is not on this machine`. */
-  readonly text: string
-  /** The other unit that is missing on the machine, or in the way. */
-  readonly about?: string | undefined
-  /** The line of the unit file that it is about: `line 4: ExecStart=/usr/bin/web --port 80`. */
-  readonly line?: string | undefined
-  /** What to do. */
-  readonly hint?: string | undefined
-  /** What the unit itself said last, oldest first. */
-  readonly log?: readonly string[] | undefined
-}
+export const unitOption = object({ name: stringOrEmpty, section: stringOrEmpty, value: stringOrEmpty })
 
-/** What a machine says of a unit beyond systemd's three states. An addition of ours; original agents say nothing. */
-export type UnitReport = {
-  /** systemd's ID of the last run, new for every start; absent for a unit that never ran. */
-  readonly invocation?: string | undefined
-  /**
-   * What the machine last asked systemd to do with the unit. `result` is `running` until that is over, then systemd's
-   * word for its end: `done`, `failed`, `dependency`, `timeout`, `skipped`, …
-   */
-  readonly job?: { readonly kind: 'start' | 'stop' | 'restart'; readonly result: string } | undefined
-  /** ID of the last order ({@link UnitOrder}) that the machine has taken; `job` is of it or of a later one. */
-  readonly order?: string | undefined
-  /**
-   * The unit has ended by itself, done or failed, and is left so: it does not run again when it moves to another
-   * machine. A start runs it again.
-   */
-  readonly hasEnded?: true | undefined
-  readonly reason?: UnitReason | undefined
-  /** Absent: the unit is only loaded, was stopped, or the agent has not begun to start it yet. */
-  readonly start?: UnitStart | undefined
-}
+export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
+
+export const unit = object({
+  cameFrom: described('Extension: the machine that ran the unit before, and has its older log', optionalString),
+  currentState: described('inactive, loaded or launched; a global unit is inactive in lists', optionalString),
+  targetState: named('desiredState', described('inactive, loaded or launched', optionalString)),
+  machineId: named('machineID', described('The machine that the unit is placed on', optionalString)),
+  name: v.string(),
+  options: v.optional(v.array(unitOption), []),
+})
+
+/** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
+export type FleetUnit = ValueOf<typeof unit>
+
+const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
+
+const unitReason = object({
+  about: described('The other unit that is missing on the machine, or conflicts', optionalString),
+  hint: described('The remedy', optionalString),
+  kind: described('A stable code; programs match on it, not on the text', v.string()),
+  line: described('The line of the unit file: "line 4: ExecStart=/usr/bin/web"', optionalString),
+  log: described("The unit's last log lines, oldest first", converted(v.optional(strings), nonEmpty, nonEmpty)),
+  text: described('One sentence: "/usr/bin/web is not on this machine"', v.string()),
+})
+
+/** Why a unit has failed or has not started. Programs match on `kind`, which is stable, not on `text`. */
+export type UnitReason = ValueOf<typeof unitReason>
+
+const unitStart = object({
+  outcome: described(
+    'With succeeded: the unit became active, exited with status 0, or was skipped because a condition was not met',
+    v.optional(v.picklist(['up', 'ended', 'skipped'])),
+  ),
+  reason: described('With failed: the last known reason, while the report has none of its own', v.optional(unitReason)),
+  status: v.picklist(['pending', 'succeeded', 'failed']),
+})
 
 /**
  * The agent's verdict on the latest start of a unit. It applies to the text with the `hash` of the same state, and to
- * the `order` of the same report or a later start.
+ * the `order` of the same report or a later start. `succeeded` is final for this start; a service without readiness
+ * notification (`Type=simple`) must first stay active for one second. `failed` changes to `succeeded` if a retry or
+ * `Restart=` brings the unit up after all.
  */
-export type UnitStart = {
-  /**
-   * `succeeded` is final for this start; a service without readiness notification (`Type=simple`) must first stay active
-   * for one second. `failed` changes to `succeeded` if a retry or `Restart=` brings the unit up after all.
-   */
-  readonly status: 'pending' | 'succeeded' | 'failed'
-  /** With `succeeded`: the unit became active, exited with status 0, or was skipped because a condition was not met. */
-  readonly outcome?: 'up' | 'ended' | 'skipped' | undefined
-  /** With `failed`: the last known reason, present only while the report has no `reason` of its own. */
-  readonly reason?: UnitReason | undefined
-}
+export type UnitStart = ValueOf<typeof unitStart>
+
+const jobKinds = ['start', 'stop', 'restart'] as const
+
+export const unitReport = object({
+  hasEnded: described(
+    'The unit exited by itself. It does not run again when it moves, only when it is started',
+    converted(
+      v.optional(v.boolean()),
+      (hasEnded) => hasEnded || undefined,
+      (hasEnded) => hasEnded,
+    ),
+  ),
+  invocation: described("systemd's invocation ID of the last run; absent if the unit never ran", optionalString),
+  job: described(
+    "The agent's last systemd job. Its result is running, then done, failed, dependency, timeout, skipped, …",
+    v.optional(object({ kind: v.picklist(jobKinds), result: v.string() })),
+  ),
+  order: described('The ID of the last order that the agent took; job is of this order or later', optionalString),
+  reason: v.optional(unitReason),
+  start: described('The result of the latest start; absent if none has begun, or after a stop', v.optional(unitStart)),
+})
+
+/** Extension: what an agent reports about a unit beyond systemd's three states. */
+export type UnitReport = ValueOf<typeof unitReport>
+
+const invalidOrder = 'expect an object with "start", "stop" or "restart" under "kind"'
+
+export const unitOrder = object(
+  {
+    kind: v.picklist(jobKinds, invalidOrder),
+    machineId: named(
+      'machineID',
+      described('Absent: every machine that has the unit', v.optional(machineId('"machineID" is not the ID of a machine'))),
+    ),
+  },
+  invalidOrder,
+)
 
 /**
- * Something to be done once, unlike a target state, which is to be kept: start a unit again that has ended, restart one
- * that runs, stop one that a socket or a timer has started. An addition of ours.
+ * Extension: a one-time command, unlike a target state, which the agent maintains. An order starts a unit that has
+ * exited, restarts one that runs, or stops one that a socket or timer started.
  */
-export type UnitOrder = {
-  readonly kind: 'start' | 'stop' | 'restart'
-  /** Full ID; absent: every machine that has the unit. */
-  readonly machineId?: string | undefined
-}
+export type UnitOrder = ValueOf<typeof unitOrder>
 
 /**
- * Whether a machine has taken an order, or a later one in its place. IDs of one unit's orders ascend as texts, so that
- * nobody waits for an order that another has overtaken.
+ * Whether the agent has taken this order or a later one. The IDs of a unit's orders ascend as strings, so a caller does
+ * not wait for an order that was superseded.
  */
 export const hasTakenOrder = (report: UnitReport | undefined, orderId: string): boolean =>
   report?.order !== undefined && report.order >= orderId
 
-/** What systemd says of a unit on one machine. */
-export type FleetUnitState = {
-  readonly name: string
-  readonly machineId: string
-  /** 40 hex digits; of the text that machine has loaded. */
-  readonly hash: string
-  readonly loadState: string
-  readonly activeState: string
-  readonly subState: string
-  /** Absent: the machine runs an original agent. */
-  readonly report?: UnitReport | undefined
-}
+export const unitState = object({
+  hash: described('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
+  machineId: named('machineID', stringOrEmpty),
+  name: v.string(),
+  // A report in a newer daemon's format must not make the whole list unreadable.
+  report: v.fallback(v.optional(unitReport), undefined),
+  activeState: named('systemdActiveState', stringOrEmpty),
+  loadState: named('systemdLoadState', stringOrEmpty),
+  subState: named('systemdSubState', stringOrEmpty),
+})
 
-export type FleetMachine = {
-  readonly id: string
-  readonly metadata: Readonly<Record<string, string>>
-  /** `''` when the machine published none. */
-  readonly primaryIp: string
-  /** What people call it. An addition of ours. */
-  readonly hostName?: string | undefined
-  /** It gets no further scheduled units; `draining`: those that it has are to move elsewhere. An addition of ours. */
-  readonly cordon?: 'cordoned' | 'draining' | undefined
-}
+/** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
+export type FleetUnitState = ValueOf<typeof unitState>
 
-/** A machine that gets no further scheduled units, up or not. An addition of ours. */
-export type FleetCordon = {
-  readonly machineId: string
-  /** Those that it has are to move elsewhere, as far as they fit there. */
-  readonly drain: boolean
-}
+const metadata = converted(
+  v.record(v.string(), v.string()),
+  (decoded) => decoded,
+  (value) => Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
+)
 
-/** Whether the engine holds units of lost machines back. An addition of ours. */
-export type FleetBrake =
-  | { readonly kind: 'idle'; readonly released: readonly string[] }
-  | {
-      readonly kind: 'held'
-      /** IDs of the machines that vanished. */
-      readonly lostMachines: readonly string[]
-      /** Units that would move now, and those that did shortly before. */
-      readonly wouldMove: number
-      readonly moved: number
-      /** How many may, of how many. */
-      readonly allowed: number
-      readonly placedUnits: number
-      /** Since when, in milliseconds since 1970. */
-      readonly sinceMs: number
-      /** All of it for a person. */
-      readonly text: string
-      /** IDs of lost machines that somebody let go. */
-      readonly released: readonly string[]
-    }
+export const machine = object({
+  cordon: described(
+    'Extension: cordoned (gets no new scheduled units) or draining (its units move away, too)',
+    v.optional(
+      converted(
+        v.string(),
+        // An unknown value from a newer daemon is read as the weaker state.
+        (state): 'cordoned' | 'draining' => (state === 'draining' ? state : 'cordoned'),
+        (state) => state,
+      ),
+    ),
+  ),
+  hostName: named('hostname', described('Extension', optionalString)),
+  id: v.string(),
+  metadata: v.optional(metadata, {}),
+  primaryIp: named('primaryIP', stringOrEmpty),
+})
 
-/** Which machine places the cluster's units now. An addition of ours. */
-export type FleetEngine = {
-  /** Absent: none; after a loss, another one takes over within seconds. */
-  readonly machineId?: string | undefined
-}
+/** A machine that is up. `primaryIp` is `''` if the machine published none. */
+export type FleetMachine = ValueOf<typeof machine>
 
-/** The certificate that a machine has from its cluster. An addition of ours. */
-export type FleetCertificate = {
-  readonly machineId: string
-  /** Its end, in RFC 3339 and UTC. */
-  readonly notAfter: string
-  /** It should have been renewed by now. */
-  readonly isOverdue: boolean
-}
-
-/** Who keeps the store of the cluster together. An addition of ours. */
-export type FleetStore = {
-  /** How many more members may fail before the store takes no more changes. Negative: so many have to come back first. */
-  readonly mayFail: number
-  readonly members: readonly FleetStoreMember[]
-}
-
-export type FleetStoreMember = {
-  readonly id: string
-  /** The name or the ID of its machine. Empty: it has not started yet. */
-  readonly name: string
-  readonly peerUrls: readonly string[]
-  /** A new member has no vote until it has nearly all data. */
-  readonly votes: boolean
-  readonly leads: boolean
-  /** How many changes it lacks. Absent: it does not answer. */
-  readonly behind?: number | undefined
-  /** What it says is wrong, a sentence each. Absent: nothing. */
-  readonly problems?: readonly string[] | undefined
-}
-
-/** Who may use the API for what. An addition of ours. */
-export type FleetAccessRules = {
-  /** Off: whoever can reach the API may do everything. */
-  readonly isOn: boolean
-  readonly users: readonly FleetUser[]
-}
-
-export type FleetUser = {
-  readonly name: string
-  /** Such as `viewer` or `operator:web@*`. */
-  readonly roles: readonly string[]
-  readonly hasToken: boolean
-  readonly hasPassword: boolean
-}
-
-/** A line that a unit has logged, or that its machine has logged about it. An addition of ours. */
-export type FleetLogLine = {
-  /** Wall time in milliseconds since 1970, with a fraction. */
-  readonly timeMs: number
-  readonly message: string
-  readonly pid?: number | undefined
-  /** Name of the program that logged. */
-  readonly program?: string | undefined
-  /** syslog's: 0 emergency … 7 debug. */
-  readonly priority?: number | undefined
-}
-
-export type FleetLog = { readonly machineId: string; readonly lines: readonly FleetLogLine[] }
-
-/** A change of one piece of dynamic metadata. `remove` also hides a value that the machine itself configured. */
+/** A change of one key of dynamic metadata. `remove` also hides a value from the machine's own configuration. */
 export type MetadataChange =
   | { readonly kind: 'set'; readonly machineId: string; readonly key: string; readonly value: string }
   | { readonly kind: 'remove'; readonly machineId: string; readonly key: string }
 
-export type MachineVerdict = {
-  readonly machineId: string
-  readonly fits: boolean
-  /** Name of the rule that decided, such as `metadata` or `conflict`; `fits` when none spoke against it. */
-  readonly rule: string
-  /** The same in words. */
-  readonly text: string
-  /** The rule with the data that decided; absent for one that only a later daemon knows. */
-  readonly verdict?: Verdict | undefined
-}
+/** Looks like JSON Patch, but `value` is an object (docs/rules/fleet.md trap 17). */
+export const metadataChange = converted(
+  object({
+    op: v.picklist(['add', 'remove', 'replace']),
+    path: described('/MACHINE/metadata/KEY', v.string()),
+    value: described('A plain string is accepted, too', v.optional(object({ value: v.string() }))),
+  }),
+  ({ op, path, value }): MetadataChange => {
+    const [, machineId = '', , key = ''] = path.split('/')
+    return op === 'remove' ? { kind: op, machineId, key } : { kind: 'set', machineId, key, value: value?.value ?? '' }
+  },
+  (change) => {
+    const path = `/${change.machineId}/metadata/${change.key}`
+    return change.kind === 'set'
+      ? { op: 'add' as const, path, value: { value: change.value } }
+      : { op: 'remove' as const, path }
+  },
+)
 
-/** Why a unit runs where it runs, or nowhere. */
-export type UnitExplanation = {
-  readonly unit: string
-  /** What becomes of it: `unknown`, `not-wanted`, `global`, `placed`, `about-to-move` or `waiting`. */
-  readonly situation: string
-  /** For a person, one line each: what becomes of it, and what else is to be said that is about no single machine. */
-  readonly summary: readonly string[]
-  /** All of it for a person: what, then why, one line each. */
-  readonly lines: readonly string[]
-  /** Where it is placed, if it is. */
-  readonly machineId?: string | undefined
-  readonly machines: readonly MachineVerdict[]
-}
+export const cordon = object({
+  drain: described('Its units move to other machines, as far as they fit', v.boolean()),
+  machineId: named('machineID', v.string()),
+})
 
-/** An explanation of the planner as the API gives it. */
+/** Extension: a machine, up or not, that gets no new scheduled units. With `drain`, its units move away. */
+export type FleetCordon = ValueOf<typeof cordon>
+
+const released = described('IDs of lost machines whose units an operator allowed to move', strings)
+
+export const brake = converted(
+  v.variant('held', [
+    v.object({ held: v.literal(false), released }),
+    v.object({
+      held: v.literal(true),
+      released,
+      lostMachines: strings,
+      wouldMove: described('Units that would move now', v.number()),
+      moved: described('Units that moved shortly before', v.number()),
+      allowed: described('How many units may move', v.number()),
+      placedUnits: v.number(),
+      sinceMs: described('Milliseconds since 1970', v.number()),
+      text: described('The same as a sentence', v.string()),
+    }),
+  ]),
+  (wire) => {
+    if (!wire.held) return { kind: 'idle' as const, released: wire.released }
+    const { held: _, ...counts } = wire
+    return { kind: 'held' as const, ...counts }
+  },
+  (value) => {
+    if (value.kind === 'idle') return { held: false as const, released: value.released }
+    const { kind: _, ...counts } = value
+    return { held: true as const, ...counts }
+  },
+)
+
+/** Extension: whether the engine holds back the units of lost machines. */
+export type FleetBrake = ValueOf<typeof brake>
+
+export const engine = object({
+  machineId: named('machineID', described('Absent while no machine holds the engine lease', optionalString)),
+})
+
+/** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
+export type FleetEngine = ValueOf<typeof engine>
+
+export const certificate = object({
+  machineId: named('machineID', v.string()),
+  notAfter: described('RFC 3339, UTC', v.string()),
+  isOverdue: named('overdue', described('It should have been renewed by now', v.boolean())),
+})
+
+/** Extension: the certificate that the cluster issued to a machine. */
+export type FleetCertificate = ValueOf<typeof certificate>
+
+const storeMember = object({
+  behind: described('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
+  id: v.string(),
+  leads: v.boolean(),
+  name: described("Its machine's name or ID; empty until the member has started", v.string()),
+  peerUrls: named('peerURLs', strings),
+  problems: described('Health problems that the member reports, a sentence each', v.optional(strings)),
+  votes: described('False for a learner, until it has nearly caught up', v.boolean()),
+})
+
+/** Extension: a Raft member of the store. `behind` is absent if the member does not answer. */
+export type FleetStoreMember = ValueOf<typeof storeMember>
+
+export const store = object({
+  mayFail: described('How many more members may fail before quorum is lost; negative without quorum', v.number()),
+  members: v.array(storeMember),
+})
+
+/** Extension: the members of the cluster's store, and how many more of them may fail before quorum is lost. */
+export type FleetStore = ValueOf<typeof store>
+
+const user = object({
+  name: v.string(),
+  roles: described('Such as viewer or operator:web@*', strings),
+  hasToken: named('token', described('Whether the user has a token', v.boolean())),
+  hasPassword: named('password', described('Whether the user has a password', v.boolean())),
+})
+
+/** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
+export type FleetUser = ValueOf<typeof user>
+
+export const accessRules = object({
+  isOn: named('on', described('False: every client that reaches the API has all rights', v.boolean())),
+  users: v.array(user),
+})
+
+/** Extension: the users of the API, and whether access control is on. */
+export type FleetAccessRules = ValueOf<typeof accessRules>
+
+const logLine = object({
+  message: v.string(),
+  pid: v.optional(v.number()),
+  priority: described('syslog priority: 0 emergency … 7 debug', v.optional(v.number())),
+  program: v.optional(v.string()),
+  timeMs: described('Milliseconds since 1970, with a fraction', v.number()),
+})
+
+/** Extension: a journal entry of a unit, or of systemd about the unit. */
+export type FleetLogLine = ValueOf<typeof logLine>
+
+export const log = object({ lines: v.array(logLine), machineId: named('machineID', v.string()) })
+
+/** Extension: log lines of a unit on one machine, oldest first. */
+export type FleetLog = ValueOf<typeof log>
+
+const verdict: Schema<Verdict> = v.variant('kind', [
+  v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone']) }),
+  v.object({ kind: v.literal('machine-id'), required: v.string() }),
+  v.object({
+    kind: v.literal('metadata'),
+    missing: v.array(v.object({ key: v.string(), allowed: strings, found: v.optional(v.string()) })),
+  }),
+  v.object({ kind: v.literal('peer-missing'), peer: v.string() }),
+  v.object({ kind: v.literal('conflict'), unit: v.string(), declaredBy: v.picklist(['this-unit', 'other-unit']) }),
+  v.object({ kind: v.literal('replace'), unit: v.string(), direction: v.picklist(['replaces', 'replaced-by']) }),
+])
+
+const machineVerdict = object({
+  fits: v.boolean(),
+  machineId: named('machineID', v.string()),
+  rule: described('The rule that decided, such as metadata or conflict; fits if none objected', v.string()),
+  text: described('The same as a sentence', v.string()),
+  verdict: v.fallback(v.optional(verdict), undefined),
+})
+
+/** Whether one machine can run a unit. `verdict` is absent for a rule that only a newer daemon knows. */
+export type MachineVerdict = ValueOf<typeof machineVerdict>
+
+export const explanation = object({
+  lines: described('The summary, and then the lines about single machines', strings),
+  machineId: named('machineID', described('The machine that the unit is placed on', optionalString)),
+  machines: v.array(machineVerdict),
+  situation: described('unknown, not-wanted, global, placed, about-to-move, waiting or unreadable', v.string()),
+  summary: described('The situation, and remarks that concern no single machine', strings),
+  unit: v.string(),
+})
+
+/** Extension: why a unit is placed where it is, or why it is not placed. */
+export type UnitExplanation = ValueOf<typeof explanation>
+
+/** Converts the scheduler's explanation to the API's. */
 export const explanationOf = ({ unit, situation, summary, lines, machines }: Explanation): UnitExplanation => ({
   unit,
   situation: situation.kind,
@@ -254,17 +356,52 @@ export const explanationOf = ({ unit, situation, summary, lines, machines }: Exp
   })),
 })
 
-/** A change to try out: drain or lose machines (by full ID), or remove units (by name). */
-export type WhatIfQuestion =
-  | { readonly drain: readonly string[] }
-  | { readonly lose: readonly string[] }
-  | { readonly remove: readonly string[] }
+export const whatIfQuestion = v.union(
+  [
+    v.strictObject({ drain: described('IDs of machines', strings) }),
+    v.strictObject({ lose: described('IDs of machines', strings) }),
+    v.strictObject({ remove: described('Names of units', strings) }),
+  ],
+  'expect an object with a list under one of "drain", "lose" and "remove"',
+)
 
-/** What the engine would do after such a change. */
-export type WhatIfResult = {
-  readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
-  /** Units that wait now and would be placed. */
-  readonly placed: readonly string[]
-  /** Units that would fit nowhere, with the reason (given for the first 200). */
-  readonly unplaced: readonly { readonly unit: string; readonly summary: readonly string[] }[]
+/** Extension: a change to try out: drain or lose machines (by full ID), or remove units (by name). */
+export type WhatIfQuestion = ValueOf<typeof whatIfQuestion>
+
+export const whatIfResult = object({
+  moves: v.array(object({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
+  placed: described('Units that wait now and would be placed', strings),
+  unplaced: described(
+    'Units that would fit nowhere; the first 200 have the reason',
+    v.array(object({ summary: strings, unit: v.string() })),
+  ),
+})
+
+/** Extension: the units that the engine would move, place or leave unplaced after a change. */
+export type WhatIfResult = ValueOf<typeof whatIfResult>
+
+const wrapped = <const Key extends string, Value>(key: Key, schema: Schema<Value>) =>
+  converted(
+    schema,
+    (value) => ({ [key]: value }) as Record<Key, ValueOf<Schema<Value>>>,
+    (event) => event[key],
+  )
+
+/** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
+export const events = {
+  /** Discard all earlier events: a full snapshot follows. */
+  reset: object({}),
+  unit: wrapped('unit', unit),
+  'unit-gone': object({ name: v.string() }),
+  state: wrapped('state', unitState),
+  'state-gone': object({ machineId: named('machineID', v.string()), name: v.string() }),
+  machine: wrapped('machine', machine),
+  'machine-gone': object({ machineId: named('id', v.string()) }),
+  /** The events so far add up to the cluster at one revision of the store. */
+  synced: object({}),
 }
+
+/** An event that the daemon sends. */
+export type ServerEvent = {
+  [Kind in keyof typeof events]: { readonly kind: Kind } & ValueOf<(typeof events)[Kind]>
+}[keyof typeof events]

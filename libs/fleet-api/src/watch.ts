@@ -2,20 +2,16 @@
 import type { Clock } from '@cluster/prelude'
 import type { EventSourceMessage } from 'eventsource-parser'
 import { FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
-import type { FleetMachine, FleetUnit, FleetUnitState } from './schema.ts'
+import type { Reply } from './route-caller.ts'
+import { events, type ServerEvent } from './schema.ts'
+import type { Schema } from './wire.ts'
 
-/** An event carries the current value of a unit, state or machine. Changes in quick succession may arrive as one. */
+/**
+ * `reset`: discard all earlier events, a full snapshot follows. `unit`, `state` and `machine` carry the current value.
+ * `synced`: the events so far add up to the cluster at one revision of the store; render or decide now.
+ */
 export type FleetEvent =
-  /** Discard all earlier events: a full snapshot follows. */
-  | { readonly kind: 'reset' }
-  | { readonly kind: 'unit'; readonly unit: FleetUnit }
-  | { readonly kind: 'unit-gone'; readonly name: string }
-  | { readonly kind: 'state'; readonly state: FleetUnitState }
-  | { readonly kind: 'state-gone'; readonly name: string; readonly machineId: string }
-  | { readonly kind: 'machine'; readonly machine: FleetMachine }
-  | { readonly kind: 'machine-gone'; readonly machineId: string }
-  /** The events so far add up to the cluster at one revision of the store. Render or decide now. */
-  | { readonly kind: 'synced' }
+  | ServerEvent
   /** The connection was lost, or could not be made again. The client keeps trying; `synced` follows when it is back. */
   | { readonly kind: 'disconnected'; readonly error: FleetApiError }
 
@@ -24,18 +20,14 @@ export type WatchOptions = {
   readonly signal?: AbortSignal | undefined
 }
 
-type Connection = {
-  readonly chunks: AsyncIterable<Uint8Array>
-  /** `undefined` for a kind of event that this client does not know. */
-  readonly decode: (kind: string, data: string) => FleetEvent | undefined
-}
-
 type WatchSource = WatchOptions & {
   readonly endpoint: string
   /** Opens the stream after the event with this ID; `''` asks for a snapshot. */
-  readonly open: (after: string, signal: AbortSignal) => Promise<Connection>
+  readonly open: (after: string, signal: AbortSignal) => Promise<Reply>
   readonly clock: Pick<Clock, 'sleep'> | undefined
 }
+
+const eventSchemas = new Map<string, Schema>(Object.entries(events))
 
 const reconnectDelayMs = 1000
 
@@ -56,13 +48,14 @@ export async function* watchEvents({ endpoint, open, signal, clock }: WatchSourc
     signal?.addEventListener('abort', close)
     let error: FleetApiError
     try {
-      const { chunks, decode } = await open(lastId, connection.signal)
+      const { stream = [], decode } = await open(lastId, connection.signal)
       hasConnected = true
-      for await (const { event: kind = '', id = lastId, data } of messagesOf(chunks)) {
+      for await (const { event: kind = '', id = lastId, data } of messagesOf(stream)) {
         if (connection.signal.aborted) return
-        const event = kind === 'synced' ? ({ kind } as const) : decode(kind, data)
         lastId = id
-        if (event !== undefined) yield event
+        // A newer daemon may send other kinds of events.
+        const schema = eventSchemas.get(kind)
+        if (schema !== undefined) yield Object.assign({ kind }, decode(schema, data)) as ServerEvent
       }
       error = new FleetApiError('fleet-api/unreachable', `fleetd at ${endpoint} closed the event stream`)
     } catch (cause) {
@@ -81,7 +74,7 @@ export async function* watchEvents({ endpoint, open, signal, clock }: WatchSourc
 
 const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true
 
-async function* messagesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<EventSourceMessage> {
+async function* messagesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<EventSourceMessage> {
   const { createParser } = await import('eventsource-parser')
   const messages: EventSourceMessage[] = []
   const parser = createParser({ onEvent: (message) => messages.push(message) })

@@ -1,0 +1,157 @@
+/** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
+import { renderGoJson } from '@cluster/go-text'
+import { FleetApiError } from './errors.ts'
+import type { Route } from './route.ts'
+import { errorBody } from './schema.ts'
+import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
+import { decode, encode, type Schema } from './wire.ts'
+
+export type Call = {
+  /** Fills `{name}` in the path. */
+  readonly name?: string | undefined
+  /** The query or the body, before it is encoded. */
+  readonly input?: unknown
+  readonly pageToken?: string | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A reply with a success status, or with one of the route's `outcomes`. */
+export type Reply = FleetAnswer & {
+  /** Parses JSON of this reply; throws `fleet-api/invalid-answer` if it does not match. */
+  readonly decode: (schema: Schema, json: string) => unknown
+}
+
+export type RouteCaller = {
+  readonly send: (route: Route, call: Call) => Promise<Reply>
+  /** The decoded reply; all items of a paged route; `done` if the route has no reply; or one of its `outcomes`. */
+  readonly call: (route: Route, call: Call) => Promise<unknown>
+}
+
+/** A page token cannot count higher. The limit stops a server that sends the same page for ever. */
+const pagesMax = 65_535
+
+export function createRouteCaller(
+  endpoint: string,
+  transport: FleetTransport,
+  onWarning: ((text: string) => void) | undefined,
+): RouteCaller {
+  const send: RouteCaller['send'] = async (route, call) => {
+    const request = requestOf(route, call)
+    const place = `${request.method} ${request.path} at ${endpoint}`
+    const answer = await transport(request)
+    const { status } = answer
+    // An original fleetd answers an unknown path with 404 and an empty message, or with 405.
+    if (route.isOriginal !== true && (status === 405 || (status === 404 && messageOf(answer.body) === ''))) {
+      throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, {
+        hint: 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes',
+      })
+    }
+    const isSuccess = status === 200 || (status === 204 && route.reply === undefined)
+    if (!isSuccess && (route.statuses?.[status] ?? route.outcomes?.[status]) === undefined) {
+      throw failure(place, endpoint, answer)
+    }
+    return { ...answer, decode: (schema, json) => decodeJson(schema, json, place, endpoint) }
+  }
+
+  const readPages = async (route: Route, schema: Schema, call: Call): Promise<readonly unknown[]> => {
+    const items: unknown[] = []
+    let pageToken: string | undefined
+    for (let count = 0; count < pagesMax; count++) {
+      const reply = await send(route, { ...call, pageToken })
+      for (const text of count === 0 ? reply.warnings : []) onWarning?.(text)
+      // The reply of a paged route is made by `page()`.
+      const page = reply.decode(schema, reply.body) as { items: readonly unknown[]; nextPageToken?: string }
+      items.push(...page.items)
+      pageToken = page.nextPageToken
+      if (pageToken === undefined) return items
+    }
+    throw invalidAnswer(`GET ${route.path} at ${endpoint}`, endpoint, `more than ${pagesMax} pages`)
+  }
+
+  return {
+    send,
+    async call(route, call) {
+      const schema = typeof route.reply === 'object' ? route.reply : undefined
+      if (schema !== undefined && route.isPaged === true) return readPages(route, schema, call)
+      const reply = await send(route, call)
+      const outcome = route.outcomes?.[reply.status]
+      if (outcome !== undefined) return outcome
+      if (route.reply === undefined) return 'done'
+      if (schema === undefined) return reply.body
+      return reply.status === 200 ? reply.decode(schema, reply.body) : undefined
+    },
+  }
+}
+
+function requestOf(route: Route, { name = '', input, pageToken, signal }: Call): FleetRequest {
+  const query = new URLSearchParams()
+  const parameters = route.query === undefined ? {} : encode(route.query, input ?? {})
+  for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {
+    if (value !== undefined) query.set(key, String(value))
+  }
+  const path = route.path.replace('{name}', () => encodeURIComponent(name))
+  return {
+    method: route.method === 'ANY' ? 'GET' : route.method,
+    path: query.size === 0 ? path : `${path}?${query}`,
+    body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
+    isStream: route.reply === 'text/event-stream',
+    signal,
+  }
+}
+
+function decodeJson(schema: Schema, json: string, place: string, endpoint: string): unknown {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(json)
+  } catch (cause) {
+    throw invalidAnswer(place, endpoint, `no JSON, but ${JSON.stringify(json.slice(0, 60))}`, cause)
+  }
+  const decoded = decode(schema, parsed)
+  if (decoded.ok) return decoded.value
+  throw invalidAnswer(place, endpoint, decoded.error)
+}
+
+/** The message in an error body; `''` if there is none. */
+function messageOf(body: string): string {
+  try {
+    const decoded = decode(errorBody, JSON.parse(body))
+    return decoded.ok ? decoded.value.error.message : ''
+  } catch {
+    return ''
+  }
+}
+
+const invalidAnswer = (place: string, endpoint: string, found: string, cause?: unknown): FleetApiError =>
+  new FleetApiError(
+    'fleet-api/invalid-answer',
+    `${place} answered with something a fleet daemon never says: ${found}`,
+    {
+      hint: `check that ${endpoint} is a fleetd and not another server, such as the store`,
+      cause,
+    },
+  )
+
+/** Puts the daemon's own diagnosis (its `Warning` headers) before our general hint. An original fleetd sends none. */
+const withReasons = ({ warnings }: FleetAnswer, hint: string): string => [...warnings, hint].join('\n')
+
+function failure(place: string, endpoint: string, answer: FleetAnswer): FleetApiError {
+  const message = messageOf(answer.body)
+  const { status, body } = answer
+  const reasons = answer.warnings.flatMap((text) => text.split('\n'))
+  const details = { answer: { status, body: body.slice(0, 4096), message, reasons } }
+  const said = `${place}: HTTP ${answer.status}${message === '' ? '' : `: ${message}`}`
+  if (answer.status === 503) {
+    const hint = 'fleetd cannot reach its store, or has not joined the cluster yet: see its log (journalctl -u fleetd)'
+    return new FleetApiError('fleet-api/unavailable', said, { ...details, hint: withReasons(answer, hint) })
+  }
+  if (answer.status >= 400 && answer.status < 500) {
+    const hint = answer.status === 404 && message === '' ? `check that ${endpoint} is a fleetd` : undefined
+    return new FleetApiError('fleet-api/refused', said, { ...details, hint })
+  }
+  if (answer.status >= 500) {
+    const hint =
+      'the store did not answer in time, or holds something that cannot be read: see the log of fleetd (journalctl -u fleetd)'
+    return new FleetApiError('fleet-api/server-failed', said, { ...details, hint: withReasons(answer, hint) })
+  }
+  return new FleetApiError('fleet-api/invalid-answer', said, { ...details, hint: `check that ${endpoint} is a fleetd` })
+}

@@ -1,0 +1,45 @@
+/** The form of a route's declaration, and the types that the client and the server derive from one. */
+import type { Schema, ValueOf } from './wire.ts'
+
+/**
+ * What the caller must be allowed to do. `run` is checked for the unit in the path, `manage-machine` for the machine in
+ * the path; `none` needs no authentication.
+ */
+export type Right = 'none' | 'read' | 'run' | 'manage' | 'manage-machine'
+
+export type Route = {
+  /** `ANY` is served for every method; the client sends `GET`. */
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH' | 'ANY'
+  /** `{name}` matches one non-empty segment. */
+  readonly path: string
+  readonly right: Right
+  readonly summary: string
+  /** Validates `{name}`. */
+  readonly name?: Schema<string>
+  /** A route has a query or a body, not both. */
+  readonly query?: Schema
+  readonly body?: Schema
+  /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */
+  readonly reply?: Schema | `${string}/${string}`
+  /** The reply is one page of a list. The client reads all pages and returns the items. */
+  readonly isPaged?: true
+  /** Further success statuses, with their descriptions. */
+  readonly statuses?: Readonly<Record<number, string>>
+  /** Error statuses that the client returns as these values instead of throwing. */
+  readonly outcomes?: Readonly<Record<number, string>>
+  /**
+   * The original fleetd has this route. Its handler decodes the body itself, to reproduce Go's rules and messages, and
+   * the client never reports it as unsupported.
+   */
+  readonly isOriginal?: true
+}
+
+/** The decoded query or body of a route; `undefined` if it has neither. */
+export type InputOf<Of> = Of extends { body: infer Body }
+  ? ValueOf<Body>
+  : Of extends { query: infer Query }
+    ? ValueOf<Query>
+    : undefined
+
+/** The decoded JSON reply of a route; `undefined` if it has none. */
+export type ReplyOf<Of> = Of extends { reply: infer Reply } ? ValueOf<Reply> : undefined

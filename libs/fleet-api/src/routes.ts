@@ -1,0 +1,335 @@
+/**
+ * Every route of the API, declared once. The server's router and access check, the client's methods and the OpenAPI
+ * document are derived from this table. A route's key is the name of its client method and of its handler in
+ * `@cluster/fleet`. The message of a 405 lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
+ */
+import * as v from 'valibot'
+import type { Route } from './route.ts'
+import * as schema from './schema.ts'
+import { converted, described, named, object, single } from './wire.ts'
+
+/** The routes of fleet 1.0. Their replies are byte for byte those of the original. */
+const originalRoutes = {
+  discovery: {
+    method: 'ANY',
+    path: '/fleet/v1/discovery',
+    right: 'none',
+    summary: 'The discovery document of fleet 1.0',
+    reply: 'application/json',
+    isOriginal: true,
+  },
+  /** The machines that are up, by ID. */
+  listMachines: {
+    method: 'GET',
+    path: '/fleet/v1/machines',
+    right: 'read',
+    summary: 'List the machines that are up',
+    reply: schema.page('machines', schema.machine),
+    isPaged: true,
+    isOriginal: true,
+  },
+  /** Changes dynamic metadata, in order. All changes are validated before the first is made. */
+  changeMetadata: {
+    method: 'PATCH',
+    path: '/fleet/v1/machines',
+    right: 'manage',
+    summary: 'Change the metadata of machines',
+    body: v.array(schema.metadataChange),
+    isOriginal: true,
+  },
+  /** The systemd states of units, by name and machine. Filters match exactly. */
+  listStates: {
+    method: 'GET',
+    path: '/fleet/v1/state',
+    right: 'read',
+    summary: 'List the systemd states of units, by unit and machine',
+    query: object({
+      unit: named('unitName', described('Only of this unit', schema.optionalString)),
+      machineId: named('machineID', described('Only on this machine', schema.optionalString)),
+    }),
+    reply: schema.page('states', schema.unitState),
+    isPaged: true,
+    isOriginal: true,
+  },
+  getState: {
+    method: 'GET',
+    path: '/fleet/v1/state/{name}',
+    right: 'read',
+    summary: 'The systemd state of a unit',
+    reply: schema.unitState,
+    isOriginal: true,
+  },
+  /** All units, by name. */
+  listUnits: {
+    method: 'GET',
+    path: '/fleet/v1/units',
+    right: 'read',
+    summary: 'List all units',
+    reply: schema.page('units', schema.unit),
+    isPaged: true,
+    isOriginal: true,
+  },
+  getUnit: {
+    method: 'GET',
+    path: '/fleet/v1/units/{name}',
+    right: 'read',
+    summary: 'One unit',
+    reply: schema.unit,
+    outcomes: { 404: 'no-such-unit' },
+    isOriginal: true,
+  },
+  putUnit: {
+    method: 'PUT',
+    path: '/fleet/v1/units/{name}',
+    // New content needs `submit`; the handler checks that.
+    right: 'run',
+    summary: 'Create a unit, replace its content, or set its target state',
+    body: object({
+      targetState: named('desiredState', v.optional(schema.targetState)),
+      name: v.optional(v.string()),
+      options: described('The whole content; absent: it stays as it is', v.optional(v.array(schema.unitOption))),
+    }),
+    statuses: { 201: 'Created, or replaced' },
+    isOriginal: true,
+  },
+  deleteUnit: {
+    method: 'DELETE',
+    path: '/fleet/v1/units/{name}',
+    right: 'run',
+    summary: 'Stop a unit and remove it',
+    outcomes: { 404: 'no-such-unit' },
+    isOriginal: true,
+  },
+} as const satisfies Record<string, Route>
+
+const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds since 1970'
+const logNumber = (pattern: RegExp) => converted(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
+
+const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
+const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
+const invalidRoles = 'expect an object with a list of texts under "roles"'
+const invalidSwitch = 'expect an object with true or false under "on"'
+const invalidDrain = 'expect an object with true or false under "drain"'
+
+export const routes = {
+  ...originalRoutes,
+  /** Throws `fleet-api/unavailable` while the daemon does not serve. */
+  health: {
+    method: 'ANY',
+    path: '/health',
+    right: 'none',
+    summary: 'Whether this fleetd serves',
+    reply: object({ status: v.string() }),
+  },
+  metrics: {
+    method: 'ANY',
+    path: '/metrics',
+    right: 'read',
+    summary: "Metrics in Prometheus' text format",
+    reply: 'text/plain; version=0.0.4; charset=utf-8',
+  },
+  openApi: {
+    method: 'GET',
+    path: '/fleet/v1/openapi.json',
+    right: 'read',
+    summary: 'This document',
+    reply: 'application/json',
+  },
+  /** Why the unit is placed where it is, or why it is not placed. */
+  why: {
+    method: 'GET',
+    path: '/fleet/v1/units/{name}/why',
+    right: 'read',
+    summary: 'Why a unit is placed where it is, or nowhere',
+    reply: schema.explanation,
+    outcomes: { 404: 'no-such-unit' },
+  },
+  /** Starts, stops or restarts a unit once. Returns the order's ID, which agents report after they have taken it. */
+  order: {
+    method: 'PUT',
+    path: '/fleet/v1/units/{name}/order',
+    right: 'run',
+    summary: 'Start, stop or restart a unit once',
+    body: schema.unitOrder,
+    reply: single('id', described('Agents report this ID after they have taken the order', v.string())),
+  },
+  /** The unit's log, from the machine that has the unit or from `machineId`. */
+  readLog: {
+    method: 'GET',
+    path: '/fleet/v1/units/{name}/log',
+    right: 'read',
+    summary: 'The log of a unit, from the machine that runs it',
+    query: object({
+      lines: described('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
+      afterMs: named(
+        'after',
+        described('Only later lines, in milliseconds since 1970', v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/))),
+      ),
+      machineId: named(
+        'machineID',
+        described('From this machine, also when the unit has left it', v.optional(schema.machineId())),
+      ),
+    }),
+    reply: schema.log,
+  },
+  watch: {
+    method: 'GET',
+    path: '/fleet/v1/watch',
+    right: 'read',
+    summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
+    query: object({ after: described('The same as Last-Event-ID', schema.optionalString) }),
+    reply: 'text/event-stream',
+  },
+  whatIf: {
+    method: 'POST',
+    path: '/fleet/v1/what-if',
+    right: 'read',
+    summary: 'What the engine would do after a change; changes nothing',
+    body: schema.whatIfQuestion,
+    reply: schema.whatIfResult,
+  },
+  /** The cordoned machines by ID, also those that are down. */
+  listCordons: {
+    method: 'GET',
+    path: '/fleet/v1/cordons',
+    right: 'read',
+    summary: 'List the cordoned machines',
+    reply: single('cordons', v.array(schema.cordon)),
+  },
+  cordon: {
+    method: 'PUT',
+    path: '/fleet/v1/cordons/{name}',
+    right: 'manage-machine',
+    summary: 'Place no new units on a machine; with drain, move its units away',
+    name: schema.machineId(),
+    body: object({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
+  },
+  /** Removes a cordon and ends a drain. Succeeds if there was none. */
+  uncordon: {
+    method: 'DELETE',
+    path: '/fleet/v1/cordons/{name}',
+    right: 'manage-machine',
+    summary: 'Place units on a machine again',
+    name: schema.machineId(),
+  },
+  /** Whether the engine holds back the units of lost machines. */
+  brake: {
+    method: 'GET',
+    path: '/fleet/v1/brake',
+    right: 'read',
+    summary: 'Whether the units of lost machines are held back',
+    reply: schema.brake,
+  },
+  /** Lets the units of the machines that are lost now move. The release lasts at most 10 minutes. */
+  releaseBrake: {
+    method: 'DELETE',
+    path: '/fleet/v1/brake',
+    right: 'manage',
+    summary: 'Let the units of the machines that are lost now move',
+    outcomes: { 409: 'not-held' },
+  },
+  /** Which machine places units. */
+  engine: {
+    method: 'GET',
+    path: '/fleet/v1/engine',
+    right: 'read',
+    summary: 'Which machine places units',
+    reply: schema.engine,
+  },
+  /** The certificates of machines that joined with a token, also of those that are down. */
+  certificates: {
+    method: 'GET',
+    path: '/fleet/v1/certificates',
+    right: 'read',
+    summary: 'When the certificates of machines expire',
+    reply: single('certificates', v.array(schema.certificate)),
+  },
+  /** The members of the store. Refused if the store is not embedded in fleetd. */
+  store: {
+    method: 'GET',
+    path: '/fleet/v1/store',
+    right: 'read',
+    summary: 'The members of the store, and their health',
+    reply: schema.store,
+  },
+  /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
+  addStoreMember: {
+    method: 'POST',
+    path: '/fleet/v1/store',
+    right: 'manage',
+    summary: 'Add a machine to the members of the store',
+    body: single(
+      'peerURL',
+      v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
+      invalidPeerUrl,
+    ),
+  },
+  /** Removes a member by its ID. Refused if the remaining members would have no quorum. */
+  removeStoreMember: {
+    method: 'DELETE',
+    path: '/fleet/v1/store/{name}',
+    right: 'manage',
+    summary: 'Remove a member from the store, by its ID',
+  },
+  /** The users and their roles. */
+  accessRules: {
+    method: 'GET',
+    path: '/fleet/v1/access',
+    right: 'read',
+    summary: 'The users and their roles',
+    reply: schema.accessRules,
+  },
+  /** Turns access control on or off. */
+  switchAccess: {
+    method: 'PUT',
+    path: '/fleet/v1/access',
+    right: 'manage',
+    summary: 'Turn access control on or off',
+    body: single('on', v.boolean(invalidSwitch), invalidSwitch),
+  },
+  /** Creates or changes a user. Returns the token if `token` asks for a new one. */
+  putUser: {
+    method: 'PUT',
+    path: '/fleet/v1/access/{name}',
+    right: 'manage',
+    summary: 'Give a user roles, a password, or a new token',
+    name: v.pipe(
+      v.string(),
+      v.check(
+        (name) => /^[^\p{C}\s:]{1,64}$/u.test(name),
+        'a user has a name of up to 64 characters, without blanks and colons',
+      ),
+    ),
+    body: object(
+      {
+        roles: described(
+          'All roles of the user, such as viewer or operator:web@*',
+          v.optional(v.array(v.string(invalidRoles), invalidRoles)),
+        ),
+        password: described(
+          'A new password of 8 to 256 characters',
+          v.optional(
+            v.pipe(
+              v.string(invalidPassword),
+              v.check((password) => /^\P{Cc}{8,256}$/u.test(password), invalidPassword),
+            ),
+          ),
+        ),
+        token: described('Make a new token', v.optional(v.boolean())),
+      },
+      invalidRoles,
+    ),
+    reply: v.optional(object({ token: described('Shown only this once', v.string()) })),
+    statuses: { 204: 'Done; no token was asked for' },
+  },
+  /** Removes a user with all roles, token and password. */
+  deleteUser: {
+    method: 'DELETE',
+    path: '/fleet/v1/access/{name}',
+    right: 'manage',
+    summary: 'Remove a user with all roles, token and password',
+  },
+} as const satisfies Record<string, Route>
+
+export type Routes = typeof routes
+export type RouteName = keyof Routes

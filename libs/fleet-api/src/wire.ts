@@ -1,0 +1,112 @@
+/**
+ * valibot schemas that work in both directions. valibot only decodes, so `encode` walks the same schema to write a
+ * value: it renames fields to their wire names, keeps the declared order, and omits an empty field that has a default
+ * (Go's `omitempty`). Source: docs/rules/fleet.md §8 "Entities".
+ */
+import type { JsonValue } from '@cluster/go-text'
+import { err, ok, type Result } from '@cluster/prelude'
+import * as v from 'valibot'
+
+/** A schema that decodes JSON to `Value`. */
+export type Schema<Value = unknown> = v.GenericSchema<unknown, Value>
+
+type DeepReadonly<Value> = Value extends object ? { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> } : Value
+
+/** The type that a schema decodes to and encodes from. */
+export type ValueOf<Of> = Of extends Schema ? DeepReadonly<v.InferOutput<Of>> : undefined
+
+type Fields = Readonly<Record<string, Schema>>
+type OptionalKey<Of extends Fields> = { [Key in keyof Of]: undefined extends ValueOf<Of[Key]> ? Key : never }[keyof Of]
+type Flatten<Value> = { [Key in keyof Value]: Value[Key] } & {}
+type ObjectOf<Of extends Fields> = Flatten<
+  { readonly [Key in Exclude<keyof Of, OptionalKey<Of>>]: ValueOf<Of[Key]> } & {
+    readonly [Key in OptionalKey<Of>]?: ValueOf<Of[Key]>
+  }
+>
+
+/** The properties that `encode` reads: two of our own, and those of valibot's `optional` and `array`. */
+type Encodable = Schema & {
+  readonly wireName?: string
+  readonly toWire?: (value: never) => unknown
+  readonly wrapped?: Schema
+  readonly default?: unknown
+  readonly item?: Schema
+}
+
+/** A JSON object whose fields may be {@link named}. `message` is the error for a missing field or another type. */
+export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
+  const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({ key, schema, on: schema.wireName ?? key }))
+  const wire = v.object(Object.fromEntries(entries.map(({ on, schema }) => [on, schema])), message)
+  const rename = (decoded: Record<string, unknown>): ObjectOf<Of> => {
+    const value: Record<string, unknown> = {}
+    for (const { key, on } of entries) if (decoded[on] !== undefined) value[key] = decoded[on]
+    // The keys and schemas of `entries` are those of `fields`, which the compiler cannot follow.
+    return value as ObjectOf<Of>
+  }
+  const toWire = (value: Record<string, unknown>): unknown => {
+    const encoded: Record<string, unknown> = {}
+    for (const { key, on, schema } of entries) encoded[on] = encodeValue(schema, value[key])
+    return encoded
+  }
+  return Object.assign(v.pipe(wire, v.transform(rename)), { toWire })
+}
+
+/** A field of an {@link object} that has another name on the wire. */
+export const named = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
+
+/** Adds the description that the OpenAPI document shows. */
+export const described = <Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> =>
+  v.pipe(schema, v.description(text))
+
+/** A value that has another shape in programs than on the wire. */
+export function converted<Of extends Schema, Value>(
+  schema: Of,
+  fromWire: (wire: ValueOf<Of>) => Value,
+  toWire: (value: Value) => ValueOf<Of>,
+): Schema<Value> {
+  const decoding = v.pipe(
+    schema,
+    v.transform((wire) => fromWire(wire as ValueOf<Of>)),
+  )
+  return Object.assign(decoding, { toWire: (value: Value) => encodeValue(schema, toWire(value)) })
+}
+
+/** A JSON object with one field, which programs see as the field's value. */
+export const single = <Of extends Schema>(key: string, schema: Of, message?: string): Schema<ValueOf<Of>> =>
+  converted(
+    object<Fields>({ [key]: schema }, message),
+    (wire) => wire[key] as ValueOf<Of>,
+    (value) => ({ [key]: value }),
+  )
+
+/** The JSON form of a value. A union is written unchanged, so it must not contain renamed fields. */
+export const encode = <Of extends Schema>(schema: Of, value: ValueOf<Of>): JsonValue =>
+  encodeValue(schema, value) as JsonValue
+
+function encodeValue(schema: Encodable, value: unknown): unknown {
+  if (value === undefined) return undefined
+  if (schema.toWire !== undefined) return schema.toWire(value as never)
+  if (schema.wrapped !== undefined) {
+    return schema.default !== undefined && isZeroValue(value) ? undefined : encodeValue(schema.wrapped, value)
+  }
+  const { item } = schema
+  return item !== undefined && Array.isArray(value) ? value.map((each) => encodeValue(item, each)) : value
+}
+
+/** Every default in these schemas is the zero value of its type, as in Go. */
+const isZeroValue = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null ? Object.keys(value).length === 0 : !value
+
+/** The decoded value, or the first problem: the schema's own message, or valibot's with the path of the field. */
+export function decode<Of extends Schema>(schema: Of, json: unknown): Result<ValueOf<Of>, string> {
+  // valibot accepts an array as an object without fields, which would read as an empty page.
+  if (Array.isArray(json) && schema.type === 'object') {
+    return err('the body: Invalid type: Expected Object but received Array')
+  }
+  const parsed = v.safeParse(schema, json, { abortEarly: true })
+  if (parsed.success) return ok(parsed.output as ValueOf<Of>)
+  const [issue] = parsed.issues
+  if (!issue.message.startsWith('Invalid ')) return err(issue.message)
+  const path = v.getDotPath(issue)
+  return err(`${path === null ? 'the body' : `"${path}"`}: ${issue.message}`)
+}
