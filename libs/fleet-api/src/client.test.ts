@@ -1,6 +1,8 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createFleetClient } from './client.ts'
+import type { Route } from './route.ts'
+import { type RouteName, routes } from './routes.ts'
 import type { FleetAnswer, FleetRequest } from './transport.ts'
 
 type Script = Readonly<Record<string, string | readonly [number, string]>>
@@ -27,6 +29,24 @@ const failureOf = async (work: Promise<unknown>): Promise<Error & { readonly cod
 }
 
 describe('the client', () => {
+  it.each(Object.keys(routes) as RouteName[])(
+    'has a method for the route %s, which sends its request',
+    async (name) => {
+      const { client, sent } = clientOf({})
+      const route: Route = name === 'getState' ? routes.listStates : routes[name]
+      const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
+        getState: () => client.getState('n'),
+        cordon: () => client.cordon({ machineId: 'n', drain: true }),
+        watch: () => client.watch()[Symbol.asyncIterator]().next(),
+      }
+      const args = route.path.includes('{name}') ? ['n'] : []
+      await (special[name]?.() ?? Reflect.apply(client[name], undefined, args)).catch(() => undefined)
+      expect(sent.map(({ method, path }) => `${method} ${path.split('?')[0]}`)).toEqual([
+        `${route.method.replace('ANY', 'GET')} ${route.path.replace('{name}', 'n')}`,
+      ])
+    },
+  )
+
   it('follows pages to the last', async () => {
     const { client } = clientOf({
       'GET /fleet/v1/units': '{"nextPageToken":"ZAACAA==","units":[{"name":"a.service"}]}',
@@ -104,10 +124,11 @@ describe('the client', () => {
 describe('what is ours alone', () => {
   it('is asked for and understood', async () => {
     const { client, sent } = clientOf({
-      'GET /fleet/v1/cordons': '{"cordons":[{"machineID":"m1","drain":true},{"machineID":"m2"}]}',
+      'GET /fleet/v1/cordons': '{"cordons":[{"machineID":"m1","drain":true},{"machineID":"m2","drain":false}]}',
       'PUT /fleet/v1/cordons/m1': [204, ''],
       'DELETE /fleet/v1/cordons/m1': [204, ''],
-      'GET /fleet/v1/brake': '{"held":true,"lostMachines":["m3"],"wouldMove":4,"sinceMs":5,"text":"why"}',
+      'GET /fleet/v1/brake':
+        '{"held":true,"lostMachines":["m3"],"released":[],"wouldMove":4,"moved":0,"allowed":0,"placedUnits":0,"sinceMs":5,"text":"why"}',
       'DELETE /fleet/v1/brake': [204, ''],
       'GET /fleet/v1/engine': '{"machineID":"m1"}',
       'GET /fleet/v1/machines': '{"machines":[{"id":"m1","cordon":"draining"},{"id":"m2","cordon":"new"},{"id":"m3"}]}',

@@ -42,7 +42,7 @@ export async function openApiDocument(version: string): Promise<JsonValue> {
     openapi: '3.1.0',
     info: { title: 'fleet API', version, description: 'Units of systemd on a cluster of machines.' },
     paths: paths as JsonValue,
-    components: { schemas: toJsonSchemaDefs(components, config) as JsonValue },
+    components: { schemas: toJsonSchemaDefs(components, config) as object as JsonValue },
   }
 }
 

@@ -110,7 +110,10 @@ export const unitOrder = object(
     kind: v.picklist(jobKinds, invalidOrder),
     machineId: named(
       'machineID',
-      described('Absent: every machine that has the unit', v.optional(machineId('"machineID" is not the ID of a machine'))),
+      described(
+        'Absent: every machine that has the unit',
+        v.optional(machineId('"machineID" is not the ID of a machine')),
+      ),
     ),
   },
   invalidOrder,

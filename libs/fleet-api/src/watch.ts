@@ -74,7 +74,9 @@ export async function* watchEvents({ endpoint, open, signal, clock }: WatchSourc
 
 const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true
 
-async function* messagesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<EventSourceMessage> {
+async function* messagesOf(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): AsyncGenerator<EventSourceMessage> {
   const { createParser } = await import('eventsource-parser')
   const messages: EventSourceMessage[] = []
   const parser = createParser({ onEvent: (message) => messages.push(message) })

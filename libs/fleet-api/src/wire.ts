@@ -35,7 +35,11 @@ type Encodable = Schema & {
 
 /** A JSON object whose fields may be {@link named}. `message` is the error for a missing field or another type. */
 export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
-  const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({ key, schema, on: schema.wireName ?? key }))
+  const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
+    key,
+    schema,
+    on: schema.wireName ?? key,
+  }))
   const wire = v.object(Object.fromEntries(entries.map(({ on, schema }) => [on, schema])), message)
   const rename = (decoded: Record<string, unknown>): ObjectOf<Of> => {
     const value: Record<string, unknown> = {}

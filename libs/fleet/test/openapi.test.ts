@@ -5,6 +5,8 @@ import { idOf, optionsOf, service, startCluster, type TestCluster } from './test
 type Schema = {
   readonly $ref?: string
   readonly type?: string
+  readonly const?: unknown
+  readonly oneOf?: readonly Schema[]
   readonly enum?: readonly unknown[]
   readonly items?: Schema
   readonly properties?: Readonly<Record<string, Schema>>
@@ -35,6 +37,10 @@ afterAll(() => cluster[Symbol.asyncDispose]())
 /** Where a value is not as described. */
 function wrongIn(value: unknown, schema: Schema, at = ''): readonly string[] {
   if (schema.$ref !== undefined) return wrongIn(value, schemas[schema.$ref.split('/').at(-1) ?? ''] ?? {}, at)
+  if (schema.oneOf !== undefined) {
+    return schema.oneOf.some((option) => wrongIn(value, option).length === 0) ? [] : [`${at}: matches no option`]
+  }
+  if (schema.const !== undefined && schema.const !== value) return [`${at}: ${value}`]
   const type = Array.isArray(value) ? 'array' : typeof value
   if (schema.type !== undefined && schema.type !== type) return [`${at}: ${type} in place of ${schema.type}`]
   if (schema.enum !== undefined && !schema.enum.includes(value)) return [`${at}: ${value}`]

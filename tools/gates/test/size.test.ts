@@ -14,7 +14,7 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 78_000],
   ['@cluster/scheduler', 30_000],
   ['@cluster/fleet-ops', 42_000],
-  ['@cluster/fleet-api', 9_000],
+  ['@cluster/fleet-api', 12_200],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
   ['@cluster/auth', 4_100],

@@ -4,18 +4,13 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { type FleetAccess, fleetRoleProblem, type Principal, parseAuthorization } from '@cluster/auth'
-import { encodeAccessRules } from '@cluster/fleet-api'
-import { type HttpRequest, type HttpResponse, headerOf, readText } from '@cluster/http'
+import { type HttpRequest, headerOf } from '@cluster/http'
 import { type Clock, textOf } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
-import { bareAnswer, errorAnswer, jsonAnswer } from './answers.ts'
-import type { ApiContext } from './context.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
 import { createLogins, hashPassword, isPasswordOf, type Login, type Logins } from './logins.ts'
-import { fieldOf, readFirstJson } from './read-json.ts'
-
-/** The answer to somebody who may not do this; undefined: he may. */
-export type Guard = (access: FleetAccess) => HttpResponse | undefined
+import { type ErrorReply, errorReply } from './reply.ts'
 
 /** One request that changed something, or was refused. */
 export type AuditEntry = {
@@ -102,20 +97,18 @@ export const loginsOf = (registry: Registry, { monotonicMs }: Clock): Logins =>
 const hashOf = (token: string): string => createHash('sha256').update(token).digest('hex')
 
 /** The answer to somebody who may not. */
-export function denied(caller: Caller, access: FleetAccess, rule: string): HttpResponse {
+export function denied(caller: Caller, access: FleetAccess, rule: string): ErrorReply {
   if (caller.waitMs !== undefined) {
     const seconds = String(Math.ceil(caller.waitMs / 1000))
-    const answer = errorAnswer(429, `${rule}: try again in ${seconds} s`)
-    return { ...answer, headers: [...(answer.headers ?? []), ['Retry-After', seconds]] }
+    return errorReply(429, `${rule}: try again in ${seconds} s`, [['Retry-After', seconds]])
   }
   if (caller.kind !== 'user') {
     const challenge = ['WWW-Authenticate', 'Basic realm="fleet"'] as const
     const said = caller.kind === 'guest' ? 'a client certificate, a token or a password is needed' : rule
-    const answer = errorAnswer(401, said)
-    return { ...answer, headers: [...(answer.headers ?? []), challenge] }
+    return errorReply(401, said, [challenge])
   }
   const what = 'unit' in access ? ` ${access.unit}` : 'logOf' in access ? ' this log' : ''
-  return errorAnswer(
+  return errorReply(
     403,
     `user ${caller.name} may not ${access.action}${what}: ask for a role with "fleetctl auth grant"`,
   )
@@ -126,80 +119,58 @@ export const isRefusal = (status: number): boolean => [401, 403, 429].includes(s
 
 export const nameOf = (caller: Principal): string => (caller.kind === 'user' ? caller.name : caller.kind)
 
-export async function listAccess({ registry }: ApiContext, { signal }: HttpRequest): Promise<HttpResponse> {
+export const listAccess: RouteHandler<'accessRules'> = async ({ registry }, { signal }) => {
   const { isOn, users } = await registry.readAccess(signal)
   const listed = [...users].sort(([one], [other]) => (one < other ? -1 : 1))
-  return jsonAnswer(
-    encodeAccessRules({
-      isOn,
-      users: listed.map(([name, { roles, tokenHash, passwordId }]) => ({
-        name,
-        roles,
-        hasToken: tokenHash !== undefined,
-        hasPassword: passwordId !== undefined,
-      })),
-    }),
-  )
+  return {
+    isOn,
+    users: listed.map(([name, { roles, tokenHash, passwordId }]) => ({
+      name,
+      roles,
+      hasToken: tokenHash !== undefined,
+      hasPassword: passwordId !== undefined,
+    })),
+  }
 }
 
-/** The body is `{"on":true}` or `{"on":false}`. */
-export async function switchAccess({ registry, noteChange }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
-  const isOn = fieldOf(await bodyOf(request), 'on')
-  if (typeof isOn !== 'boolean') return errorAnswer(400, 'expect an object with true or false under "on"')
-  noteChange?.(isOn ? 'on' : 'off')
+export const switchAccess: RouteHandler<'switchAccess'> = async ({ registry }, { input: isOn, noteChange }) => {
+  noteChange(isOn ? 'on' : 'off')
   await registry.api.changeAccess((rules) => ({ ...rules, isOn }))
-  return bareAnswer(204)
+  return undefined
 }
 
-/** The body has all `roles` of the user, his `password`, or `"token":true` for a new token, which is in the answer and nowhere else. */
-export async function putUser(
-  { registry, noteChange }: ApiContext,
-  request: HttpRequest,
-  name: string,
-): Promise<HttpResponse> {
-  const body = await bodyOf(request)
-  const [roles, wantsToken] = [fieldOf(body, 'roles'), fieldOf(body, 'token') === true]
-  if (!/^[^\p{C}\s:]{1,64}$/u.test(name))
-    return errorAnswer(400, 'a user has a name of up to 64 characters, without blanks and colons')
-  const password = fieldOf(body, 'password')
-  if (password !== undefined && (typeof password !== 'string' || !/^\P{Cc}{8,256}$/u.test(password)))
-    return errorAnswer(400, 'a password has 8 to 256 characters, and no control characters')
-  if (roles === undefined ? !wantsToken && password === undefined : !isTexts(roles))
-    return errorAnswer(400, 'expect an object with a list of texts under "roles"')
-  const problem = isTexts(roles) ? roles.map(fleetRoleProblem).find((each) => each !== undefined) : undefined
-  if (problem !== undefined) return errorAnswer(400, problem)
+/** A new token is in the reply and nowhere else: the registry keeps only its hash. */
+export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, input, noteChange }) => {
+  const { roles, password, token: wantsToken = false } = input
+  if (roles === undefined && password === undefined && !wantsToken) {
+    return errorReply(400, 'expect an object with "roles", "password" or "token"')
+  }
+  const problem = roles?.map(fleetRoleProblem).find((each) => each !== undefined)
+  if (problem !== undefined) return errorReply(400, problem)
   const token = wantsToken ? randomBytes(32).toString('base64url') : undefined
-  const changes = [isTexts(roles) && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
-  noteChange?.(changes.filter(Boolean).join('; '))
+  const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
+  noteChange(changes.filter(Boolean).join('; '))
   const passwordId = randomBytes(16).toString('hex')
   if (password !== undefined) await registry.api.addPassword(passwordId, await hashPassword(Buffer.from(password)))
   await registry.api.changeAccess(({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }
     const after = {
-      roles: isTexts(roles) ? roles : before.roles,
+      roles: roles ?? before.roles,
       tokenHash: token === undefined ? before.tokenHash : hashOf(token),
       passwordId: password === undefined ? before.passwordId : passwordId,
     }
     return { isOn, users: new Map(users).set(name, after) }
   })
-  return token === undefined ? bareAnswer(204) : jsonAnswer({ token })
+  return token === undefined ? undefined : { token }
 }
 
-export async function deleteUser({ registry }: ApiContext, request: HttpRequest, name: string): Promise<HttpResponse> {
-  const { users } = await registry.readAccess(request.signal)
-  if (!users.has(name)) return errorAnswer(404, `there is no user ${name}`)
+export const deleteUser: RouteHandler<'deleteUser'> = async ({ registry }, { name, signal }) => {
+  const { users } = await registry.readAccess(signal)
+  if (!users.has(name)) return errorReply(404, `there is no user ${name}`)
   await registry.api.changeAccess((rules) => {
     const others = new Map(rules.users)
     others.delete(name)
     return { ...rules, users: others }
   })
-  return bareAnswer(204)
+  return undefined
 }
-
-async function bodyOf(request: HttpRequest): Promise<object> {
-  const json = readFirstJson(await readText(request.body, { sizeBytesMax: 64 * 1024 }))
-  return json.ok && typeof json.value === 'object' && json.value !== null ? json.value : {}
-}
-
-const isTexts = (value: unknown): value is readonly string[] =>
-  Array.isArray(value) && value.every((each) => typeof each === 'string')

@@ -2,33 +2,29 @@
  * `brake`: what the engine holds back after several machines were lost at once, and its release. An addition to fleet's
  * API.
  */
-import { encodeBrake, encodeWarning } from '@cluster/fleet-api'
-import type { HttpRequest, HttpResponse } from '@cluster/http'
+import { encodeWarning } from '@cluster/fleet-api'
+import type { HttpHeaders } from '@cluster/http'
 import { brakeText } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { BrakeRecord } from '../registry/codec.ts'
-import { bareAnswer, errorAnswer, jsonAnswer } from './answers.ts'
-import type { ApiContext } from './context.ts'
+import type { RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
 
-export async function brakeState({ readView }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
-  const view = await readView(1, request.signal)
+export const getBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) => {
+  const view = await readView(1, signal)
   const brake = standingBrake(view)
   const released = view.brakeRelease?.machines ?? []
-  return jsonAnswer(
-    encodeBrake(
-      brake === undefined ? { kind: 'idle', released } : { kind: 'held', released, text: brakeText(brake), ...brake },
-    ),
-  )
+  return brake === undefined ? { kind: 'idle', released } : { kind: 'held', released, text: brakeText(brake), ...brake }
 }
 
 /** Lets units leave the machines that are held now, and no others. */
-export async function releaseBrake({ registry, readView }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
-  const view = await readView(1, request.signal)
+export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
+  const view = await readView(1, signal)
   const brake = standingBrake(view)
-  if (brake === undefined) return errorAnswer(409, 'the brake does not hold')
+  if (brake === undefined) return errorReply(409, 'the brake does not hold')
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
   await registry.api.releaseBrake(machines)
-  return bareAnswer(204)
+  return undefined
 }
 
 /**
@@ -43,7 +39,7 @@ export function standingBrake({ brake, machines, units }: ClusterView): BrakeRec
 }
 
 /** Whoever lists anything is told that the brake holds. */
-export function brakeWarning(view: ClusterView): HttpResponse['headers'] {
+export function brakeWarning(view: ClusterView): HttpHeaders {
   const brake = standingBrake(view)
   return brake === undefined ? [] : [['Warning', encodeWarning(`the brake holds: ${brakeText(brake)}`)]]
 }

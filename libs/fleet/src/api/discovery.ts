@@ -1,5 +1,7 @@
 /** The description of the API for programs that generate clients. Form and texts are those of fleet 1.0. */
-import type { JsonValue } from '@cluster/go-text'
+import { type JsonValue, renderGoJson } from '@cluster/go-text'
+import type { RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
 
 const text: JsonValue = { type: 'string' }
 const state: JsonValue = { type: 'string', enum: ['inactive', 'loaded', 'launched'] }
@@ -19,7 +21,7 @@ const method = (id: string, description: string, httpMethod: string, path: strin
 const single = { parameters: { unitName }, parameterOrder: ['unitName'] }
 
 /** `GET discovery`. Our additions are left out: the document is of the API that everybody shares. */
-export const discoveryDocument: JsonValue = {
+const discoveryDocument: JsonValue = {
   kind: 'discovery#restDescription',
   discoveryVersion: 'v1',
   id: 'fleet:v1',
@@ -103,4 +105,12 @@ export const discoveryDocument: JsonValue = {
       },
     },
   },
+}
+
+/** Like the original, it refuses other methods with 400, and sends the document without a `Content-Length`. */
+export const discovery: RouteHandler<'discovery'> = (_, { request }) => {
+  if (request.method !== 'GET') return errorReply(400, 'only HTTP GET supported against this resource')
+  return (async function* () {
+    yield renderGoJson(discoveryDocument)
+  })()
 }

@@ -1,24 +1,23 @@
 /**
  * `machines`: the list of machines, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines".
  */
-import { encodeMachine, encodePage, type FleetMachine } from '@cluster/fleet-api'
-import { type HttpRequest, type HttpResponse, readText } from '@cluster/http'
+import type { FleetMachine } from '@cluster/fleet-api'
+import { readText } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
-import { bareAnswer, jsonAnswer, type Refusal, refusal, refused } from './answers.ts'
 import { brakeWarning } from './brake.ts'
-import type { ApiContext } from './context.ts'
+import type { RouteHandler } from './context.ts'
 import { pageOf, requestedPage } from './pages.ts'
 import { fieldOf, kindOf, readFirstJson } from './read-json.ts'
+import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
-export async function listMachines({ readView, tokenLimit }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tokenLimit }, { request, signal }) => {
   const page = requestedPage(request.query, tokenLimit)
-  if (!page.ok) return refused(page.error)
-  const view = await readView(page.value, request.signal)
+  if (!page.ok) return page.error
+  const view = await readView(page.value, signal)
   const machines = [...view.machines.values()].sort((one, other) => (one.id < other.id ? -1 : 1))
   const { items, nextPageToken } = pageOf(machines, page.value, tokenLimit)
-  const encoded = items.map((machine) => encodeMachine(wireMachine(machine)))
-  return jsonAnswer(encodePage('machines', encoded, nextPageToken), brakeWarning(view))
+  return customReply({ items: items.map(wireMachine), nextPageToken }, { headers: brakeWarning(view) })
 }
 
 export const wireMachine = ({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine => ({
@@ -33,31 +32,31 @@ export const wireMachine = ({ id, effectiveMetadata, publicIp, hostName, cordon 
  * All changes are checked before the first is made, and all are made even if nobody waits for the answer any more; a
  * failure of the store in the middle leaves the earlier ones.
  */
-export async function patchMachines({ registry }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request }) => {
   const changes = readChanges(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
-  if (!changes.ok) return refused(changes.error)
+  if (!changes.ok) return changes.error
   for (const { machine, name, value } of changes.value) {
     await registry.api.setMetadata(machine, name, value)
   }
-  return bareAnswer(204, [['Content-Type', 'application/json']])
+  return customReply(undefined, { headers: [jsonContentType] })
 }
 
 /** `value` `''` hides what stands there. */
 export type MetadataWrite = { readonly machine: string; readonly name: string; readonly value: string }
 
 /** The writes a body asks for. */
-export function readChanges(body: string): Result<readonly MetadataWrite[], Refusal> {
+export function readChanges(body: string): Result<readonly MetadataWrite[], ErrorReply> {
   const json = readFirstJson(body)
-  if (!json.ok) return err(refusal(400, json.error.message))
+  if (!json.ok) return err(errorReply(400, json.error.message))
   const list = json.value ?? []
   if (!Array.isArray(list)) {
     const message = `json: cannot unmarshal ${kindOf(list)} into Go value of type []api.machineMetadataOp`
-    return err(refusal(400, message))
+    return err(errorReply(400, message))
   }
   const changes: MetadataWrite[] = []
   for (const item of list) {
     const change = readChange(item ?? {})
-    if (!change.ok) return err(refusal(400, change.error))
+    if (!change.ok) return err(errorReply(400, change.error))
     changes.push(change.value)
   }
   return ok(changes)

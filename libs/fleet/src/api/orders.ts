@@ -3,59 +3,33 @@
  * API. An order that no machine would take is refused, so that nobody waits for it.
  */
 import type { UnitOrder } from '@cluster/fleet-api'
-import { type HttpRequest, type HttpResponse, readText } from '@cluster/http'
-import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterView, RegistryOrder, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import { isTimelyOrder } from '../registry/stored-value.ts'
-import { errorAnswer, jsonAnswer, type Refusal, refusal, refused } from './answers.ts'
-import type { ApiContext } from './context.ts'
-import { fieldOf, readFirstJson } from './read-json.ts'
+import type { RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
 import { canExist, noSuchUnit, readableUnit } from './units.ts'
 
 /** So often somebody else may be quicker with an order to the same machines. */
 const attemptsMax = 10
 
-/** The body is `{"kind":"restart"}`, with `machineID` for one machine only; the answer has the order's ID. */
-export async function orderUnit(
-  { registry, nowMs, noteChange }: ApiContext,
-  request: HttpRequest,
-  name: string,
-): Promise<HttpResponse> {
-  const asked = readOrder(await readText(request.body, { sizeBytesMax: 64 * 1024 }))
-  if (!asked.ok) return refused(asked.error)
-  noteChange?.(asked.value.kind)
+export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { name, input, signal, noteChange }) => {
+  noteChange(input.kind)
   if (!canExist(name)) return noSuchUnit()
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const stored = await registry.readUnit(name, request.signal)
+    const stored = await registry.readUnit(name, signal)
     if (stored === undefined) return noSuchUnit()
     const unit = readableUnit(stored, name)
-    const objection = await objectionTo(asked.value, unit, stored, registry, request.signal)
-    if (objection !== undefined) return errorAnswer(409, objection)
-    const { kind, machineId: machine } = asked.value
+    const objection = await objectionTo(input, unit, stored, registry, signal)
+    if (objection !== undefined) return errorReply(409, objection)
+    const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
     const order: RegistryOrder = { id, kind, machine }
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
-    const given = await registry.api.giveOrder(name, order, before, request.signal)
-    if (given.ok) return jsonAnswer({ id })
+    const given = await registry.api.giveOrder(name, order, before, signal)
+    if (given.ok) return id
   }
-  return errorAnswer(409, `others give orders to ${name} all the time: try again`)
-}
-
-function readOrder(body: string): Result<UnitOrder, Refusal> {
-  const json = readFirstJson(body)
-  if (!json.ok) return err(refusal(400, json.error.message))
-  const object = typeof json.value === 'object' && json.value !== null ? json.value : {}
-  const kind = fieldOf(object, 'kind')
-  const machineId = fieldOf(object, 'machineID')
-  if (kind !== 'start' && kind !== 'stop' && kind !== 'restart') {
-    return err(refusal(400, 'expect an object with "start", "stop" or "restart" under "kind"'))
-  }
-  if (machineId === undefined) return ok({ kind })
-  if (typeof machineId !== 'string' || !/^[A-Za-z0-9_.-]{1,256}$/.test(machineId)) {
-    return err(refusal(400, '"machineID" is not the ID of a machine'))
-  }
-  return ok({ kind, machineId })
+  return errorReply(409, `others give orders to ${name} all the time: try again`)
 }
 
 /** Why nobody would carry the order out; `undefined`: somebody will. */

@@ -4,18 +4,18 @@
  */
 import { decodePageToken, encodePageToken } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type Refusal, refusal } from './answers.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
 
 export type PageOf<Item> = { readonly items: readonly Item[]; readonly nextPageToken: string | undefined }
 
 /** The page number a query asks for, from 1; 1 when it asks for none. */
-export function requestedPage(query: URLSearchParams, limit: number): Result<number, Refusal> {
+export function requestedPage(query: URLSearchParams, limit: number): Result<number, ErrorReply> {
   const given = query.getAll('nextPageToken')
-  if (given.length > 1) return err(refusal(400, 'too many values for page token'))
+  if (given.length > 1) return err(errorReply(400, 'too many values for page token'))
   const [token] = given
   if (token === undefined) return ok(1)
   const decoded = decodePageToken(token, limit)
-  return decoded.ok ? ok(decoded.value.page) : err(refusal(400, decoded.error.message))
+  return decoded.ok ? ok(decoded.value.page) : err(errorReply(400, decoded.error.message))
 }
 
 /** A page that is exactly full carries a token, also when nothing follows. */

@@ -7,7 +7,7 @@ import { createEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
 import { loginsOf } from './access.ts'
-import { createApi } from './routes.ts'
+import { createApi } from './router.ts'
 
 export type StoreApiOptions = {
   readonly kv: Kv

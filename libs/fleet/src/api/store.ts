@@ -1,56 +1,53 @@
 /** `store`: which machines keep the store together, and changes of that. An addition to fleet's API. */
-import { encodeStore, type FleetStoreMember } from '@cluster/fleet-api'
-import { type HttpRequest, type HttpResponse, hostOf, readText } from '@cluster/http'
+import type { FleetStoreMember } from '@cluster/fleet-api'
+import { hostOf } from '@cluster/http'
 import { onlyAgent } from './access.ts'
-import { bareAnswer, errorAnswer, jsonAnswer } from './answers.ts'
-import type { ApiContext } from './context.ts'
-import { fieldOf, readFirstJson } from './read-json.ts'
+import type { RouteHandler } from './context.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
 
-const noMembers = (): HttpResponse =>
-  errorAnswer(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
+const noMembers = (): ErrorReply =>
+  errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export async function storeState({ store, agent }: ApiContext): Promise<HttpResponse> {
-  if (agent !== undefined) return errorAnswer(404, onlyAgent)
+export const getStore: RouteHandler<'store'> = async ({ store, agent }) => {
+  if (agent !== undefined) return errorReply(404, onlyAgent)
   if (store === undefined) return noMembers()
   const members = await store.list()
-  return jsonAnswer(encodeStore({ mayFail: spareOf(members), members }))
+  return { mayFail: spareOf(members), members }
 }
 
-/** The body is `{"peerURL":"https://10.0.0.12:2380"}`. */
-export async function addStoreMember({ store, registry }: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+export const addStoreMember: RouteHandler<'addStoreMember'> = async (
+  { store, registry },
+  { input: peerUrl, signal },
+) => {
   if (store === undefined) return noMembers()
-  const json = readFirstJson(await readText(request.body, { sizeBytesMax: 64 * 1024 }))
-  const peerUrl = json.ok && typeof json.value === 'object' && json.value !== null ? fieldOf(json.value, 'peerURL') : ''
-  if (typeof peerUrl !== 'string' || !/^https?:\/\/[^/]+:\d+$/.test(peerUrl) || !URL.canParse(peerUrl))
-    return errorAnswer(400, 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"')
   const members = await store.list()
   if (members.some(({ peerUrls }) => peerUrls.includes(peerUrl)))
-    return errorAnswer(409, `${peerUrl} keeps the store already`)
-  if (spareOf(members) < 0) return errorAnswer(409, withoutMajority(members))
-  const { machines } = await registry.readView(request.signal)
+    return errorReply(409, `${peerUrl} keeps the store already`)
+  if (spareOf(members) < 0) return errorReply(409, withoutMajority(members))
+  const { machines } = await registry.readView(signal)
   const there = [...machines.values()].filter(({ publicIp }) => publicIp === hostOf(peerUrl))
   if (there.length > 0 && there.every(({ isAgent }) => isAgent)) {
     const remedy = 'paste the line of "fleetctl token create --store" there, which adds it'
-    return errorAnswer(409, `${hostOf(peerUrl)} has the certificate of an agent: ${remedy}`)
+    return errorReply(409, `${hostOf(peerUrl)} has the certificate of an agent: ${remedy}`)
   }
   await store.add(peerUrl)
-  return bareAnswer(204)
+  return undefined
 }
 
-export async function removeStoreMember({ store }: ApiContext, _: HttpRequest, id: string): Promise<HttpResponse> {
+export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name: id }) => {
   if (store === undefined) return noMembers()
   const members = await store.list()
-  if (!members.some((member) => member.id === id)) return errorAnswer(404, `the store has no member ${id}`)
+  if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
   const others = members.filter((member) => member.id !== id)
   if (!others.some(({ votes }) => votes))
-    return errorAnswer(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
-  if (spareOf(members) < 0) return errorAnswer(409, withoutMajority(members))
+    return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
+  if (spareOf(members) < 0) return errorReply(409, withoutMajority(members))
   if (spareOf(others) < 0) {
     const away = namesOf(others.filter((member) => member.votes && !answers(member)))
-    return errorAnswer(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
+    return errorReply(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
   }
   await store.remove(id)
-  return bareAnswer(204)
+  return undefined
 }
 
 const answers = ({ behind }: FleetStoreMember): boolean => behind !== undefined

@@ -18,8 +18,8 @@ import {
   type UnitRules,
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
-import { type Refusal, refusal } from './answers.ts'
 import { fieldOf, kindOf, readFirstJson } from './read-json.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
 
 /** What somebody wants of a unit. */
 export type UnitRequest = {
@@ -30,13 +30,13 @@ export type UnitRequest = {
 }
 
 /** The media type must be said once, and be the one. Letter case counts, parameters do not. */
-export function checkContentType(headers: HttpHeaders): Result<void, Refusal> {
+export function checkContentType(headers: HttpHeaders): Result<void, ErrorReply> {
   const given = headers.filter(([name]) => name.toLowerCase() === 'content-type').map(([, value]) => value)
-  if (given.length !== 1) return err(refusal(415, `expected 1 Content-Type, got ${given.length}`))
+  if (given.length !== 1) return err(errorReply(415, `expected 1 Content-Type, got ${given.length}`))
   const mediaType = given[0]?.split(';')[0]?.trim()
   return mediaType === 'application/json'
     ? ok(undefined)
-    : err(refusal(415, 'only acceptable Content-Type is application/json'))
+    : err(errorReply(415, 'only acceptable Content-Type is application/json'))
 }
 
 /**
@@ -44,8 +44,8 @@ export function checkContentType(headers: HttpHeaders): Result<void, Refusal> {
  *
  * @param name from the URL; the body may repeat it, but not contradict it
  */
-export function readUnitRequest(name: string, body: string): Result<UnitRequest, Refusal> {
-  const undecodable = (message: string) => err(refusal(400, `unable to decode body: ${message}`))
+export function readUnitRequest(name: string, body: string): Result<UnitRequest, ErrorReply> {
+  const undecodable = (message: string) => err(errorReply(400, `unable to decode body: ${message}`))
   const json = readFirstJson(body)
   if (!json.ok) return undecodable(json.error.message)
   const value = json.value ?? {}
@@ -73,10 +73,10 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
   }
   if (texts.name !== '' && texts.name !== name) {
     const message = `name in URL ${goQuote(name)} differs from unit name in request body ${goQuote(texts.name)}`
-    return err(refusal(400, message))
+    return err(errorReply(400, message))
   }
   const checked = checkUnitName(name)
-  if (!checked.ok) return err(refusal(400, problemText(checked.error)))
+  if (!checked.ok) return err(errorReply(400, problemText(checked.error)))
   return ok({ options, targetState: texts.desiredState })
 }
 
@@ -105,24 +105,24 @@ function readOption(item: unknown, index: number): Result<UnitOption, string> {
 export function checkContent(
   name: string,
   options: readonly UnitOption[],
-): Result<UnitContent & { readonly warnings: readonly string[] }, Refusal> {
+): Result<UnitContent & { readonly warnings: readonly string[] }, ErrorReply> {
   const nul = options.find((option) => `${option.section}${option.name}${option.value}`.includes('\u0000'))
   if (nul !== undefined) {
-    return err(refusal(400, `option ${goQuote(nul.name)} in [${nul.section}] contains a NUL, which systemd refuses`))
+    return err(errorReply(400, `option ${goQuote(nul.name)} in [${nul.section}] contains a NUL, which systemd refuses`))
   }
   const text = renderOptions(
     options.map((option) => ({ ...option, name: option.name.trim(), value: option.value.trim() })),
   )
   const [tooLarge] = sizeProblems(name, text)
-  if (tooLarge !== undefined) return err(refusal(413, tooLarge.message))
+  if (tooLarge !== undefined) return err(errorReply(413, tooLarge.message))
   const checked = checkUnit(name, [{ path: name, text }])
   const isWhole = checked.ok && firstDifference(grouped(options), checked.value.options) === undefined
   const lost = isWhole ? undefined : whatIsLost(options, text)
   if (lost !== undefined) {
     const place = `option ${goQuote(lost.name)} in [${lost.section}]`
-    return err(refusal(400, `${place} cannot be written to a unit file so that it reads the same`))
+    return err(errorReply(400, `${place} cannot be written to a unit file so that it reads the same`))
   }
-  if (!checked.ok) return err(refusal(400, problemText(checked.error)))
+  if (!checked.ok) return err(errorReply(400, problemText(checked.error)))
   const { options: read, hash, warnings } = checked.value
   return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings: warnings.map(problemText) })
 }
@@ -155,13 +155,13 @@ function firstDifference(sent: readonly UnitOption[], read: readonly UnitOption[
 }
 
 /** The target state in a request for this unit; absent means inactive. */
-export function checkTargetState(name: string, text: string): Result<TargetState, Refusal> {
+export function checkTargetState(name: string, text: string): Result<TargetState, ErrorReply> {
   if (text !== '' && text !== 'inactive' && text !== 'loaded' && text !== 'launched') {
-    return err(refusal(400, `desiredState ${goQuote(text)} is none of inactive, loaded, launched`))
+    return err(errorReply(400, `desiredState ${goQuote(text)} is none of inactive, loaded, launched`))
   }
   const targetState = text === '' ? 'inactive' : text
   if (targetState !== 'inactive' && parseFleetName(name)?.isTemplate === true) {
-    return err(refusal(400, `cannot activate template ${goQuote(name)}`))
+    return err(errorReply(400, `cannot activate template ${goQuote(name)}`))
   }
   return ok(targetState)
 }

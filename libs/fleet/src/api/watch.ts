@@ -5,15 +5,14 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import { decide, fleetRules } from '@cluster/auth'
-import { encodeMachine, encodeUnit, encodeUnitState } from '@cluster/fleet-api'
-import { type JsonValue, renderGoJson } from '@cluster/go-text'
-import { type HttpRequest, type HttpResponse, headerOf } from '@cluster/http'
+import { renderEvent, type ServerEvent } from '@cluster/fleet-api'
+import { headerOf } from '@cluster/http'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { callerOf } from './access.ts'
-import { errorAnswer } from './answers.ts'
 import type { Changed, ChangeFeed } from './change-feed.ts'
-import type { ApiContext } from './context.ts'
+import type { RouteHandler } from './context.ts'
 import { wireMachine } from './machines.ts'
+import { customReply, errorReply } from './reply.ts'
 import { wireState } from './states.ts'
 import { wireUnit } from './units.ts'
 
@@ -23,11 +22,11 @@ const aliveMs = 15_000
 /** Whoever may no longer read is told nothing more from then on. */
 const judgeEveryMs = 5000
 
-export function watchCluster(context: ApiContext, request: HttpRequest): HttpResponse {
+export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal }) => {
   const { feed, nowMs } = context
-  if (feed === undefined) return errorAnswer(404, '')
-  const after = headerOf(request.headers, 'Last-Event-ID') ?? request.query.get('after') ?? ''
-  if (!/^\d{0,15}$/.test(after)) return errorAnswer(400, 'Last-Event-ID is the ID of an event')
+  if (feed === undefined) return errorReply(404, '')
+  const after = headerOf(request.headers, 'Last-Event-ID') ?? input.after ?? ''
+  if (!/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
   let judgedMs = nowMs()
   const mayRead = async (): Promise<boolean> => {
     // The clock may have been set back.
@@ -37,14 +36,8 @@ export function watchCluster(context: ApiContext, request: HttpRequest): HttpRes
     const caller = await callerOf(context, request).catch(() => undefined)
     return caller === undefined || decide(caller, { action: 'read' }, fleetRules).kind === 'allow'
   }
-  return {
-    status: 200,
-    headers: [
-      ['Content-Type', 'text/event-stream'],
-      ['Cache-Control', 'no-store'],
-    ],
-    body: events(feed, after === '' ? undefined : Number(after), mayRead, request.signal),
-  }
+  const stream = events(feed, after === '' ? undefined : Number(after), mayRead, signal)
+  return customReply(stream, { headers: [['Cache-Control', 'no-store']] })
 }
 
 async function* events(
@@ -93,37 +86,36 @@ async function* eventsOf(view: ClusterView, batch: readonly Told[], idBefore: st
   for (let at = 0; at < all.length; at += batchSize) {
     if (at > 0) await setImmediate()
     const events = all.slice(at, at + batchSize).map((told, index) => {
-      const [name, data] = nowOf(view, told)
-      const id = at + index === all.length - 1 ? view.revision : idBefore
-      return `event: ${name}\nid: ${id}\ndata: ${renderGoJson(data)}\n\n`
+      const id = at + index === all.length - 1 ? String(view.revision) : idBefore
+      return renderEvent(nowOf(view, told), id)
     })
     yield events.join('')
   }
 }
 
 /** How a thing is now, as its list has it; `…-gone` with its name when it is there no more. */
-function nowOf(view: ClusterView, told: Told): readonly [event: string, data: JsonValue] {
+function nowOf(view: ClusterView, told: Told): ServerEvent {
   switch (told.kind) {
     case 'reset':
     case 'synced':
-      return [told.kind, {}]
+      return { kind: told.kind }
     case 'unit': {
       const unit = view.units.get(told.unit)
       return unit === undefined
-        ? ['unit-gone', { name: told.unit }]
-        : ['unit', encodeUnit(wireUnit(view, unit, 'list'))]
+        ? { kind: 'unit-gone', name: told.unit }
+        : { kind: 'unit', unit: wireUnit(view, unit, 'list') }
     }
     case 'state': {
       const state = view.states.get(told.unit)?.get(told.machine)
       return state === undefined || !view.machines.has(told.machine)
-        ? ['state-gone', { machineID: told.machine, name: told.unit }]
-        : ['state', encodeUnitState(wireState(told.unit, state))]
+        ? { kind: 'state-gone', machineId: told.machine, name: told.unit }
+        : { kind: 'state', state: wireState(told.unit, state) }
     }
     case 'machine': {
       const machine = view.machines.get(told.machine)
       return machine === undefined
-        ? ['machine-gone', { id: told.machine }]
-        : ['machine', encodeMachine(wireMachine(machine))]
+        ? { kind: 'machine-gone', machineId: told.machine }
+        : { kind: 'machine', machine: wireMachine(machine) }
     }
     default:
       return told satisfies never

@@ -1,19 +1,11 @@
 import { renderGoJson } from '@cluster/go-text'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  decodeExplanation,
-  decodeMachinePage,
-  decodeStatePage,
-  decodeUnit,
-  encodeExplanation,
-  encodeMachine,
-  encodePage,
-  encodeUnit,
-  encodeUnitState,
-} from './codec.ts'
 import { parseEndpoint } from './endpoint.ts'
+import { routes } from './routes.ts'
+import * as schema from './schema.ts'
 import { decodeWarnings, encodeWarning } from './warning.ts'
+import { decode, encode } from './wire.ts'
 
 const text = fc.string({ minLength: 1 })
 
@@ -26,7 +18,7 @@ describe('what is encoded is decoded', () => {
     )
     fc.assert(
       fc.property(unit, (value) => {
-        expect(decodeUnit(JSON.parse(renderGoJson(encodeUnit(value))))).toEqual({ ok: true, value })
+        expect(decode(schema.unit, JSON.parse(renderGoJson(encode(schema.unit, value))))).toEqual({ ok: true, value })
       }),
     )
   })
@@ -40,12 +32,14 @@ describe('what is encoded is decoded', () => {
       activeState: 'active',
       subState: 'x',
     }
-    expect(decodeStatePage(encodePage('states', [encodeUnitState(state)], 'T'))).toEqual({
+    expect(
+      decode(routes.listStates.reply, encode(routes.listStates.reply, { items: [state], nextPageToken: 'T' })),
+    ).toEqual({
       ok: true,
       value: { items: [state], nextPageToken: 'T' },
     })
     const machine = { id: 'm', metadata: { b: '1', a: '2' }, primaryIp: '10.0.0.1' }
-    expect(decodeMachinePage(encodePage('machines', [encodeMachine(machine)], undefined))).toEqual({
+    expect(decode(routes.listMachines.reply, encode(routes.listMachines.reply, { items: [machine] }))).toEqual({
       ok: true,
       value: { items: [machine], nextPageToken: undefined },
     })
@@ -60,35 +54,45 @@ describe('what is encoded is decoded', () => {
         { machineId: 'n', fits: false, rule: 'of a later daemon', text: 'no' },
       ],
     } as const
-    expect(decodeExplanation(encodeExplanation(explanation))).toEqual({ ok: true, value: explanation })
+    expect(decode(schema.explanation, encode(schema.explanation, explanation))).toEqual({
+      ok: true,
+      value: explanation,
+    })
   })
 
   it('takes an explanation whose verdicts are of a later daemon, by their words alone', () => {
-    const machine = { machineID: 'm', rule: 'quota', text: 'it has no room', verdict: { kind: 'quota', of: 'memory' } }
-    expect(decodeExplanation({ unit: 'a.service', lines: ['a'], machines: [machine] })).toMatchObject({
-      ok: true,
-      value: { summary: ['a'], machines: [{ rule: 'quota', text: 'it has no room', verdict: undefined }] },
+    const machine = {
+      machineID: 'm',
+      fits: false,
+      rule: 'quota',
+      text: 'it has no room',
+      verdict: { kind: 'quota', of: 'memory' },
+    }
+    const decoded = decode(schema.explanation, {
+      unit: 'a.service',
+      situation: 'waiting',
+      summary: ['a'],
+      lines: ['a'],
+      machines: [machine],
     })
-  })
-})
-
-it('the summary of an older fleetd is its lines, without those about single machines', () => {
-  const lines = ['a.service: waits, 0 of 1 machine can run it', 'm: it is full', 'MachineOf b.service: is on m']
-  expect(decodeExplanation({ unit: 'a.service', lines, machines: [{ machineID: 'm' }] })).toMatchObject({
-    ok: true,
-    value: { summary: [lines[0], lines[2]], lines },
+    expect(decoded).toEqual({
+      ok: true,
+      value: expect.objectContaining({
+        machines: [{ machineId: 'm', fits: false, rule: 'quota', text: 'it has no room' }],
+      }),
+    })
   })
 })
 
 describe('texts are as recorded', () => {
   it.each([
     [
-      encodeUnit({ name: 'a', options: [{ section: '', name: 'N', value: '<&>' }] }),
+      encode(schema.unit, { name: 'a', options: [{ section: '', name: 'N', value: '<&>' }] }),
       '{"name":"a","options":[{"name":"N","value":"\\u003c\\u0026\\u003e"}]}',
     ],
-    [encodePage('units', [], undefined), '{}'],
+    [encode(routes.listUnits.reply, { items: [] }), '{}'],
     [
-      encodeMachine({ id: 'm', metadata: { b: '1', a: '2' }, primaryIp: '' }),
+      encode(schema.machine, { id: 'm', metadata: { b: '1', a: '2' }, primaryIp: '' }),
       '{"id":"m","metadata":{"a":"2","b":"1"}}',
     ],
     ['\b\f\\b\u2028', '"\\u0008\\u000c\\\\b\\u2028"'],

@@ -1,0 +1,62 @@
+/** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
+import { openApiDocument, type RouteName } from '@cluster/fleet-api'
+import { renderGoJson } from '@cluster/go-text'
+import { deleteUser, listAccess, putUser, switchAccess } from './access.ts'
+import { getBrake, releaseBrake } from './brake.ts'
+import type { RouteHandler } from './context.ts'
+import { discovery } from './discovery.ts'
+import { readLog } from './log.ts'
+import { listMachines, patchMachines } from './machines.ts'
+import { orderUnit } from './orders.ts'
+import { customReply, errorReply } from './reply.ts'
+import { getState, listStates } from './states.ts'
+import { addStoreMember, getStore, removeStoreMember } from './store.ts'
+import { deleteUnit, getUnit, listUnits, putUnit } from './units.ts'
+import { watchCluster } from './watch.ts'
+import { whatIf } from './what-if.ts'
+import { why } from './why.ts'
+
+export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
+  discovery,
+  listMachines,
+  changeMetadata: patchMachines,
+  listStates,
+  getState,
+  listUnits,
+  getUnit,
+  putUnit,
+  deleteUnit,
+  health: ({ isServing }) =>
+    isServing()
+      ? { status: 'ok' }
+      : customReply({ status: 'the store cannot be reached, or this machine is not registered' }, { status: 503 }),
+  metrics: ({ metricsText }) => metricsText?.() ?? errorReply(404, ''),
+  openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
+  why,
+  order: orderUnit,
+  readLog,
+  watch: watchCluster,
+  whatIf,
+  async listCordons({ readView }, { signal }) {
+    const { cordons } = await readView(1, signal)
+    const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))
+    return byId.map(([machineId, { drain }]) => ({ machineId, drain }))
+  },
+  async cordon({ registry }, { name, input: { drain = false } }) {
+    await registry.api.setCordon(name, { drain })
+  },
+  async uncordon({ registry }, { name }) {
+    await registry.api.setCordon(name, undefined)
+  },
+  brake: getBrake,
+  releaseBrake,
+  engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),
+  certificates: ({ certificates }, { signal }) => certificates?.(signal) ?? [],
+  store: getStore,
+  addStoreMember,
+  removeStoreMember,
+  accessRules: listAccess,
+  switchAccess,
+  putUser,
+  deleteUser,
+}

@@ -1,0 +1,57 @@
+/** The results of a route's handler, and their HTTP form. Source: docs/rules/fleet.md §8 "Error body". */
+import { encodeWire, type Route, renderError } from '@cluster/fleet-api'
+import { renderGoJson } from '@cluster/go-text'
+import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http'
+
+/** A reply with an error status. */
+export type ErrorReply = {
+  readonly kind: 'error-reply'
+  readonly status: number
+  readonly message: string
+  readonly headers: HttpHeaders
+}
+
+export const errorReply = (status: number, message: string, headers: HttpHeaders = []): ErrorReply => ({
+  kind: 'error-reply',
+  status,
+  message,
+  headers,
+})
+
+/** A route's reply with extra headers, or with a status other than 200 (204 if it has no body). */
+export type CustomReply<Value> = {
+  readonly kind: 'custom-reply'
+  readonly value: Value
+  readonly status?: number
+  readonly headers?: HttpHeaders
+}
+
+export const customReply = <Value>(
+  value: Value,
+  head: Pick<CustomReply<Value>, 'status' | 'headers'>,
+): CustomReply<Value> => ({ kind: 'custom-reply', value, ...head })
+
+const hasKind = <Reply extends { readonly kind: string }>(value: unknown, kind: Reply['kind']): value is Reply =>
+  typeof value === 'object' && value !== null && 'kind' in value && value.kind === kind
+
+export const jsonContentType = ['Content-Type', 'application/json'] as const
+
+export const errorResponse = ({ status, message, headers }: ErrorReply): HttpResponse => ({
+  status,
+  headers: [jsonContentType, ...headers],
+  body: renderError(status, message),
+})
+
+/** Encodes a handler's result as its route declares. */
+export function responseOf({ reply }: Route, result: unknown): HttpResponse {
+  if (hasKind<ErrorReply>(result, 'error-reply')) return errorResponse(result)
+  const custom = hasKind<CustomReply<unknown>>(result, 'custom-reply') ? result : customReply(result, {})
+  const { value, headers = [], status = value === undefined ? 204 : 200 } = custom
+  if (reply === undefined || value === undefined) {
+    return { status, headers: status === 204 ? headers : [['Content-Length', '0'], ...headers] }
+  }
+  // `RouteHandler` demands an `HttpBody` from the handler of a route with a media type.
+  if (typeof reply === 'string')
+    return { status, headers: [['Content-Type', reply], ...headers], body: value as HttpBody }
+  return { status, headers: [jsonContentType, ...headers], body: renderGoJson(encodeWire(reply, value)) }
+}

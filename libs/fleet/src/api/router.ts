@@ -1,0 +1,182 @@
+/**
+ * Serves the routes of `@cluster/fleet-api`: matches the path, checks the route's right, decodes its input, calls its
+ * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
+ */
+import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
+import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api'
+import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
+import { type Handler, HttpError, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http'
+import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { type AuditEntry, agentOn, callerOf, denied, isRefusal, nameOf, onlyAgent } from './access.ts'
+import type { ApiContext, Guard, RouteCall } from './context.ts'
+import { handlers } from './handlers.ts'
+import { readFirstJson } from './read-json.ts'
+import { errorReply, errorResponse, responseOf } from './reply.ts'
+
+export type ApiOptions = ApiContext & {
+  /** Called for each change, and for each request that is denied. */
+  readonly audit?: ((entry: AuditEntry) => void) | undefined
+}
+
+/** These routes diagnose a store that is down, so they must not wait for it. */
+export const alwaysAnswered: readonly string[] = [routes.health.path, routes.store.path]
+
+const bodyBytesMax = 1024 * 1024
+
+/** The access that a right stands for, given `{name}` of the path. */
+const accessOf: Readonly<Record<Right, (name: string) => FleetAccess | undefined>> = {
+  none: () => undefined,
+  read: () => ({ action: 'read' }),
+  run: (unit) => ({ action: 'run', unit }),
+  manage: () => ({ action: 'manage' }),
+  'manage-machine': (machine) => ({ action: 'manage', machine }),
+}
+
+type Entry = {
+  readonly route: Route
+  readonly pattern: RegExp
+  readonly handler: (context: ApiContext, call: RouteCall) => unknown
+}
+
+const table = Object.entries<Route>(routes).map(
+  ([name, route]): Entry => ({
+    route,
+    pattern: new RegExp(`^${route.path.replace('{name}', '([^/]+)')}$`),
+    // `handlers` has the keys of `routes`, and `decodeInput` gives each handler the input of its own route.
+    handler: handlers[name as keyof typeof handlers] as Entry['handler'],
+  }),
+)
+
+/** The API as an HTTP handler. */
+export function createApi(options: ApiOptions): Handler {
+  const { version, isServing, trouble, events } = options
+  const server = ['Server', `fleetd/${version}`] as const
+  return async (request) => {
+    if (!isServing() && !alwaysAnswered.includes(request.path)) {
+      return errorResponse(errorReply(503, 'fleet server unable to communicate with etcd', reasonHeader(trouble())))
+    }
+    const response = await dispatch(options, request).catch((error: unknown) => failed(error, request, events))
+    return { ...response, headers: [...(response.headers ?? []), server] }
+  }
+}
+
+async function dispatch(options: ApiOptions, request: HttpRequest): Promise<HttpResponse> {
+  const sentPath = decodePath(request.path)
+  const clean = cleanGoPath(sentPath)
+  if (clean !== sentPath) return redirect(request, clean)
+  // `/v1-alpha` is the former prefix of the same API.
+  const path = clean.replace(/^\/v1-alpha(?=\/|$)/, '/fleet/v1')
+  if (path === '/' || path === '/fleet/v1') return errorResponse(errorReply(405, ''))
+  const matches = table.filter(({ pattern }) => pattern.test(path))
+  const entry = matches.find(({ route }) => route.method === request.method || route.method === 'ANY')
+  if (entry !== undefined) return authorizeAndHandle(options, request, entry, entry.pattern.exec(path)?.[1] ?? '')
+  if (matches.length === 0) return errorResponse(errorReply(404, ''))
+  const methods = matches.map(({ route }) => route.method).join(', ')
+  return errorResponse(
+    errorReply(405, `only ${methods.replace(/, (\w+)$/, ' and $1')} supported against this resource`),
+  )
+}
+
+/** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
+async function authorizeAndHandle(
+  options: ApiOptions,
+  request: HttpRequest,
+  entry: Entry,
+  name: string,
+): Promise<HttpResponse> {
+  let change: string | undefined
+  const noteChange = (text: string): void => {
+    change = text
+  }
+  const call = { name, request, signal: request.signal, noteChange }
+  const needed = accessOf[entry.route.right](name)
+  if (needed === undefined) return handle(options, entry, { ...call, guard: () => undefined })
+  const caller = await callerOf(options, request)
+  let rule = ''
+  const guard: Guard = (access) => {
+    const decision = decide(caller, access, fleetRules)
+    rule = decision.rule
+    if (decision.kind === 'deny') return denied(caller, access, rule)
+    // An agent's own rights limit its callers: the store would refuse the writes, possibly after the first of them.
+    if (options.agent === undefined || decide(agentOn(options.agent), access, fleetRules).kind === 'allow') return
+    rule = onlyAgent
+    return errorReply(403, onlyAgent)
+  }
+  const denial = guard(needed)
+  const response =
+    denial === undefined
+      ? await handle(options, entry, { ...call, guard }).catch((error: unknown) =>
+          failed(error, request, options.events),
+        )
+      : errorResponse(denial)
+  const { status } = response
+  // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
+  const mayHaveChanged = needed.action !== 'read' && (status < 400 || status >= 500)
+  if (isRefusal(status) || mayHaveChanged) {
+    const { method, path, peer } = request
+    const address = peer.kind === 'tcp' ? peer.address : undefined
+    options.audit?.({ user: nameOf(caller), address, method, path, change, status, rule })
+  }
+  return response
+}
+
+async function handle(
+  context: ApiContext,
+  { route, handler }: Entry,
+  call: Omit<RouteCall, 'input'>,
+): Promise<HttpResponse> {
+  const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
+  const input = name.ok ? await decodeInput(route, call.request) : name
+  if (!input.ok) return errorResponse(errorReply(400, input.error))
+  return responseOf(route, await handler(context, { ...call, input: input.value }))
+}
+
+async function decodeInput({ query, body, isOriginal }: Route, request: HttpRequest): Promise<Result<unknown, string>> {
+  if (query !== undefined) {
+    // As in Go, the first value of a parameter counts, and an empty value counts as absent.
+    const given = [...request.query.keys()].map((key) => [key, request.query.get(key) || undefined])
+    return decodeWire(query, Object.fromEntries(given))
+  }
+  if (body === undefined || isOriginal === true) return ok(undefined)
+  const text = await readText(request.body, { sizeBytesMax: bodyBytesMax })
+  const json = readFirstJson(text.trim() === '' ? '{}' : text)
+  return json.ok ? decodeWire(body, json.value) : err(json.error.message)
+}
+
+function failed(error: unknown, { method, path }: HttpRequest, events: ApiContext['events']): HttpResponse {
+  if (error instanceof HttpError && error.code === 'http/body-too-large') {
+    return errorResponse(errorReply(413, error.message))
+  }
+  if (error instanceof HttpError && error.code === 'http/bad-request') {
+    return errorResponse(errorReply(400, `unable to decode body: ${error.message}`))
+  }
+  events.apiFailed(error, { method, path })
+  return errorResponse(errorReply(500, '', reasonHeader(error)))
+}
+
+/** The bodies of 500 and 503 are those of the original, so the reason travels in a `Warning` header. */
+function reasonHeader(error: unknown): HttpHeaders {
+  if (!isClusterError(error)) return []
+  const reason = describeError(error).join('\n')
+  return [['Warning', encodeWarning(error.code.startsWith('kv/') ? `its store: ${reason}` : reason)]]
+}
+
+function redirect({ method, query }: HttpRequest, clean: string): HttpResponse {
+  const path = clean.split('/').map(encodeURIComponent).join('/')
+  const location = query.size === 0 ? path : `${path}?${query}`
+  const isRead = method === 'GET' || method === 'HEAD'
+  return {
+    status: 301,
+    headers: [...(isRead ? [['Content-Type', 'text/html; charset=utf-8'] as const] : []), ['Location', location]],
+    body: isRead ? renderGoRedirect(location) : '',
+  }
+}
+
+// The listener refuses bad escapes; a handler called directly with one gets the path as it is.
+function decodePath(path: string): string {
+  try {
+    return decodeURIComponent(path)
+  } catch {
+    return path
+  }
+}

@@ -1,0 +1,58 @@
+/** `units/N/why`: an extension of fleet's API. */
+import { explanationOf } from '@cluster/fleet-api'
+import { brakeText, explain } from '@cluster/scheduler'
+import { readAtMostOne } from '@cluster/unit-file'
+import { type ClusterView, clusterStateOf, statesOf } from '../registry/cluster-view.ts'
+import type { UnitState } from '../registry/codec.ts'
+import { standingBrake } from './brake.ts'
+import type { RouteHandler } from './context.ts'
+import { noSuchUnit } from './units.ts'
+
+/** Why a unit is where it is, or nowhere: the verdict on every machine, worked out now. */
+export const why: RouteHandler<'why'> = async (context, { name, signal }) => {
+  const view = await context.readView(1, signal)
+  const bad = view.unreadableUnits.get(name)
+  if (bad !== undefined) {
+    const lines = [`${name}: cannot be used, ${bad.problem}`, 'submit it again, or destroy it']
+    return { unit: name, situation: 'unreadable', summary: lines, lines, machines: [] }
+  }
+  if (!view.units.has(name)) return noSuchUnit()
+  const held = standingBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
+  const told = explanationOf(explain(clusterStateOf(view, held), name, { policy: context.policy }))
+  const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
+  const summary = [...told.summary, ...remarks]
+  const lines = [...told.lines, ...remarks, ...stateLines(view, name)]
+  return { ...told, summary, lines }
+}
+
+/** That the unit would move, if the brake did not hold it. */
+function brakeLines(view: ClusterView, name: string): readonly string[] {
+  const brake = standingBrake(view)
+  const machine = view.units.get(name)?.machine
+  if (brake === undefined || machine === undefined || !brake.lostMachines.includes(machine)) return []
+  return [`the brake holds: ${brakeText(brake)}`]
+}
+
+function atMostOneLines({ units }: ClusterView, name: string): readonly string[] {
+  const rules = readAtMostOne(name, units.get(name)?.options ?? [])
+  if (rules === undefined) return []
+  return [`AtMostOne=true: a machine that loses the cluster stops it, and kills it ${rules.graceMs / 1000} s later`]
+}
+
+/** What machines say that have the unit, when that is not what one would wish; each line begins with the machine. */
+const stateLines = (view: ClusterView, name: string): readonly string[] =>
+  statesOf(view, name).flatMap((state) => troubleLines(name, state).map((line) => `${state.machine}: ${line}`))
+
+function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
+  const { reason, hasEnded = false } = report ?? {}
+  const isWrong = reason !== undefined || loadState !== 'loaded' || activeState === 'failed'
+  return [
+    ...(isWrong ? [reason?.text ?? `systemd says load=${loadState} active=${activeState} sub=${subState}`] : []),
+    ...(reason?.line === undefined ? [] : [reason.line]),
+    ...(reason?.log ?? []).map((line) => `it said: ${line}`),
+    ...(reason?.hint === undefined ? [] : [reason.hint]),
+    ...(hasEnded
+      ? [`it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`]
+      : []),
+  ]
+}
