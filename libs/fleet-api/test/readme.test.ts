@@ -6,7 +6,7 @@ it('the example in the README runs and prints what the README says', async () =>
   const bodies: Record<string, string> = {
     'GET /fleet/v1/units': '{"units":[{"name":"hello.service","desiredState":"launched","options":[]}]}',
     'GET /fleet/v1/units/hello.service/why':
-      '{"unit":"hello.service","situation":"waiting","lines":["hello.service: no machine is there"],"machines":[]}',
+      '{"unit":"hello.service","situation":"waiting","summary":[],"lines":["hello.service: no machine is there"],"machines":[]}',
   }
   await using listener = await serve(
     ({ method, target }) => {
