@@ -1,39 +1,31 @@
-/** Messages of protocol buffers, as far as their fields can be told apart without knowing what they mean. Pure. */
+/**
+ * Reads protobuf messages without a schema. etcd's log needs that: the same field number has different types in the
+ * entries of different etcd versions.
+ */
+import protobuf from 'protobufjs/minimal.js'
 
-/** The last value of each field, by its number: a number of up to 64 bits, or bytes. */
+/** The last value of each varint or length-delimited field, by field number. */
 export type Message = ReadonlyMap<number, bigint | Uint8Array>
 
-/** Undefined: these bytes are no message. */
+const wireType = { varint: 0, lengthDelimited: 2 } as const
+
+/** Undefined if the bytes are not a protobuf message. */
 export function readMessage(bytes: Uint8Array): Message | undefined {
   const fields = new Map<number, bigint | Uint8Array>()
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  let at = 0
-  /** Up to 64 bits; undefined where the bytes end before it does. */
-  const varint = (): bigint | undefined => {
-    let value = 0n
-    for (let shift = 0n; shift < 70n && at < bytes.length; shift += 7n) {
-      const byte = bytes[at++] ?? 0
-      value |= BigInt(byte & 0x7f) << shift
-      if (byte < 0x80) return BigInt.asUintN(64, value)
+  const reader = protobuf.Reader.create(bytes)
+  try {
+    while (reader.pos < reader.len) {
+      const tag = reader.uint32()
+      const [number, type] = [tag >>> 3, tag & 7]
+      if (number === 0) return undefined
+      if (type === wireType.varint) {
+        const { low, high } = reader.uint64()
+        fields.set(number, (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0))
+      } else if (type === wireType.lengthDelimited) fields.set(number, reader.bytes())
+      else reader.skipType(type)
     }
+  } catch {
     return undefined
-  }
-  const fixed = (sizeBytes: 4 | 8): bigint | undefined => {
-    at += sizeBytes
-    if (at > bytes.length) return undefined
-    return sizeBytes === 8 ? view.getBigUint64(at - 8, true) : BigInt(view.getUint32(at - 4, true))
-  }
-  const block = (): Uint8Array | undefined => {
-    const size = varint()
-    if (size === undefined || size > BigInt(bytes.length - at)) return undefined
-    at += Number(size)
-    return bytes.subarray(at - Number(size), at)
-  }
-  while (at < bytes.length) {
-    const key = Number(varint() ?? 0n)
-    const value = [varint, () => fixed(8), block, undefined, undefined, () => fixed(4)][key & 7]?.()
-    if (key < 8 || value === undefined) return undefined
-    fields.set(key >>> 3, value)
   }
   return fields
 }

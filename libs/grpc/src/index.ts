@@ -13,5 +13,5 @@ export {
   type StreamOptions,
 } from './client.ts'
 export { GrpcError, type GrpcErrorCode } from './errors.ts'
-export { type Field, field, type GivenOf, type Message, message, type ValueOf } from './message.ts'
+export { type Field, field, type InputOf, type Message, message, type ValueOf } from './message.ts'
 export { type Method, method } from './method.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { field, message } from './message.ts'
+import { field, type Message, message } from './message.ts'
 
 const inner = message('Inner', { count: field.int64(1), names: field.repeated(field.text(2)) })
 const everything = message('Everything', {
@@ -66,6 +66,19 @@ describe('the wire', () => {
   ])('does not have %s', (_, bytes) => {
     expect(() => known.decode(Buffer.from(bytes, 'hex'))).toThrow(expect.objectContaining({ code: 'grpc/internal' }))
   })
+})
+
+it('replaces bytes that are not UTF-8, so that one such key does not hide the others', () => {
+  expect(everything.decode(Buffer.from('2a0261ff', 'hex')).text).toBe('a\ufffd')
+})
+
+it('limits the depth of nested messages', () => {
+  const tree: Message<unknown, object> = message('Tree', { child: field.message(1, () => tree) })
+  const wrapper = message('Wrapper', { child: field.bytes(1) })
+  const nested = (depth: number): Buffer =>
+    depth === 0 ? Buffer.from('0a00', 'hex') : wrapper.encode({ child: nested(depth - 1) })
+  expect(tree.decode(nested(1))).toEqual({ child: { child: { child: undefined } } })
+  expect(() => tree.decode(nested(200))).toThrow('max depth exceeded')
 })
 
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })

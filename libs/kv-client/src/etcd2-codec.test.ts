@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Answer, decodeAnswer, entriesOf, eventOf } from './etcd2-codec.ts'
+import { entriesOf, eventOf } from './etcd2-codec.ts'
+import { type Answer, decodeAnswer } from './v2-response.ts'
 
 const headers = [['X-Etcd-Index', '42']] as const
 const done = (body: unknown): Answer & { kind: 'done' } => {

@@ -27,9 +27,10 @@ import {
   wellFormed,
 } from '@cluster/kv'
 import { type Clock, err, ok, type Random, type Result } from '@cluster/prelude'
-import { type Answer, entriesOf, entryOf, type Node } from './etcd2-codec.ts'
+import { entriesOf, entryOf } from './etcd2-codec.ts'
 import { type Answered, type Connection, exchange, invalidAnswer, refusedBy } from './exchange.ts'
 import { createSilentRefresh } from './silent-refresh.ts'
+import type { Answer, V2Node } from './v2-response.ts'
 import { watchLoop } from './watch-loop.ts'
 
 export type Etcd2Options = {
@@ -74,7 +75,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
   }
 
   /** The node at a key, one level deep; `undefined` when nothing is there. */
-  const read = async (key: Key, signal: AbortSignal | undefined): Promise<Node | undefined> => {
+  const read = async (key: Key, signal: AbortSignal | undefined): Promise<V2Node | undefined> => {
     const { answer, endpoint } = await ask('GET', `${pathOf(key)}?quorum=true`, signal)
     if (answer.kind === 'done') return answer.node
     if (isNothingThere(answer)) return undefined
@@ -251,7 +252,7 @@ const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Confli
 const namesDirectory = (key: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
 
-function revisionOf(node: Node, endpoint: string): Revision {
+function revisionOf(node: V2Node, endpoint: string): Revision {
   if (node.modifiedIndex === 0) throw invalidAnswer(endpoint, 'a write at index 0')
   return toRevision(node.modifiedIndex)
 }

@@ -2,6 +2,7 @@
  * One request and its answer, over as many endpoints as it takes. What may be said twice is asked elsewhere when an
  * endpoint fails; a write is, only if it certainly did not arrive.
  */
+
 import {
   type FetchResponse,
   type HttpClient,
@@ -14,9 +15,10 @@ import {
 import { KvError } from '@cluster/kv'
 import { isClusterError, type Logger } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from './endpoints.ts'
-import { type Answer, decodeAnswer } from './etcd2-codec.ts'
+import { type Attempt, failOver } from './failover.ts'
 import { fetchFollowing } from './fetch-following.ts'
 import { answerSizeBytesMax } from './limits.ts'
+import { type Answer, decodeAnswer } from './v2-response.ts'
 
 /** What all requests of one client share. */
 export type Connection = {
@@ -48,36 +50,30 @@ export type Answered = { readonly endpoint: Endpoint; readonly answer: Answer; r
 export async function exchange(connection: Connection, request: Exchange): Promise<Answered> {
   const { endpoints, requestTimeoutMs, log } = connection
   const isWrite = request.method === 'PUT' || request.method === 'DELETE'
-  const failures: KvError[] = []
-  for (const endpoint of endpoints.inOrder()) {
+  const result = await failOver(endpoints, { isIdempotent: !isWrite }, async (endpoint) => {
     const attempt = await tryEndpoint(connection, endpoint, request)
-    if (attempt.kind === 'answered') {
-      endpoints.succeeded(endpoint)
-      return attempt.value
-    }
-    // All members hold the same: what is too large at one is at each of them.
-    const isTooLarge = isClusterError(attempt.error.cause, 'http/body-too-large')
-    if (attempt.error.code === 'kv/aborted' || isTooLarge) throw attempt.error
-    // Who refuses in its own words lives.
-    if (attempt.error.code !== 'kv/refused') endpoints.failed(endpoint)
-    log.debug('endpoint failed', { endpoint, code: attempt.error.code, reason: attempt.error.message })
-    if (isWrite && attempt.mayHaveArrived) throw attempt.error
-    failures.push(attempt.error)
-  }
-  throw noEndpointLeft(failures, endpoints.all, requestTimeoutMs)
+    if (attempt.kind === 'answered') return attempt
+    const { failure } = attempt
+    // All members hold the same data, so a response that is too large at one is too large at all.
+    if (failure.code === 'kv/aborted' || isClusterError(failure.cause, 'http/body-too-large')) throw failure
+    log.debug('endpoint failed', { endpoint, code: failure.code, reason: failure.message })
+    return attempt
+  })
+  if (result.ok) return result.value
+  throw result.error.ambiguous ?? noEndpointLeft(result.error.failures, endpoints.all, requestTimeoutMs)
 }
 
 /** Whether one endpoint serves. The question is one that it answers alone, and costs the others nothing. */
 export async function checkEndpoint(connection: Connection, endpoint: Endpoint): Promise<void> {
   const attempt = await tryEndpoint(connection, endpoint, { method: 'GET', target: '/v2/keys/any' })
-  if (attempt.kind === 'failed' && attempt.error.code !== 'kv/refused') throw attempt.error
+  if (attempt.kind === 'failed' && attempt.isHealthy !== true) throw attempt.failure
 }
 
-type Attempt =
-  | { readonly kind: 'answered'; readonly value: Answered }
-  | { readonly kind: 'failed'; readonly error: KvError; readonly mayHaveArrived: boolean }
-
-async function tryEndpoint(connection: Connection, endpoint: Endpoint, request: Exchange): Promise<Attempt> {
+async function tryEndpoint(
+  connection: Connection,
+  endpoint: Endpoint,
+  request: Exchange,
+): Promise<Attempt<Answered, KvError>> {
   let response: FetchResponse
   let text: string
   try {
@@ -85,7 +81,7 @@ async function tryEndpoint(connection: Connection, endpoint: Endpoint, request: 
     response = await fetchFrom(connection, endpoint, { ...request, idleTimeoutMs })
     text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
   } catch (error) {
-    return { kind: 'failed', error: toKvError(error, endpoint), mayHaveArrived: !wasNotSent(error) }
+    return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !wasNotSent(error) }
   }
   const decoded = decodeAnswer(response.status, response.headers, text)
   if (!decoded.ok) {
@@ -93,14 +89,14 @@ async function tryEndpoint(connection: Connection, endpoint: Endpoint, request: 
     const error = [502, 503, 504].includes(response.status)
       ? cannotServe(endpoint, `status ${response.status}`)
       : invalidAnswer(endpoint, decoded.error.found)
-    return { kind: 'failed', error, mayHaveArrived: true }
+    return { kind: 'failed', failure: error, mayHaveExecuted: true }
   }
   const answer = decoded.value
   if (answer.kind === 'refused' && response.status >= 500) {
     const remedy = remedies.get(answer.cause)
     const isRefused = remedy !== undefined
     const error = isRefused ? refusedBy(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
-    return { kind: 'failed', error, mayHaveArrived: !isRefused }
+    return { kind: 'failed', failure: error, mayHaveExecuted: !isRefused, isHealthy: isRefused }
   }
   return { kind: 'answered', value: { endpoint, answer, clusterId: clusterIdOf(response.headers) } }
 }

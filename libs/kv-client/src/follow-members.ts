@@ -1,8 +1,9 @@
 /** Lets a client use all members of the store, also those that come later. The endpoints that it was given stay in use. */
+
 import { readText } from '@cluster/http'
 import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
 import { type Connection, fetchFrom } from './exchange.ts'
-import { isObject, listAt, objectOf, textsAt } from './v2-api/json.ts'
+import { parseMembers } from './v2-api/members.ts'
 
 export type KnownMembers = {
   /** What `keep` was last given, in an earlier run. */
@@ -55,6 +56,5 @@ export async function listClientUrls(connection: Connection, signal: AbortSignal
   const [endpoint = ''] = connection.endpoints.inOrder()
   const request = { method: 'GET', target: '/v2/members', signal, idleTimeoutMs: connection.requestTimeoutMs } as const
   const { body } = await fetchFrom(connection, endpoint, request)
-  const members = listAt(objectOf(await readText(body, { sizeBytesMax: 64 * 1024 })), 'members')
-  return members.flatMap((member) => (isObject(member) ? textsAt(member, 'clientURLs') : []))
+  return parseMembers(await readText(body, { sizeBytesMax: 64 * 1024 })).flatMap(({ clientUrls }) => clientUrls)
 }

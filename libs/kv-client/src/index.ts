@@ -1,12 +1,11 @@
 /**
  * The key-value port over an etcd: `connectEtcd` takes endpoints and gives a `Kv`, by whichever API it finds there;
- * `connectEtcd2` and `connectEtcd3` speak one of them.
+ * `connectEtcd2` uses only the v2 API, and `connectEtcd3` of `@cluster/kv-client/v3` only the v3 API.
  * @packageDocumentation
  */
 export { connectEtcd2, type EtcdConnectOptions, type EtcdStore } from './connect.ts'
 export { type ApiMemory, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
-export { connectEtcd3, type Etcd3ConnectOptions } from './v3/connect.ts'
 
 // The v2 API as it is, with members, users and roles: for programs that administer a store.
 
@@ -18,7 +17,6 @@ export type {
   V2Event,
   V2GetOptions,
   V2Keys,
-  V2Node,
   V2SetOptions,
   V2Signal,
   V2WatchOptions,
@@ -27,6 +25,7 @@ export type { V2Member, V2Members } from './v2-api/members.ts'
 export type { V2Request } from './v2-api/requester.ts'
 export { canonicalKey, type V2Value } from './v2-api/target.ts'
 export { createV2Api, type V2Api, type V2ApiOptions, type V2Health } from './v2-api/v2-api.ts'
+export type { V2Node } from './v2-response.ts'
 
 // For the test that compares docs/operating.md with the limits.
 

@@ -11,12 +11,15 @@
  *
  * @see docs/rules/etcd-v2.md §2
  */
+
 import { type FetchResponse, readText } from '@cluster/http'
 import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
 import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import type { Endpoint } from './endpoints.ts'
-import { type Answer, decodeAnswer, eventOf, indexHeader } from './etcd2-codec.ts'
+import { eventOf } from './etcd2-codec.ts'
 import { type Connection, clusterIdOf, exchange, fetchFrom, invalidAnswer, toKvError } from './exchange.ts'
+import { failOver } from './failover.ts'
+import { type Answer, decodeAnswer, indexHeader } from './v2-response.ts'
 
 export type WatchOptions = {
   readonly connection: Connection
@@ -117,8 +120,9 @@ type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; r
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   const { connection, path, signal, clusterId } = options
   const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
-  let failure: KvError | undefined
-  for (const endpoint of connection.endpoints.inOrder()) {
+  // An open poll is no success yet: `poll` reports one when events arrive.
+  const endpoints = { ...connection.endpoints, succeeded: () => undefined }
+  const result = await failOver<Opened, KvError>(endpoints, { isIdempotent: true }, async (endpoint) => {
     const cut = new AbortController()
     const onAbort = (): void => cut.abort()
     signal.addEventListener('abort', onAbort, { once: true })
@@ -134,22 +138,22 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
       const index = indexHeader(response.headers)
       if (index === undefined) throw invalidAnswer(endpoint, 'a watch without a valid X-Etcd-Index')
       if (index < next - 1) await checkNotRewound(options, next - 1)
-      return { endpoint, response, cut }
+      return { kind: 'answered', value: { endpoint, response, cut } }
     } catch (error) {
       cut.abort()
       const failed = toKvError(error, endpoint)
       if (failed.code === 'kv/aborted' || failed.code === 'kv/compacted' || failed.code === 'kv/refused') throw failed
-      connection.endpoints.failed(endpoint)
-      failure = worse(failure, failed)
+      return { kind: 'failed', failure: failed, mayHaveExecuted: false }
     }
-  }
-  throw failure ?? new KvError('kv/unavailable', 'there is no endpoint')
+  })
+  if (result.ok) return result.value
+  throw result.error.failures.reduce(worse)
 }
 
 /** Of two failures the one that tells more: nonsense, then silence, then absence. */
-function worse(one: KvError | undefined, other: KvError): KvError {
+function worse(one: KvError, other: KvError): KvError {
   const rank = (error: KvError): number => ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'].indexOf(error.code)
-  return one === undefined || rank(other) > rank(one) ? other : one
+  return rank(other) > rank(one) ? other : one
 }
 
 async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvError> {

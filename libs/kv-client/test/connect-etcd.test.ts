@@ -6,7 +6,8 @@ import { systemClock } from '@cluster/prelude/system'
 import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'
-import { connectEtcd, connectEtcd2, connectEtcd3 } from '../src/index.ts'
+import { connectEtcd, connectEtcd2 } from '../src/index.ts'
+import { connectEtcd3 } from '../src/v3.ts'
 
 const reason = whyWithoutEtcd()
 if (reason !== undefined) console.warn(`left out: finding out which API a real etcd has, ${reason}`)

@@ -8,7 +8,8 @@ import {
   switchStore,
 } from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
-import { connectEtcd, connectEtcd2, connectEtcd3, type EtcdStore } from '@cluster/kv-client'
+import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
+import { connectEtcd3 } from '@cluster/kv-client/v3'
 import { type Context, exitCode, type Run } from '../command.ts'
 import { parseLenientEndpoint, settingOf } from '../endpoints.ts'
 import { badArgument, failed } from '../failure.ts'

@@ -3,8 +3,8 @@
  *
  * @see docs/rules/etcd-v2.md §4.3
  */
-import { notEtcd } from './failure.ts'
-import { isObject, type JsonObject, listAt, objectOf, textAt, textsAt } from './json.ts'
+import * as v from 'valibot'
+import { optionalArray, optionalString, parseBody } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import { plainRefusal } from './members.ts'
 import type { Requester, V2Answer, V2Call } from './requester.ts'
@@ -36,12 +36,38 @@ export type V2Auth = {
   readonly revoke: (role: string, permissions: V2Permissions, options?: V2Signal) => Promise<void>
 }
 
+// Depending on its version, etcd lists users and roles as names or as objects.
+const userName = v.union([
+  v.string(),
+  v.pipe(
+    v.object({ user: optionalString }),
+    v.transform(({ user }) => user),
+  ),
+])
+const roleName = v.union([
+  v.string(),
+  v.pipe(
+    v.object({ role: optionalString }),
+    v.transform(({ role }) => role),
+  ),
+])
+const patterns = optionalArray(v.string())
+
+const statusSchema = v.object({ enabled: v.nullish(v.boolean()) })
+const usersSchema = v.object({ users: optionalArray(userName) })
+const userSchema = v.object({ user: optionalString, roles: optionalArray(roleName) })
+const rolesSchema = v.object({ roles: optionalArray(roleName) })
+const roleSchema = v.object({
+  role: optionalString,
+  permissions: v.nullish(v.object({ kv: v.nullish(v.object({ read: patterns, write: patterns }), {}) }), {}),
+})
+
 /** The auth API over a requester. All methods throw `V2ApiError`. */
 export function createV2Auth(requester: Requester): V2Auth {
   const ask = async (
     method: V2Call['method'],
     path: string,
-    { body, signal }: V2Signal & { readonly body?: JsonObject } = {},
+    { body, signal }: V2Signal & { readonly body?: object } = {},
   ): Promise<V2Answer> => {
     const target = `/v2/auth/${path}`
     const answer = await requester.ask({
@@ -58,16 +84,13 @@ export function createV2Auth(requester: Requester): V2Auth {
   const userPath = (name: string): string => `users/${escapePath(name)}`
   const rolePath = (name: string): string => `roles/${escapePath(name)}`
   return {
-    isEnabled: async (options) => objectOf((await ask('GET', 'enable', options)).text)['enabled'] === true,
+    isEnabled: async (options) => parseBody(statusSchema, (await ask('GET', 'enable', options)).text).enabled === true,
     enable: async (options) => void (await ask('PUT', 'enable', options)),
     disable: async (options) => void (await ask('DELETE', 'enable', options)),
-    users: async (options) =>
-      listAt(objectOf((await ask('GET', 'users', options)).text), 'users').map((user) =>
-        isObject(user) ? textAt(user, 'user') : textOf(user),
-      ),
+    users: async (options) => parseBody(usersSchema, (await ask('GET', 'users', options)).text).users,
     user: async (name, options) => {
-      const user = objectOf((await ask('GET', userPath(name), options)).text)
-      return { name: textAt(user, 'user'), roles: listAt(user, 'roles').map(roleName) }
+      const { user, roles } = parseBody(userSchema, (await ask('GET', userPath(name), options)).text)
+      return { name: user, roles }
     },
     addUser: async (name, password, options) =>
       void (await ask('PUT', userPath(name), { ...options, body: { user: name, password } })),
@@ -78,8 +101,11 @@ export function createV2Auth(requester: Requester): V2Auth {
       void (await ask('PUT', userPath(name), { ...options, body: { user: name, grant: roles } })),
     revokeRoles: async (name, roles, options) =>
       void (await ask('PUT', userPath(name), { ...options, body: { user: name, revoke: roles } })),
-    roles: async (options) => listAt(objectOf((await ask('GET', 'roles', options)).text), 'roles').map(roleName),
-    role: async (name, options) => roleOf(objectOf((await ask('GET', rolePath(name), options)).text)),
+    roles: async (options) => parseBody(rolesSchema, (await ask('GET', 'roles', options)).text).roles,
+    role: async (name, options) => {
+      const { role, permissions } = parseBody(roleSchema, (await ask('GET', rolePath(name), options)).text)
+      return { name: role, permissions: permissions.kv }
+    },
     addRole: async (name, options) => void (await ask('PUT', rolePath(name), { ...options, body: { role: name } })),
     removeRole: async (name, options) => void (await ask('DELETE', rolePath(name), options)),
     grant: async (name, kv, options) =>
@@ -89,20 +115,7 @@ export function createV2Auth(requester: Requester): V2Auth {
   }
 }
 
-function jsonOf(body: JsonObject) {
+function jsonOf(body: object) {
   const shown = 'password' in body ? { ...body, password: '[secret]' } : body
   return { type: 'json', text: JSON.stringify(body), shown: JSON.stringify(shown) } as const
-}
-
-const roleName = (role: unknown): string => (isObject(role) ? textAt(role, 'role') : textOf(role))
-
-function textOf(value: unknown): string {
-  if (typeof value !== 'string') throw notEtcd('a name that is no text')
-  return value
-}
-
-function roleOf(role: JsonObject): V2Role {
-  const permissions = role['permissions']
-  const kv = isObject(permissions) && isObject(permissions['kv']) ? permissions['kv'] : {}
-  return { name: textAt(role, 'role'), permissions: { read: textsAt(kv, 'read'), write: textsAt(kv, 'write') } }
 }

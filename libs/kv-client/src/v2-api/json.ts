@@ -1,56 +1,42 @@
-/** Reading JSON that somebody else wrote: each reader takes `unknown` and says what it found in place of what it wants. */
+/** Parses the JSON bodies of the members, auth and health APIs. */
+import * as v from 'valibot'
 import { notEtcd } from './failure.ts'
 
-export type JsonObject = Readonly<Record<string, unknown>>
+/** A string; absent and `null` mean the empty string. */
+export const optionalString = v.nullish(v.string(), '')
 
-/** Parses a body that must be one JSON object. @throws V2ApiError `kv-client/not-etcd` */
-export function objectOf(text: string): JsonObject {
-  const value = parse(text)
-  if (!isObject(value)) throw notEtcd(text === '' ? 'an empty body' : JSON.stringify(text.slice(0, 80)))
-  return value
+/** An array; absent and `null` mean the empty array, because Go encodes a nil slice as `null`. */
+export const optionalArray = <Item extends v.GenericSchema>(item: Item) => v.nullish(v.array(item), [])
+
+/** Parses a body that must match the schema. @throws V2ApiError `kv-client/not-etcd` */
+export function parseBody<Schema extends v.GenericSchema>(schema: Schema, text: string): v.InferOutput<Schema> {
+  const result = v.safeParse(schema, parseJson(text))
+  if (result.success) return result.output
+  const [issue] = result.issues
+  const path = v.getDotPath(issue)
+  if (path !== null) throw notEtcd(`${path} that is not ${issue.expected}`)
+  throw notEtcd(text === '' ? 'an empty body' : JSON.stringify(text.slice(0, 80)))
 }
 
-/** The object in a body, or `undefined` when there is none. */
-export function objectIn(text: string): JsonObject | undefined {
-  const value = parse(text)
-  return isObject(value) ? value : undefined
+/** Parses a body; `undefined` if it does not match the schema. */
+export function tryParseBody<Schema extends v.GenericSchema>(
+  schema: Schema,
+  text: string,
+): v.InferOutput<Schema> | undefined {
+  const result = v.safeParse(schema, parseJson(text))
+  return result.success ? result.output : undefined
 }
 
-function parse(text: string): unknown {
+/** The message of an error body; `undefined` if the body is not etcd's, such as a proxy's error page. */
+export const messageIn = (text: string): string | undefined =>
+  tryParseBody(v.object({ message: v.string() }), text)?.message
+
+/** `undefined` for invalid JSON, and for an array, which valibot would accept as an object. */
+function parseJson(text: string): unknown {
   try {
-    return JSON.parse(text)
+    const value: unknown = JSON.parse(text)
+    return Array.isArray(value) ? undefined : value
   } catch {
     return undefined
   }
 }
-
-export const isObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-
-/** A text; absent and `null` are the empty one. */
-export function textAt(object: JsonObject, name: string): string {
-  const value = object[name] ?? ''
-  if (typeof value !== 'string') throw notEtcd(`${name} that is no text`)
-  return value
-}
-
-/** A whole number; absent is 0. */
-export function numberAt(object: JsonObject, name: string): number {
-  const value = object[name] ?? 0
-  if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw notEtcd(`${name} that is no whole number`)
-  return value
-}
-
-/** A list; absent and `null` are the empty one. */
-export function listAt(object: JsonObject, name: string): readonly unknown[] {
-  const value = object[name] ?? []
-  if (!Array.isArray(value)) throw notEtcd(`${name} that is no list`)
-  return value
-}
-
-/** A list of texts. */
-export const textsAt = (object: JsonObject, name: string): readonly string[] =>
-  listAt(object, name).map((value) => {
-    if (typeof value !== 'string') throw notEtcd(`${name} with something that is no text`)
-    return value
-  })

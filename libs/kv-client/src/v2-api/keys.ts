@@ -3,27 +3,14 @@
  *
  * @see docs/rules/etcd-v2.md §1, §2
  */
-import { headerOf } from '@cluster/http'
+
 import { isClusterError } from '@cluster/prelude'
+import { decodeAnswer, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcd, refused } from './failure.ts'
-import { isObject, type JsonObject, listAt, numberAt, objectIn, objectOf, textAt } from './json.ts'
+import { messageIn } from './json.ts'
+import { plainRefusal } from './members.ts'
 import type { Requester, V2Answer, V2Call } from './requester.ts'
 import { encodeFields, type Fields, keyTarget, type V2Value } from './target.ts'
-
-/** A node of the tree as the server shows it. */
-export type V2Node = {
-  /** Empty for the root. */
-  readonly key: string
-  /** Absent for directories and in the node of a removal. */
-  readonly value?: string
-  readonly isDirectory: boolean
-  readonly nodes: readonly V2Node[]
-  readonly createdIndex: number
-  readonly modifiedIndex: number
-  /** When it ends, RFC 3339. */
-  readonly expiration?: string
-  readonly ttlSeconds?: number
-}
 
 export type V2Event = {
   readonly action: string
@@ -179,50 +166,18 @@ function formOf(fields: Fields): { readonly type: 'form'; readonly text: string;
   return { type: 'form', text, shown: text }
 }
 
-function eventOf({ status, headers, text }: V2Answer): V2Event {
-  if (status !== 200 && status !== 201) throw refusalOf(status, text)
-  const body = objectOf(text)
-  const index = Number(headerOf(headers, 'x-etcd-index') ?? 0)
-  const node = nodeOf(body['node'])
-  const event = { action: textAt(body, 'action'), node, index: Number.isSafeInteger(index) ? index : 0 }
-  return body['prevNode'] === undefined || body['prevNode'] === null
-    ? event
-    : { ...event, prevNode: nodeOf(body['prevNode']) }
-}
-
-function refusalOf(status: number, text: string) {
-  const body = objectIn(text)
-  if (body === undefined || typeof body['errorCode'] !== 'number') {
-    // Of a server that does not get as far as the keys.
-    if (status >= 500 && typeof body?.['message'] === 'string') {
-      return refused({ kind: 'plain', status, message: body['message'] })
-    }
-    return notEtcd(`status ${status} without an error code`)
+function eventOf(response: V2Answer): V2Event {
+  const decoded = decodeAnswer(response.status, response.headers, response.text, 0)
+  if (!decoded.ok) {
+    // A server that fails before it reaches the keys API sends a message without an error code.
+    if (response.status >= 500 && messageIn(response.text) !== undefined) throw plainRefusal(response)
+    throw notEtcd(decoded.error.found)
   }
-  return refused({
-    kind: 'keys',
-    status,
-    errorCode: numberAt(body, 'errorCode'),
-    message: textAt(body, 'message'),
-    cause: textAt(body, 'cause'),
-    index: numberAt(body, 'index'),
-  })
-}
-
-function nodeOf(value: unknown): V2Node {
-  if (!isObject(value)) throw notEtcd('an event without a node')
-  return {
-    key: textAt(value, 'key'),
-    ...(typeof value['value'] === 'string' ? { value: value['value'] } : {}),
-    isDirectory: value['dir'] === true,
-    nodes: listAt(value, 'nodes').map(nodeOf),
-    createdIndex: numberAt(value, 'createdIndex'),
-    modifiedIndex: numberAt(value, 'modifiedIndex'),
-    ...timesOf(value),
+  const answer = decoded.value
+  if (answer.kind === 'refused') {
+    const { errorCode, reason, cause, index } = answer
+    throw refused({ kind: 'keys', status: response.status, errorCode, message: reason, cause, index })
   }
+  const { action, node, previous, index } = answer
+  return previous === undefined ? { action, node, index } : { action, node, index, prevNode: previous }
 }
-
-const timesOf = (value: JsonObject): { readonly expiration?: string; readonly ttlSeconds?: number } => ({
-  ...(typeof value['expiration'] === 'string' ? { expiration: value['expiration'] } : {}),
-  ...(typeof value['ttl'] === 'number' ? { ttlSeconds: value['ttl'] } : {}),
-})

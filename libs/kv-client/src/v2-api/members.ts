@@ -3,8 +3,9 @@
  *
  * @see docs/rules/etcd-v2.md §3.1
  */
-import { notEtcd, refused } from './failure.ts'
-import { isObject, listAt, objectIn, objectOf, textAt, textsAt } from './json.ts'
+import * as v from 'valibot'
+import { refused } from './failure.ts'
+import { messageIn, optionalArray, optionalString, parseBody } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import type { Requester, V2Answer } from './requester.ts'
 import { escapePath } from './target.ts'
@@ -27,6 +28,22 @@ export type V2Members = {
   readonly remove: (id: string, options?: V2Signal) => Promise<void>
 }
 
+const memberSchema = v.pipe(
+  v.object({
+    id: optionalString,
+    name: optionalString,
+    peerURLs: optionalArray(v.string()),
+    clientURLs: optionalArray(v.string()),
+  }),
+  v.transform(
+    ({ id, name, peerURLs, clientURLs }): V2Member => ({ id, name, peerUrls: peerURLs, clientUrls: clientURLs }),
+  ),
+)
+
+/** Parses the body of `GET /v2/members`. @throws V2ApiError `kv-client/not-etcd` */
+export const parseMembers = (text: string): readonly V2Member[] =>
+  parseBody(v.object({ members: optionalArray(memberSchema) }), text).members
+
 /** The members API over a requester. All methods throw `V2ApiError`. */
 export function createV2Members(requester: Requester): V2Members {
   const body = (peerUrls: readonly string[]) => {
@@ -36,11 +53,11 @@ export function createV2Members(requester: Requester): V2Members {
   return {
     list: async ({ signal } = {}) => {
       const answer = await requester.ask({ method: 'GET', target: '/v2/members', signal })
-      return listAt(objectOf(expect(answer, 200).text), 'members').map(memberOf)
+      return parseMembers(expect(answer, 200).text)
     },
     leader: async ({ signal } = {}) => {
       const answer = await requester.ask({ method: 'GET', target: '/v2/members/leader', signal })
-      return memberOf(objectOf(expect(answer, 200).text))
+      return parseBody(memberSchema, expect(answer, 200).text)
     },
     add: async (peerUrls, { signal } = {}) => {
       const call = {
@@ -50,7 +67,7 @@ export function createV2Members(requester: Requester): V2Members {
         isOnce: true,
         signal,
       } as const
-      return memberOf(objectOf(expect(await requester.ask(call), 201).text))
+      return parseBody(memberSchema, expect(await requester.ask(call), 201).text)
     },
     update: async (id, peerUrls, { signal } = {}) => {
       const target = `/v2/members/${escapePath(id)}`
@@ -70,16 +87,5 @@ function expect(answer: V2Answer, wanted: number): V2Answer {
 
 /** What a path outside the keys refused with. */
 export function plainRefusal({ status, text }: V2Answer) {
-  const message = objectIn(text)?.['message']
-  return refused({ kind: 'plain', status, message: typeof message === 'string' ? message : undefined })
-}
-
-function memberOf(value: unknown): V2Member {
-  if (!isObject(value)) throw notEtcd('a member that is no object')
-  return {
-    id: textAt(value, 'id'),
-    name: textAt(value, 'name'),
-    peerUrls: textsAt(value, 'peerURLs'),
-    clientUrls: textsAt(value, 'clientURLs'),
-  }
+  return refused({ kind: 'plain', status, message: messageIn(text) })
 }

@@ -3,12 +3,14 @@
  * status of 500 or above lead to the next endpoint, unless the request might then be carried out twice. When none does
  * better, what the first server has said for itself is the answer: it lives, and knows best why it did not do it.
  */
+
 import { type HttpClient, type HttpHeaders, readText, wasNotSent } from '@cluster/http'
 import { isClusterError, type Random } from '@cluster/prelude'
+import { failOver } from '../failover.ts'
 import { fetchFollowing } from '../fetch-following.ts'
 import { answerSizeBytesMax } from '../limits.ts'
 import { notEtcd, V2ApiError, type V2Attempt } from './failure.ts'
-import { objectIn } from './json.ts'
+import { messageIn } from './json.ts'
 
 /** A request as it is about to be sent. Passwords in it are masked; credentials are not part of it. */
 export type V2Request = { readonly method: string; readonly url: string; readonly body?: string | undefined }
@@ -61,21 +63,32 @@ export function createRequester(options: RequesterOptions): Requester {
   let first = 0
 
   const ask = async (call: V2Call): Promise<V2Answer> => {
-    const attempts: V2Attempt[] = []
-    let said: V2Answer | undefined
     const asked = endpoints
-    for (const [turn, endpoint] of [...asked.slice(first), ...asked.slice(0, first)].entries()) {
-      const tried = await tryEndpoint(options, asked, endpoint, call)
-      if (tried.kind === 'answered' && tried.answer.status < 500) {
-        if (asked === endpoints && turn > 0) first = (first + turn) % asked.length
-        return tried.answer
-      }
-      const attempt = tried.kind === 'answered' ? serverError(tried.answer) : tried
-      if (tried.kind === 'answered' && hasWords(tried.answer)) said ??= tried.answer
-      attempts.push(attempt)
-      if (call.isOnce === true && mayHaveArrived(attempt)) break
+    // As in etcdctl, the order is a fixed rotation, and a failure alone does not change it.
+    const order = [...asked.slice(first), ...asked.slice(0, first)]
+    const rotation = {
+      inOrder: () => order,
+      succeeded: (endpoint: string) => {
+        if (asked === endpoints && endpoint !== order[0]) first = asked.indexOf(endpoint)
+      },
+      failed: () => undefined,
     }
-    if (said !== undefined) return said
+    let explained: V2Answer | undefined
+    const result = await failOver<V2Answer, V2Attempt>(
+      rotation,
+      { isIdempotent: call.isOnce !== true },
+      async (endpoint) => {
+        const tried = await tryEndpoint(options, asked, endpoint, call)
+        if (tried.kind === 'unreachable')
+          return { kind: 'failed', failure: tried, mayHaveExecuted: !wasNotSent(tried.error) }
+        if (tried.answer.status < 500) return { kind: 'answered', value: tried.answer }
+        if (messageIn(tried.answer.text) !== undefined) explained ??= tried.answer
+        return { kind: 'failed', failure: serverError(tried.answer), mayHaveExecuted: true }
+      },
+    )
+    if (result.ok) return result.value
+    if (explained !== undefined) return explained
+    const attempts = result.error.failures
     throw new V2ApiError('kv-client/unavailable', `none of ${asked.length} endpoints answered`, {
       failure: { kind: 'unavailable', attempts },
       hint: `check that the store runs and can be reached: ${asked.join(', ')}`,
@@ -108,9 +121,6 @@ type Tried =
 
 const serverError = ({ endpoint, status }: V2Answer): V2Attempt => ({ kind: 'server-error', endpoint, status })
 
-/** Whether the store itself has said why, and not a proxy before it. */
-const hasWords = ({ text }: V2Answer): boolean => typeof objectIn(text)?.['message'] === 'string'
-
 async function tryEndpoint(
   options: RequesterOptions,
   endpoints: readonly string[],
@@ -127,8 +137,6 @@ async function tryEndpoint(
     return { kind: 'unreachable', endpoint, error }
   }
 }
-
-const mayHaveArrived = (attempt: V2Attempt): boolean => attempt.kind === 'server-error' || !wasNotSent(attempt.error)
 
 async function fetchWhole(
   { client, authorization, requestTimeoutMs, onRequest }: RequesterOptions,

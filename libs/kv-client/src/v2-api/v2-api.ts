@@ -1,11 +1,13 @@
 /**
  * The whole v2 API of an etcd as typed calls: what a program like etcdctl needs, and more than the `Kv` port offers.
  */
+
 import { type ClientTls, createHttpClient } from '@cluster/http'
 import type { Random } from '@cluster/prelude'
+import * as v from 'valibot'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
-import { objectIn } from './json.ts'
+import { tryParseBody } from './json.ts'
 import { createV2Keys, type V2Keys, type V2Signal } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
 import { createRequester, type V2Request } from './requester.ts'
@@ -97,20 +99,22 @@ export function createV2Api({
     health: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
       const { text } = await requester.askAt(`${withoutSlash(clientUrl)}/health`, signal)
-      const { health, reason } = objectIn(text) ?? {}
+      const { health, reason } = tryParseBody(healthSchema, text) ?? {}
       if (health === 'true' || health === true) return { kind: 'healthy' }
       if (health === undefined) return { kind: 'unclear' }
-      return { kind: 'unhealthy', ...(typeof reason === 'string' && reason !== '' ? { reason } : {}) }
+      return { kind: 'unhealthy', ...(reason ? { reason } : {}) }
     },
     problems: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
       const { text } = await requester.askAt(`${withoutSlash(clientUrl)}/status`, signal)
-      const { problems } = objectIn(text) ?? {}
-      return Array.isArray(problems) ? problems.map(String) : []
+      return tryParseBody(statusSchema, text)?.problems ?? []
     },
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
   }
 }
+
+const healthSchema = v.object({ health: v.optional(v.unknown()), reason: v.fallback(v.string(), '') })
+const statusSchema = v.object({ problems: v.array(v.string()) })
 
 const withoutSlash = (endpoint: string): string => endpoint.replace(/\/+$/, '')
 

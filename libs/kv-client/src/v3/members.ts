@@ -2,14 +2,16 @@
  * The members of one cluster as one server: a call goes to the member that answered last, and on to the next one when
  * that fails. While the members choose a leader it waits, so that a change of leaders is a delay and no outage.
  */
+
 import { createGrpcClient, type GrpcClient, GrpcError, type GrpcStream, type Method } from '@cluster/grpc'
 import type { ClientTls } from '@cluster/http'
 import { KvError } from '@cluster/kv'
 import { type Clock, isClusterError, type Logger, type Random } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from '../endpoints.ts'
 import { noEndpointLeft } from '../exchange.ts'
+import { type Attempt, failOver } from '../failover.ts'
 import { answerSizeBytesMax } from '../limits.ts'
-import { judgeFailure } from './judge-failure.ts'
+import { type Judgement, judgeFailure } from './judge-failure.ts'
 import { authenticate, range } from './messages.ts'
 
 export type MembersOptions = {
@@ -134,35 +136,39 @@ export function createMembers(options: MembersOptions): Members {
       const { signal } = options
       const startedMs = clock.monotonicMs()
       let hasLoggedIn = false
-      for (;;) {
-        const failures: KvError[] = []
-        let isChoosing = false
-        const turn = [...endpoints.inOrder()]
-        for (let endpoint = turn.shift(); endpoint !== undefined; endpoint = turn.shift()) {
-          if (signal?.aborted === true) throw new KvError('kv/aborted', 'the caller gave up the request')
-          try {
-            const answer = await callOnce(endpoint, method, request, options)
-            endpoints.succeeded(endpoint)
-            return answer
-          } catch (failure) {
-            if (!(failure instanceof GrpcError)) throw failure
-            const { error, kind, mayHaveHappened } = judgeFailure(failure, endpoint)
-            if (kind === 'log-in' && username !== undefined && !hasLoggedIn) {
-              hasLoggedIn = true
-              turn.unshift(endpoint)
-              continue
-            }
-            if (kind === 'final' || kind === 'log-in') throw error
-            log.debug('endpoint failed', { endpoint, code: error.code, reason: error.message })
-            endpoints.failed(endpoint)
-            if (mayHaveHappened && !isRepeatable) throw error
-            // Followers wait for a leader that died until they miss it.
-            isChoosing ||= kind === 'choosing' || (error.code === 'kv/timeout' && endpoints.all.length > 1)
-            failures.push(error)
+      const attempt = async (endpoint: Endpoint): Promise<Attempt<ReturnType<typeof method.decode>, Judgement>> => {
+        if (signal?.aborted === true) throw new KvError('kv/aborted', 'the caller gave up the request')
+        try {
+          return { kind: 'answered', value: await callOnce(endpoint, method, request, options) }
+        } catch (thrown) {
+          if (!(thrown instanceof GrpcError)) throw thrown
+          const failure = judgeFailure(thrown, endpoint)
+          const { error, kind } = failure
+          if (kind === 'log-in' && username !== undefined && !hasLoggedIn) {
+            hasLoggedIn = true
+            return attempt(endpoint)
           }
+          if (kind === 'final' || kind === 'log-in') throw error
+          log.debug('endpoint failed', { endpoint, code: error.code, reason: error.message })
+          return { kind: 'failed', failure, mayHaveExecuted: failure.mayHaveHappened }
         }
-        const waitedMs = clock.monotonicMs() - startedMs
-        if (!isChoosing || waitedMs > electionMs) throw noEndpointLeft(failures, endpoints.all, requestTimeoutMs)
+      }
+      for (;;) {
+        const result = await failOver(endpoints, { isIdempotent: isRepeatable }, attempt)
+        if (result.ok) return result.value
+        const { failures, ambiguous } = result.error
+        if (ambiguous !== undefined) throw ambiguous.error
+        // A timeout can also mean an election: followers forward to a dead leader until their election timeout.
+        const isElecting = failures.some(
+          ({ kind, error }) => kind === 'choosing' || (error.code === 'kv/timeout' && endpoints.all.length > 1),
+        )
+        if (!isElecting || clock.monotonicMs() - startedMs > electionMs) {
+          throw noEndpointLeft(
+            failures.map(({ error }) => error),
+            endpoints.all,
+            requestTimeoutMs,
+          )
+        }
         await clock.sleep(askAgainMs * (0.5 + random.next() / 2), signal)
       }
     },

@@ -4,7 +4,7 @@
  *
  * @see docs/rules/etcd-v3.md §2
  */
-import { field, type GivenOf, message, method, type ValueOf } from '@cluster/grpc'
+import { field, type InputOf, message, method, type ValueOf } from '@cluster/grpc'
 
 const header = message('ResponseHeader', { clusterId: field.id(1), revision: field.int64(3) })
 
@@ -44,14 +44,14 @@ const compareFields = {
   modRevision: field.optional(field.int64(6)),
   value: field.optional(field.text(7)),
 } as const
-export type Compare = GivenOf<typeof compareFields>
+export type Compare = InputOf<typeof compareFields>
 
 const operationFields = {
   range: field.message(1, () => rangeRequest),
   put: field.message(2, () => putRequest),
   delete: field.message(3, () => deleteRequest),
 } as const
-export type Operation = GivenOf<typeof operationFields>
+export type Operation = InputOf<typeof operationFields>
 const operation = message('RequestOp', operationFields)
 
 const txnRequest = message('TxnRequest', {
