@@ -77,7 +77,7 @@ export function decodeAnswer(
       errorCode: wholeAt(answer, 'errorCode', ''),
       reason: textAt(answer, 'message', ''),
       cause: optionalTextAt(answer, 'cause', '') ?? '',
-      index: indexHeader(headers) ?? wholeAt(answer, 'index', '', defaultIndex),
+      index: wholeAt(answer, 'index', '', indexHeader(headers) ?? defaultIndex),
     })
   } catch (error) {
     if (error instanceof Mismatch) return err({ found: `status ${status} with ${error.message}` })
