@@ -1,5 +1,5 @@
 import { defineConfig } from 'tsup'
-import { appFilesApart } from '../../tsup.program.config.ts'
+import { appFilesApart } from '../../tools/config/tsup.program.config.ts'
 
 /** The libraries that issue certificates and decrypt keys: most commands need neither. */
 const pki = ['x509-generators', 'password-encryption'].map((name) => `../../libs/pki/src/${name}.ts`)

@@ -1,4 +1,4 @@
 import { defineConfig } from 'tsup'
-import { appFilesWithTunnel } from '../../tsup.program.config.ts'
+import { appFilesWithTunnel } from '../../tools/config/tsup.program.config.ts'
 
 export default defineConfig(appFilesWithTunnel({ flanneld: 'src/main.ts', 'flanneld-udp-worker': 'src/udp-worker.ts' }))

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { defineConfig } from 'tsup'
-import { appFilesApart } from '../../tsup.program.config.ts'
+import { appFilesApart } from '../../tools/config/tsup.program.config.ts'
 
 const commands = readdirSync('src/commands').map((name) => `src/commands/${name}`)
 const rarelyNeeded = [

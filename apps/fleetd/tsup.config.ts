@@ -1,5 +1,5 @@
 import { defineConfig } from 'tsup'
-import { appFilesWithTunnel } from '../../tsup.program.config.ts'
+import { appFilesWithTunnel } from '../../tools/config/tsup.program.config.ts'
 
 /**
  * `fleetd.cjs` alone is enough with systemd and a store elsewhere; the process manager, the embedded store and the packets

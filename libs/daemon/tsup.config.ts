@@ -1,4 +1,4 @@
 import { defineConfig } from 'tsup'
-import base from '../../tsup.config.ts'
+import base from '../../tools/config/tsup.config.ts'
 
 export default defineConfig({ ...base, entry: ['src/index.ts', 'src/flags.ts', 'src/system.ts'] })

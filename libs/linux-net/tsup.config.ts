@@ -1,5 +1,5 @@
 import { defineConfig } from 'tsup'
-import base from '../../tsup.config.ts'
+import base from '../../tools/config/tsup.config.ts'
 
 export default defineConfig({
   ...base,

@@ -30,7 +30,7 @@ await runMain(async () => {
   return handOver('node_modules/vitest/vitest.mjs', [
     'run',
     '--config',
-    'tools/bootstrap/all-tests.vitest.config.ts',
+    'tools/config/vitest.workspace.config.ts',
     ...files,
   ])
 })

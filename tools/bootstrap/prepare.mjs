@@ -35,7 +35,12 @@ const labPrograms = {
 const peerPrograms = { etcd: 'etcd-server', etcdctl: 'etcd-client' }
 
 /** A reason to stop that a person can act on; printed without a stack. */
-export class Refusal extends Error {}
+export class Refusal extends Error {
+  constructor(message, exitCode = 1) {
+    super(message)
+    this.exitCode = exitCode
+  }
+}
 
 /** Runs a main function; a refusal or a failed step becomes a message and exit code 1. */
 export async function runMain(main) {
@@ -45,7 +50,7 @@ export async function runMain(main) {
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
     process.stderr.write(`${error.message}\n`)
-    process.exitCode = 1
+    process.exitCode = error.exitCode
   }
 }
 

@@ -1,4 +1,4 @@
 import { defineConfig } from 'tsup'
-import { toolFiles } from '../../tsup.program.config.ts'
+import { toolFiles } from '../../tools/config/tsup.program.config.ts'
 
 export default defineConfig(toolFiles({ conformance: 'src/main.ts' }))

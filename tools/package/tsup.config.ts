@@ -1,5 +1,5 @@
 import { defineConfig } from 'tsup'
-import { toolFiles } from '../../tsup.program.config.ts'
+import { toolFiles } from '../../tools/config/tsup.program.config.ts'
 
 const base = toolFiles({ package: 'src/main.ts' })
 

@@ -1,6 +1,6 @@
 /**
  * Data directories of released versions must stay readable. A version's fixture is written by the build of that version:
- * `DATA_FIXTURE=v1 npx vitest run --config ../../vitest.config.ts data-directory` here; it is never written again.
+ * `DATA_FIXTURE=v1 npx vitest run --config ../../tools/config/vitest.config.ts data-directory` here; it is never written again.
  */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -25,12 +25,8 @@ export function copyWorkspace(): WorkspaceCopy {
     })
   for (const name of [
     'biome.json',
-    '.dependency-cruiser.cjs',
     'package.json',
     'tsconfig.base.json',
-    'tsup.config.ts',
-    'tsup.program.config.ts',
-    'vitest.config.ts',
     '.gitignore',
   ])
     cpSync(join(projectRoot, name), join(root, name))

@@ -20,7 +20,7 @@ export default defineConfig({
 function emitTypes(): void {
   // The folder that a configuration lies in is the one that its shared part speaks of.
   const config = 'dist/tsconfig.json'
-  writeFileSync(config, '{ "extends": "../../../tsconfig.types.json" }\n')
+  writeFileSync(config, '{ "extends": "../../../tools/config/tsconfig.types.json" }\n')
   const compiler = createRequire(import.meta.url).resolve('@typescript/native/package.json')
   execFileSync(process.execPath, [compiler.replace('package.json', 'bin/tsc'), '-p', 'dist'], { stdio: 'inherit' })
   rmSync(config)

@@ -92,7 +92,7 @@ const outputOf = (file: string): string => basename(file, '.ts')
  */
 export const appFilesWithTunnel = (entry: Readonly<Record<string, string>>): Options => {
   const base = appFiles(entry)
-  const { resolve } = createRequire(new URL('./libs/linux-net/package.json', import.meta.url))
+  const { resolve } = createRequire(new URL('../../libs/linux-net/package.json', import.meta.url))
   return {
     ...base,
     esbuildOptions(options, context) {

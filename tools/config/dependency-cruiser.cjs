@@ -5,16 +5,17 @@
 const { readdirSync, readFileSync } = require('node:fs')
 const { join } = require('node:path')
 
+const repository = join(__dirname, '../..')
 const layers = ['prelude', 'pure', 'adapter', 'service', 'testing', 'app', 'tool']
 
 const packages = ['libs', 'apps', 'tools'].flatMap((root) =>
-  readdirSync(join(__dirname, root), { withFileTypes: true })
+  readdirSync(join(repository, root), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .flatMap((entry) => {
       const folder = `${root}/${entry.name}`
       let text
       try {
-        text = readFileSync(join(__dirname, folder, 'package.json'), 'utf8')
+        text = readFileSync(join(repository, folder, 'package.json'), 'utf8')
       } catch {
         return []
       }
@@ -183,7 +184,11 @@ module.exports = {
       comment: 'import @cluster/x, not a path into another package',
       severity: 'error',
       from: { path: '^(libs|apps|tools)/([^/]+)/' },
-      to: { path: '^(libs|apps|tools)/[^/]+/', pathNot: '^$1/$2/', dependencyTypes: ['local'] },
+      to: {
+        path: '^(libs|apps|tools)/[^/]+/',
+        pathNot: ['^$1/$2/', '^tools/(config|bootstrap)/'],
+        dependencyTypes: ['local'],
+      },
     },
     {
       name: 'tests-are-not-imported',

@@ -1,0 +1,55 @@
+/** How the tests of one package run. `--mode long` runs its `*.long.test.ts` files instead of the others. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { reporters } from './suite-reporter.ts'
+
+/** Tests run from source: the condition `@cluster/source` resolves every workspace package to its `src/`. */
+const conditions = ['@cluster/source']
+export const fromSource = { resolve: { conditions }, ssr: { resolve: { conditions } } }
+
+/** The settings that all suites share. The timeouts only catch hangs: no test asserts how long it takes. */
+export const testDefaults = {
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
+  chaiConfig: { truncateThreshold: 2000 },
+}
+
+/** Loading extra CA certificates triples Node's start time. Only suites that download something need them. */
+export const offline = { NODE_EXTRA_CA_CERTS: '' }
+
+/** Calls that change a worker's modules or globals for the files that run after them. */
+const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chdir|umask)\(|process\.env\[.*\] =/
+
+/**
+ * The vitest projects of the package at `root`. Its test files share a worker, because importing the sources again for
+ * each file costs more than most tests do. Files that mock modules or change globals get a worker each.
+ */
+export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfiguration[] {
+  const files = readdirSync(root)
+    .filter((folder) => folder === 'src' || folder === 'test')
+    .flatMap((folder) =>
+      readdirSync(`${root}/${folder}`, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`),
+    )
+    .filter((file) => file.endsWith('.test.ts') && file.endsWith('.long.test.ts') === (mode === 'long'))
+  const name = root.split('/').slice(-2).join('/')
+  return [false, true].flatMap((isolate) => {
+    const include = files.filter((file) => changesWorker.test(readFileSync(`${root}/${file}`, 'utf8')) === isolate)
+    const test = {
+      ...testDefaults,
+      name: isolate ? `${name} isolated` : name,
+      include,
+      isolate,
+      env: name === 'tools/gates' ? {} : offline,
+      setupFiles: [`${import.meta.dirname}/../../libs/testing/support/property-seed.ts`],
+      expect: { poll: { timeout: 120_000 } },
+    }
+    return include.length === 0 ? [] : [{ ...fromSource, root, test }]
+  })
+}
+
+export default defineConfig(({ mode }) => {
+  const root = process.cwd()
+  // nx runs several packages at once. The tests of tools mostly wait for programs, so they get a second worker.
+  const underNx = { maxWorkers: /\/tools\/[^/]+$/.test(root) ? 2 : 1 }
+  return { test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, projects: projectsOf(root, mode) } }
+})
