@@ -63,7 +63,7 @@ function parseCommandLine() {
 
 /** The arguments of each nx run. The long suites follow the others, because each keeps both processors busy. */
 function nxRuns(part, base = 'main') {
-  const target = (name, parallel) => ['run', `cluster:test-${name}`, `--parallel=${parallel}`]
+  const target = (name, parallel) => ['run-many', '-p', 'cluster', '-t', `test-${name}`, `--parallel=${parallel}`]
   if (part === 'changed') {
     return [
       target('static', 2),
@@ -79,7 +79,7 @@ async function runNx(args, store) {
   rmSync(`${cache}/run.json`, { force: true })
   const env = { ...process.env, NX_DAEMON: 'false', NX_TUI: 'false', NO_COLOR: '1', FORCE_COLOR: '0' }
   if (store !== undefined) env.CLUSTER_LAB_STORE = store
-  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=stream-without-prefixes'], {
+  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=static'], {
     cwd: repository,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -24,7 +24,13 @@ const run = (program: string, args: readonly string[]): { readonly status: numbe
 }
 
 const layers = (): { readonly status: number | null; readonly output: string } =>
-  run('dependency-cruiser/bin/dependency-cruise.mjs', ['--config', 'tools/config/dependency-cruiser.cjs', 'libs', 'apps', 'tools'])
+  run('dependency-cruiser/bin/dependency-cruise.mjs', [
+    '--config',
+    'tools/config/dependency-cruiser.cjs',
+    'libs',
+    'apps',
+    'tools',
+  ])
 
 const style = (...paths: readonly string[]): { readonly status: number | null; readonly output: string } =>
   run('@biomejs/biome/bin/biome', ['lint', '--vcs-enabled=false', '--max-diagnostics=none', ...paths])

@@ -23,12 +23,7 @@ export function copyWorkspace(): WorkspaceCopy {
       recursive: true,
       filter: (source) => !leftOut.has(basename(source)) && source !== recordings,
     })
-  for (const name of [
-    'biome.json',
-    'package.json',
-    'tsconfig.base.json',
-    '.gitignore',
-  ])
+  for (const name of ['biome.json', 'package.json', 'tsconfig.base.json', '.gitignore'])
     cpSync(join(projectRoot, name), join(root, name))
   linkPackages(root)
   return {
