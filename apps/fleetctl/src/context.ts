@@ -1,11 +1,10 @@
 /** What commands are given: streams, time, files, programs, the daemon. `main.ts` gives the real ones, tests their own. */
 import type { FlagValues, Invocation, Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
+import type { HostUnit, UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { JournalEntry } from '@cluster/unit-manager'
-import type { LocalFiles } from './files/local-files.ts'
-import type { OwnUnit } from './machines/own-units.ts'
 
 /** The computer that fleetctl runs on. */
 export type Host = {
@@ -16,9 +15,9 @@ export type Host = {
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
   /** Units of this computer's systemd by name; without names, all services that run. @throws OwnUnitError */
-  readonly readOwnUnits: (names: readonly string[]) => Promise<readonly OwnUnit[]>
+  readonly readOwnUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
   /** Puts fleetd's file in the place of the unit's own, while it runs. @throws OwnUnitError */
-  readonly takeOver: (unit: OwnUnit, text: string, directory: string) => Promise<void>
+  readonly takeOver: (unit: HostUnit, text: string, directory: string) => Promise<void>
   /** Makes the folder that a file is to be in, if it can be made; nobody else may look into it. */
   readonly makeFolderFor: (path: string) => Promise<void>
   /** Standard input to a socket of this computer, and its words to standard output, until one of them ends. */
@@ -42,7 +41,7 @@ export type Context = {
   /** Values of the global flags. */
   readonly settings: FlagValues
   readonly clock: Clock
-  readonly files: LocalFiles
+  readonly files: UnitFileReader
   readonly host: Host
   readonly runProgram: RunProgram
   /**

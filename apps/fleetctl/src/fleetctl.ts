@@ -9,10 +9,10 @@ import {
   outputFlag,
   untilReaderGone,
 } from '@cluster/cli'
+import { isQuadletArgument } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { Context, FleetContext, RunCommand } from './context.ts'
 import type { QuadletArguments, QuadletUse } from './files/quadlet-files.ts'
-import { isQuadletArgument } from './files/quadlet-types.ts'
 import { printFailure } from './print/failure.ts'
 import { hint } from './print/log.ts'
 import { version } from './version.ts'

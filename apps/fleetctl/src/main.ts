@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
 import { type FlagValues, ioOf, readPassword, runCommandLine } from '@cluster/cli'
 import { systemClock } from '@cluster/prelude/system'
+import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Context } from './context.ts'
-import type { LocalFiles } from './files/local-files.ts'
 import { fleetctl } from './fleetctl.ts'
 import { openFleet } from './open-fleet.ts'
 
@@ -15,8 +15,8 @@ setMaxListeners(0, interruption.signal)
 
 // Read when a command needs it: most ask the daemon, print, and are done.
 const computer = () => import('./machines/this-computer.ts')
-let files: LocalFiles | undefined
-const localFiles = async (): Promise<LocalFiles> => {
+let files: UnitFileReader | undefined
+const localFiles = async (): Promise<UnitFileReader> => {
   files ??= (await computer()).filesIn(process.cwd())
   return files
 }

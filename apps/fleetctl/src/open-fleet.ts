@@ -2,10 +2,10 @@
 import type { FlagValues } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { ClientTls } from '@cluster/http'
+import { withMachineLabels } from '@cluster/fleet-ops'
 import type { Context } from './context.ts'
 import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'
-import { withMachineCells } from './print/machine-cell.ts'
 
 /**
  * A client for the first endpoint, through `--tunnel` if that is given. Nothing is sent yet.
@@ -24,7 +24,7 @@ export async function openFleet(
   const told = new Set<string>()
   const onWarning = (text: string): void => {
     // Waits look again and again.
-    if (!told.has(text)) log(context, 'WARN', withMachineCells(text))
+    if (!told.has(text)) log(context, 'WARN', withMachineLabels(text))
     told.add(text)
   }
   if (others.length > 0) log(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)

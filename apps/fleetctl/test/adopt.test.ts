@@ -1,8 +1,8 @@
+import type { HostUnit } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
-import type { OwnUnit } from '../src/machines/own-units.ts'
 import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
 
-const own = (name: string, more: Partial<OwnUnit> = {}): OwnUnit => ({
+const own = (name: string, more: Partial<HostUnit> = {}): HostUnit => ({
   name,
   files: [{ path: `/etc/systemd/system/${name}`, text: '[Service]\nExecStart=/usr/bin/web\n' }],
   activeState: 'active',
@@ -13,7 +13,7 @@ const own = (name: string, more: Partial<OwnUnit> = {}): OwnUnit => ({
 })
 
 /** A machine of the cluster with services of its own. */
-function worldWith(...units: readonly OwnUnit[]): World {
+function worldWith(...units: readonly HostUnit[]): World {
   const world = createWorld()
   world.ownUnits.push(...units)
   return world

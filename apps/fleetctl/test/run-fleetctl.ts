@@ -2,13 +2,11 @@
 
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { parseEndpoint } from '@cluster/fleet-api'
-import type { FoundFile } from '@cluster/fleet-ops'
+import type { FoundFile, HostUnit, UnitFileReader } from '@cluster/fleet-ops'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
 import { dropInsAmong } from '../src/files/drop-in-files.ts'
-import type { LocalFiles } from '../src/files/local-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
-import type { OwnUnit } from '../src/machines/own-units.ts'
 import { createFakeCluster, type FakeCluster } from './fake-cluster.ts'
 
 export type World = {
@@ -20,7 +18,7 @@ export type World = {
   runProgram: (argv: readonly string[], signal: AbortSignal) => Promise<number> | number | undefined
   machineId: string | undefined
   /** Of this computer's systemd. */
-  readonly ownUnits: OwnUnit[]
+  readonly ownUnits: HostUnit[]
   /** Folders of process managers on this computer, by machine ID, and what they have logged. */
   readonly processMachines: Map<string, string>
   readonly processLog: JournalEntry[]
@@ -81,7 +79,7 @@ export async function fleetctlWith(
   const io = memoryIo({ env, isTerminal, stdin })
   const interruption = new AbortController()
   let nowMs = 0
-  const files: LocalFiles = {
+  const files: UnitFileReader = {
     exists: async (path) => world.files.has(path),
     isFolder: async (path) => [...world.files.keys()].some((file) => file.startsWith(`${path}/`)),
     read: async (path) => {

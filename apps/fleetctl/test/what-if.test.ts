@@ -1,5 +1,5 @@
+import { runSliced } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
-import { runSliced } from '../src/sliced.ts'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { first, runningWorld, second, service, ssd, third } from './running-world.ts'
 

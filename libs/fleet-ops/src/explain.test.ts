@@ -1,14 +1,14 @@
 /** What a program that is no fleetctl can rely on: kinds and data, no words. */
 import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
-import { pictureOf } from './cluster-picture.ts'
-import { consequencesOf } from './consequences.ts'
-import { drainProgress } from './drain.ts'
-import { planSubmission, type SubmissionInput } from './submission.ts'
-import { refusalText } from './submission-text.ts'
-import type { FoundFile } from './unit-argument.ts'
-import { planWhatIf, type Question } from './what-if.ts'
-import { type ToldExplanation, whyIfStarted, whyOf } from './why.ts'
+import { createSnapshot } from './cluster/cluster-snapshot.ts'
+import { drainProgress } from './cluster/drain-progress.ts'
+import { consequencesOf } from './explain/consequences.ts'
+import { planWhatIf, type WhatIfQuestion } from './explain/what-if.ts'
+import { type DaemonExplanation, explainIfStarted, explainStoredUnit } from './explain/why.ts'
+import type { FoundFile } from './files/unit-argument.ts'
+import { planSubmission, type SubmissionInput } from './units/submission.ts'
+import { submissionErrorText } from './units/submission-text.ts'
 
 const fleet = (name: string, value: string) => [{ section: 'X-Fleet', name, value }]
 const machines = [
@@ -24,7 +24,7 @@ const db = {
 const web = { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' }
 
 describe('no program goes by the words of a message', () => {
-  const told: ToldExplanation = {
+  const told: DaemonExplanation = {
     unit: 'db.service',
     situation: 'placed',
     summary: ['auf m1'],
@@ -43,7 +43,7 @@ describe('no program goes by the words of a message', () => {
 
   it('a daemon may say it as it likes: the line that decides is found all the same', () => {
     const source = { file: 'units/db.service', text: '# ours\n[X-Fleet]\nMachineMetadata=disk=ssd\n' }
-    const { reasons, remedies } = whyOf(told, db, pictureOf([db], machines), source)
+    const { reasons, remedies } = explainStoredUnit(told, db, createSnapshot([db], machines), source)
     expect(reasons.map(({ machineId, line }) => [machineId, line])).toEqual([
       ['m2', { file: 'units/db.service', line: 3, text: 'MachineMetadata=disk=ssd' }],
       ['m3', undefined],
@@ -73,7 +73,7 @@ describe('no program goes by the words of a message', () => {
   ] as const)('%s is refused, with a kind and in words', (_, name, file, kind) => {
     const { outcome } = submit(name, file)
     expect(outcome).toMatchObject({ ok: false, error: { kind } })
-    if (!outcome.ok) expect(refusalText(outcome.error).message).not.toBe('')
+    if (!outcome.ok) expect(submissionErrorText(outcome.error).message).not.toBe('')
   })
 
   it('what is to be said of a unit has a kind, too', () => {
@@ -87,8 +87,8 @@ describe('no program goes by the words of a message', () => {
 describe('advice stands in a library', () => {
   it('a drain is over for what has moved, and for what fits nowhere else', () => {
     const states = [{ name: 'web.service', machineId: 'm1' }]
-    const progress = (units: Parameters<typeof pictureOf>[0]) =>
-      drainProgress(pictureOf(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
+    const progress = (units: Parameters<typeof createSnapshot>[0]) =>
+      drainProgress(createSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
     expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], stopping: [] })
     expect(progress([db, { ...web, machineId: undefined }])).toMatchObject({ leaving: ['web.service'] })
     expect(progress([db, { ...web, machineId: 'm2' }])).toEqual({
@@ -100,7 +100,7 @@ describe('advice stands in a library', () => {
 
   it('units that are drained already are no way out', () => {
     const drained = machines.map((machine) => ({ ...machine, cordon: 'draining' as const }))
-    const { staying } = drainProgress(pictureOf([db, web], drained), new Set(['m1']), [])
+    const { staying } = drainProgress(createSnapshot([db, web], drained), new Set(['m1']), [])
     expect(staying).toEqual(['db.service', 'web.service'])
   })
 
@@ -108,11 +108,11 @@ describe('advice stands in a library', () => {
     const withDrain = machines.map((machine) =>
       machine.id === 'm1' ? { ...machine, cordon: 'draining' as const } : machine,
     )
-    const picture = pictureOf([db, web], withDrain)
-    const planner = createPlanner(picture.state)
-    const answerTo = (question: Question) => {
-      const plan = planWhatIf(question, planner, picture)
-      return plan.ok && plan.value.kind === 'changes' ? consequencesOf(planner, plan.value, picture) : undefined
+    const snapshot = createSnapshot([db, web], withDrain)
+    const planner = createPlanner(snapshot.state)
+    const answerTo = (question: WhatIfQuestion) => {
+      const plan = planWhatIf(question, planner, snapshot)
+      return plan.ok && plan.value.kind === 'changes' ? consequencesOf(planner, plan.value, snapshot) : undefined
     }
     expect(answerTo({ kind: 'add-machine', count: 1, metadata: { disk: 'ssd' } })).toMatchObject({
       moves: [
@@ -130,28 +130,29 @@ describe('advice stands in a library', () => {
     const socket = { name: 'db.socket', options: [], targetState: 'launched', machineId: 'm1' }
     const file = { ...socket, machineId: undefined }
     const source = { file: 'db.socket', text: '[Socket]\nListenStream=1\n' }
-    const why = whyIfStarted('db.socket', [], pictureOf([db], machines), source)
+    const why = explainIfStarted('db.socket', [], createSnapshot([db], machines), source)
     expect(why.reasons.map(({ machineId, fits, rule }) => [machineId, fits, rule])).toEqual([
       ['m1', true, 'fits'],
       ['m2', false, 'peer-missing'],
     ])
-    const movesFor = (units: Parameters<typeof pictureOf>[0], kind: 'add' | 'remove') => {
-      const picture = pictureOf(units, machines)
-      const planner = createPlanner(picture.state)
+    const movesFor = (units: Parameters<typeof createSnapshot>[0], kind: 'add' | 'remove') => {
+      const snapshot = createSnapshot(units, machines)
+      const planner = createPlanner(snapshot.state)
       const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=disk=hdd\n'
       const files = { files: new Map([['db.service', { kind: 'text', text } as const]]), dropIns: new Map() }
       const argument = { path: 'db.service', name: 'db.service', typed: 'db.service', otherPaths: [] }
-      const question: Question = kind === 'add' ? { kind, units: [argument], files } : { kind, units: ['db.service'] }
-      const plan = planWhatIf(question, planner, picture)
+      const question: WhatIfQuestion =
+        kind === 'add' ? { kind, units: [argument], files } : { kind, units: ['db.service'] }
+      const plan = planWhatIf(question, planner, snapshot)
       if (!plan.ok || plan.value.kind !== 'changes') throw new Error('no answer')
-      const { moves, unplaced } = consequencesOf(planner, plan.value, picture)
+      const { moves, unplaced } = consequencesOf(planner, plan.value, snapshot)
       return [moves.map(({ unit, to }) => `${unit} ${to}`).sort(), unplaced.map(({ unit }) => unit)]
     }
     expect(movesFor([socket], 'add')).toEqual([['db.service m2', 'db.socket m2'], []])
     expect(movesFor([file, db], 'remove')).toEqual([[], []])
   })
 
-  it.each<readonly [Question, unknown]>([
+  it.each<readonly [WhatIfQuestion, unknown]>([
     [
       { kind: 'remove', units: ['x.service'] },
       { kind: 'no-such-units', units: ['x.service'] },
@@ -165,7 +166,7 @@ describe('advice stands in a library', () => {
       { kind: 'no-such-metadata', wanted: 'zone', known: ['disk'] },
     ],
   ])('%j has no answer, and says why', (question, error) => {
-    const picture = pictureOf([db, web], machines)
-    expect(planWhatIf(question, createPlanner(picture.state), picture)).toMatchObject({ ok: false, error })
+    const snapshot = createSnapshot([db, web], machines)
+    expect(planWhatIf(question, createPlanner(snapshot.state), snapshot)).toMatchObject({ ok: false, error })
   })
 })

@@ -1,50 +1,128 @@
 /**
- * Advice about a cluster of units: why a unit runs where it runs, what a change would lead to, how far a drain is, what a
- * submission would send. All of it is computed from lists of the fleet API, gives values that a program can go by, and
- * puts them into words last. Begin with `pictureOf(units, machines)`.
+ * Operate a fleet cluster from a program or a web page. Begin with `createFleetOps(client)`: its `start`, `stop`,
+ * `restart` and `drain` resolve when the cluster has done the work, or reject with the reason. The functions below it
+ * yield the same work as typed events, for many units at once; fleetctl prints those. Nothing here prints.
  * @packageDocumentation
  */
+export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
+export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, type WaitCondition } from './fleet-ops.ts'
+
+// Operations on units, as events.
+
+export { type OpsContext, orEmpty } from './context.ts'
+export type { MachineStartResult, Operation, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
+export { type Candidate, driftOf, type HostUnit, type HostUnitFile, verdictsOn } from './units/adoption.ts'
 export {
-  type ClusterPicture,
+  didYouMean,
+  findStates,
+  findUnits,
+  findUnitsToDestroy,
+  machinesOf,
+  nearestNames,
+  type ResolvedUnits,
+  resolveUnits,
+  unitMatcher,
+} from './units/lookup.ts'
+export { type RestartOptions, restartUnits } from './units/restart.ts'
+export { type ActivateOptions, activateUnits } from './units/start.ts'
+export { type StopOptions, stopUnits } from './units/stop.ts'
+export {
+  localFileDiffers,
+  planSubmission,
+  type SubmissionError,
+  type SubmissionInput,
+  type SubmissionNotice,
+  type SubmissionPlan,
+  type SubmissionStep,
+  type SubmittingVerb,
+} from './units/submission.ts'
+export {
+  noticeText,
+  type SubmissionErrorText,
+  submissionErrorLines,
+  submissionErrorText,
+} from './units/submission-text.ts'
+export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
+export { suggestArgument } from './units/suggest-argument.ts'
+export { triggersOf } from './units/triggers.ts'
+export { keepsOldRun, type StartOutcome } from './wait/outcome.ts'
+export { runOperation } from './wait/poll.ts'
+export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
+export { isActive, isUp, primaryState, reasonOf, type UnitStatus } from './wait/unit-status.ts'
+export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
+
+// The cluster and its machines.
+
+export {
+  type ClusterSnapshot,
+  createSnapshot,
   isGlobal,
   type ListedMachine,
   type ListedState,
   type ListedUnit,
-  pictureOf,
-} from './cluster-picture.ts'
+} from './cluster/cluster-snapshot.ts'
+export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
+export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'
+export { findMachine, findMachines, hostNames } from './cluster/find-machine.ts'
+export {
+  type MachinesById,
+  machineLabel,
+  machinesById,
+  shortMachineId,
+  withMachineLabels,
+} from './cluster/machine-label.ts'
+export { type FleetSnapshot, readSnapshot, statesOf } from './cluster/read-snapshot.ts'
+export {
+  type ClusterProblem,
+  type ClusterStatus,
+  explainedUnitsMax,
+  formatUtcMinute,
+  problemKinds,
+  readClusterStatus,
+  type UnitCounts,
+} from './cluster/status.ts'
+export { findStoreMembers, peerUrlOf, pollStore } from './cluster/store-members.ts'
+
+// Why and what-if.
+
 export {
   type Consequences,
   consequencesOf,
   consequencesOfLoss,
-  type Foreseen,
   type LoadSummary,
-  type Unplaced,
-} from './consequences.ts'
-export { type DrainProgress, drainProgress, unitsOn } from './drain.ts'
-export { counted, groupReasons, groupsBy, type MachineReason, type ReasonGroup } from './machine-reasons.ts'
+  type Scenario,
+  type UnplacedUnit,
+} from './explain/consequences.ts'
+export { explainUnit } from './explain/explain-unit.ts'
+export { groupBy, groupReasons, type MachineReason, pluralize, type ReasonGroup } from './explain/machine-reasons.ts'
+export { runSliced } from './explain/time-slices.ts'
 export {
-  differsHere,
-  type Notice,
-  planSubmission,
-  type Refusal,
-  type Submission,
-  type SubmissionInput,
-  type SubmissionStep,
-  type SubmittingVerb,
-  templatesNeeded,
-} from './submission.ts'
-export { noticeText, type RefusalText, refusalLines, refusalText } from './submission-text.ts'
-export { triggersOf } from './triggers.ts'
+  planWhatIf,
+  questionText,
+  type WhatIfError,
+  type WhatIfPlan,
+  type WhatIfQuestion,
+  whatIfErrorLines,
+} from './explain/what-if.ts'
 export {
-  besides,
+  type DaemonExplanation,
+  explainIfStarted,
+  explainStoredUnit,
+  type TestedRemedy,
+  type WhyAnswer,
+} from './explain/why.ts'
+
+// Unit names and files, as an operator gives them.
+
+export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
+export { expandPatterns, memoryFiles, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
+export {
   type FoundDropIn,
   type FoundFile,
+  isPattern,
   isTemplate,
-  placesOf,
-  templateOf,
+  parseUnitArguments,
   type UnitArgument,
   type UnitFiles,
-} from './unit-argument.ts'
-export { type FileLine, fileLineText, sourceOf, textInCluster, type UnitSource } from './unit-source.ts'
-export { type NoAnswer, noAnswerLines, planWhatIf, type Question, questionText, type WhatIf } from './what-if.ts'
-export { type KnownRemedy, type ToldExplanation, type WhyAnswer, whyIfStarted, whyOf } from './why.ts'
+} from './files/unit-argument.ts'
+export { type FileLine, fileLineText, sourceOf, storedSource, type UnitSource } from './files/unit-source.ts'

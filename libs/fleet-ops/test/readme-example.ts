@@ -1,4 +1,4 @@
-import { consequencesOf, fileLineText, pictureOf } from '@cluster/fleet-ops'
+import { consequencesOf, createSnapshot, fileLineText } from '@cluster/fleet-ops'
 import { createPlanner, drainMachines } from '@cluster/scheduler'
 
 // Units and machines as `GET /fleet/v1/units` and `/machines` list them.
@@ -9,9 +9,9 @@ const units = [
 ]
 const machines = ['ssd', 'hdd'].map((disk, index) => ({ id: `m${index + 1}`, metadata: { disk } }))
 
-const picture = pictureOf(units, machines)
+const snapshot = createSnapshot(units, machines)
 const drain = { changes: drainMachines(['m1']), drained: ['m1'] }
-const { moves, unplaced } = consequencesOf(createPlanner(picture.state), drain, picture)
+const { moves, unplaced } = consequencesOf(createPlanner(snapshot.state), drain, snapshot)
 for (const { unit, to } of moves) console.log(`${unit} moves to ${to}`)
 for (const { unit, reasons } of unplaced)
   for (const { machineId, text, line } of reasons.flatMap((group) => group.reasons))

@@ -2,7 +2,7 @@
 
 import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
 import { fetchFleet } from '@cluster/fleet-api/browser'
-import { consequencesOf, pictureOf } from '@cluster/fleet-ops'
+import { consequencesOf, createSnapshot } from '@cluster/fleet-ops'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, textOf } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
@@ -17,7 +17,7 @@ export async function program() {
   const options = readOptions(web)
   const units = ['web@1.service', 'web@2.service', 'web@3.service'].map((name) => unitFromText(name, web))
   const state = { machines: ['m1', 'm2'].map((id) => ({ id, metadata: {} })), units }
-  const picture = pictureOf(
+  const picture = createSnapshot(
     [{ name: 'a.service', options: [], targetState: 'launched', machineId: 'm1' }],
     state.machines,
   )

@@ -1,11 +1,9 @@
 /** Which lines of a list are asked for: `list-units web-1 'db-*' --state failed --machine m2`. Nothing is left out unasked. */
 import { exitCodes, type Invocation, printWrongUsage } from '@cluster/cli'
+import type { MachinesById } from '@cluster/fleet-ops'
+import { findMachines, isPattern, nearestNames, parseUnitArguments, unitMatcher } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import type { Machines } from '../print/machine-cell.ts'
-import { matcherOf, nearestNames } from './lookup.ts'
-import { findMachines } from './machine-argument.ts'
-import { isPattern, unitArguments } from './names.ts'
 
 /** What a filter looks at in a line. */
 export type Filtered = {
@@ -19,7 +17,7 @@ export type ListFilter<Row> = {
   /** Name of the command, for where to get help. */
   readonly command: string
   readonly invocation: Invocation
-  readonly machines: Machines
+  readonly machines: MachinesById
   /** States that there are, beside those of the lines. */
   readonly knownStates: readonly string[]
   readonly look: (row: Row) => Filtered
@@ -49,9 +47,9 @@ export function filterRows<Row>(
     return err(exitCodes.failed)
   }
   const ids = new Set(here.value.map(({ id }) => id))
-  const named = unitArguments(args.filter((arg) => !isPattern(arg)))
+  const named = parseUnitArguments(args.filter((arg) => !isPattern(arg)))
   const names = new Set(named.map(({ name }) => name))
-  const patterns = args.filter(isPattern).map(matcherOf)
+  const patterns = args.filter(isPattern).map(unitMatcher)
   const rows = all.filter((row) => {
     const { unit, machineId, states: has } = look(row)
     return (

@@ -1,7 +1,7 @@
 /** The question of `fleetctl what-if`, from the words of a person. */
 
 import type { FlagValues } from '@cluster/cli'
-import type { Question } from '@cluster/fleet-ops'
+import type { WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataRemarks } from '@cluster/scheduler'
 
@@ -10,7 +10,7 @@ export const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'
 
 /** The question with machines and units as they were named. */
 export type NamedQuestion =
-  | Extract<Question, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
+  | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
 /** What is wrong with the words, and a command line that is right. */

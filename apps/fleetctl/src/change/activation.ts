@@ -1,22 +1,16 @@
-/** What load and start have in common: submit, set the wish, wait. Source: docs/rules/fleet.md §10.3. */
+/** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
 import { exitCodes, type Invocation, outputForm } from '@cluster/cli'
+import { activateUnits, targetStateOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
+import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults } from '../print/results.ts'
-import { createStateReport, interruptible } from '../wait/settle.ts'
-import { type SettlingUnit, settleStart } from '../wait/settle-start.ts'
-import { submitUnits } from './submit-units.ts'
-import { takeUp } from './take-up.ts'
-
-export type Activation = {
-  readonly verb: 'load' | 'start'
-  readonly targetState: 'loaded' | 'launched'
-  readonly errorPrefix: string
-}
+import { createStartPrinter } from '../print/start-events.ts'
+import { submitAndPrint } from '../print/submit-events.ts'
 
 export async function runActivation(
   context: FleetContext,
   { args, flags }: Invocation,
-  { verb, targetState, errorPrefix }: Activation,
+  verb: 'load' | 'start',
 ): Promise<number> {
   const { io } = context
   if (args.length === 0) {
@@ -24,38 +18,17 @@ export async function runActivation(
     return exitCodes.done
   }
   const results = collectResults(io, outputForm(flags.text('output')))
-  const report = createStateReport(context, results)
   try {
-    const submitted = await submitUnits(context, {
-      verb,
-      args,
-      replace: flags.boolean('replace'),
-      targetState,
-      targetErrorPrefix: errorPrefix,
-      results,
-    })
-    if (!submitted.ok) return submitted.error
-    const attempts = flags.number('block-attempts')
-    const options = { verb, attempts, wait: flags.boolean('wait'), report }
-    const intent = `${submitted.value.map(({ name }) => name).join(' ')} is to be ${targetState}; fleet keeps trying`
-    let hasFailed = submitted.value.some(({ isRefused }) => isRefused)
-    const exitCode = await interruptible(context, intent, async () => {
-      const units: SettlingUnit[] = []
-      for (const unit of submitted.value) {
-        const { name, isGlobal, isRetargeted } = unit
-        const settling = isRetargeted ? unit : await takeUp(context, unit, options)
-        if (settling === 'failed') hasFailed = true
-        if (typeof settling === 'string') continue
-        if (isGlobal) results.line(`Triggered global unit ${name} ${verb}`)
-        units.push(settling)
-      }
-      if (!flags.boolean('no-block')) {
-        return await settleStart(context, units, { targetState, attempts, results, report })
-      }
-      for (const { name, isGlobal } of units) if (!isGlobal) results.line(`Triggered unit ${name} ${verb}`)
-      return exitCodes.done
-    })
-    return exitCode || (hasFailed ? exitCodes.failed : exitCodes.done)
+    const units = await submitAndPrint(context, results, { verb, args, replace: flags.boolean('replace') })
+    if (typeof units === 'number') return units
+    const timeoutMs = timeoutOf(flags.number('block-attempts'))
+    const options = { verb, timeoutMs, noBlock: flags.boolean('no-block'), waitForOriginals: flags.boolean('wait') }
+    const print = createStartPrinter(context, { verb, results, labels: createMachineLabels(context), timeoutMs })
+    const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateOf[verb]}; fleet keeps trying`
+    return await printEvents(context, activateUnits(context, units, options), print).then(
+      (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
+      (error: unknown) => printAbortedWait(context, intent, error),
+    )
   } finally {
     results.end()
   }

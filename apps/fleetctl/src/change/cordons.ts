@@ -1,10 +1,9 @@
 /** Cordons set and taken away, one machine after the other; what was done is told also when a later one fails. */
 import { exitCodes, type Invocation, outputForm, printJson } from '@cluster/cli'
 import type { FleetCordon } from '@cluster/fleet-api'
-import { findMachines } from '../arguments/machine-argument.ts'
+import { findMachines, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 
 export type CordonChange = {
   readonly verb: string
@@ -45,11 +44,11 @@ export async function changeCordons(
       try {
         await change(id)
       } catch (error) {
-        const left = found.value.slice(index).map((machine) => machineCell(machine.id, known))
+        const left = found.value.slice(index).map((machine) => machineLabel(machine.id, known))
         return end(printFailure(context, `Error, not ${done}: ${left.join(', ')}: `, error))
       }
       changed.push({ machine: id, cordon })
-      if (form !== 'json') io.stdout.write(`Machine ${machineCell(id, known)} ${done}\n`)
+      if (form !== 'json') io.stdout.write(`Machine ${machineLabel(id, known)} ${done}\n`)
     }
     return end(exitCodes.done)
   } catch (error) {
@@ -64,7 +63,7 @@ export function unsupported({ io }: FleetContext, verb: string): number {
 }
 
 /** Machines that are away can be named as well, as long as they are cordoned. */
-const withAway = (up: Machines, cordons: readonly FleetCordon[]): Machines =>
+const withAway = (up: MachinesById, cordons: readonly FleetCordon[]): MachinesById =>
   new Map([
     ...cordons.map(({ machineId }) => [machineId, { id: machineId, metadata: {}, primaryIp: '' }] as const),
     ...up,

@@ -1,156 +1,107 @@
-/**
- * What stop and unload have in common. They act on what is wanted of a unit and on what runs, and go on with the others
- * when one cannot be told (docs/rules/fleet.md trap 23). Source: docs/rules/fleet.md §10.3.
- */
-
+/** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
 import { exitCodes, type Invocation, outputForm } from '@cluster/cli'
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
-import { isGlobal } from '@cluster/fleet-ops'
-import { match } from 'ts-pattern'
-import { findStates, findUnits, type NamedUnits, tellNotFound, unitsNamed } from '../arguments/lookup.ts'
+import { findStates, findUnits, isActive, reasonOf, resolveUnits, type StopEvent, stopUnits } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
-import { collectResults, type Results } from '../print/results.ts'
-import { isActive } from '../wait/outcome.ts'
-import { createStateReport, interruptible } from '../wait/settle.ts'
-import { type StoppingUnit, settleStop } from '../wait/settle-stop.ts'
+import { printLines } from '../print/log.ts'
+import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
+import { collectResults, printNotFound, printReached, type Results } from '../print/results.ts'
+import { reasonLines } from '../print/unit-reason.ts'
 
-export type Deactivation = {
-  readonly verb: 'stop' | 'unload'
-  /** The same in the past tense. */
-  readonly past: string
-  readonly targetState: 'inactive' | 'loaded'
-}
+type Verb = 'stop' | 'unload'
 
-export async function runDeactivation(
-  context: FleetContext,
-  { args, flags }: Invocation,
-  kind: Deactivation,
-): Promise<number> {
+export async function runDeactivation(context: FleetContext, { args, flags }: Invocation, verb: Verb): Promise<number> {
   const { io, fleet, signal } = context
-  const { verb, past, targetState } = kind
   if (args.length === 0) {
     io.stderr.write('No units given\n')
     return exitCodes.done
   }
-  let named: NamedUnits
-  let known: ReadonlyMap<string, FleetUnit>
-  let states: readonly FleetUnitState[]
+  let results: Results | undefined
+  let intent: string | undefined
   try {
-    named = await unitsNamed(context, args)
+    const named = await resolveUnits(context, args)
     const names = named.units.map(({ name }) => name)
-    const found = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
-    known = found[0]
-    states = found[1]
+    const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
+    results = collectResults(io, outputForm(flags.text('output')))
+    const exitCode = await printNotFound(context, results, named, known)
+    const timeoutMs = timeoutOf(flags.number('block-attempts'))
+    const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.boolean('no-block'), timeoutMs }
+    const print = createStopPrinter(context, results, verb, timeoutMs)
+    const units = names.flatMap((name) => known.get(name) ?? [])
+    const isDone = await printEvents(context, stopUnits(context, units, options), (event) => {
+      if (event.kind === 'stop-wait-begun')
+        intent = `${event.units.join(' ')} is to be ${event.targetState}; fleet keeps trying`
+      return print(event)
+    })
+    return isDone ? exitCode : exitCodes.failed
   } catch (error) {
-    return printFailure(context, '', error)
-  }
-  const results = collectResults(io, outputForm(flags.text('output')))
-  const missing = named.units.filter(({ name }) => !known.has(name))
-  for (const { name } of missing) results.note(name, { action: 'not-found' })
-  try {
-    let exitCode = await tellNotFound(context, missing, named.unmatched)
-    const stopping: StoppingUnit[] = []
-    for (const { name } of named.units) {
-      const unit = known.get(name)
-      if (unit === undefined) continue
-      const before = states.filter((state) => state.name === name)
-      const told = await tell(context, unit, before, kind, results, named.byPattern.has(name))
-      if (told === 'failed') exitCode = exitCodes.failed
-      else if (told !== 'nothing') stopping.push(told)
-    }
-    if (stopping.length === 0) return exitCode
-    if (flags.boolean('no-block')) {
-      for (const { name, isGlobal: global } of stopping) if (!global) results.line(`Triggered unit ${name} ${verb}`)
-      return exitCode
-    }
-    const intent = `${stopping.map(({ name }) => name).join(' ')} is to be ${targetState}; fleet keeps trying`
-    const options = {
-      verb,
-      past,
-      attempts: flags.number('block-attempts'),
-      report: createStateReport(context, results),
-    }
-    const settled = await interruptible(context, intent, () => settleStop(context, stopping, { ...options, results }))
-    return settled || exitCode
+    return intent === undefined ? printFailure(context, '', error) : printAbortedWait(context, intent, error)
   } finally {
-    results.end()
+    results?.end()
   }
 }
 
-type Step =
-  | { readonly kind: 'retarget' }
-  /** It runs though it is not wanted to: a socket, a timer or a person has started it. */
-  | { readonly kind: 'order' }
-  /** It is on its way. */
-  | { readonly kind: 'wait' }
-  /** It is as it should be. */
-  | { readonly kind: 'nothing' }
-  | { readonly kind: 'refused' }
-
-function planStep(
-  { name, options, targetState: wanted = 'inactive' }: FleetUnit,
-  states: readonly FleetUnitState[],
-  { verb, targetState }: Deactivation,
-): Step {
-  if (wanted !== targetState && wanted !== 'inactive') return { kind: 'retarget' }
-  // What runs without being wanted to is known of machines that report: an original one publishes late.
-  const runs = states.some((state) => state.report !== undefined && isActive(state))
-  return match({ verb, wanted, runs, isGlobal: isGlobal(name, options) })
-    .returnType<Step>()
-    .with({ verb: 'stop', wanted: 'loaded', runs: true }, () => ({ kind: 'order' }))
-    .with({ runs: true }, () => ({ kind: 'wait' }))
-    .with({ verb: 'stop', wanted: 'inactive', isGlobal: false }, () => ({ kind: 'refused' }))
-    .otherwise(() => ({ kind: 'nothing' }))
-}
-
-/** Has one unit stopped. Gives what is to be waited for. */
-async function tell(
-  { io, fleet, signal }: FleetContext,
-  unit: FleetUnit,
-  before: readonly FleetUnitState[],
-  kind: Deactivation,
-  results: Results,
-  /** Of many that a pattern stands for, those that need nothing done are passed over. */
-  isOneOfMany: boolean,
-): Promise<StoppingUnit | 'nothing' | 'failed'> {
-  const { verb, targetState } = kind
-  const { name, targetState: wanted = 'inactive', currentState, machineId } = unit
-  const global = isGlobal(name, unit.options)
-  const stopping: StoppingUnit = { name, isGlobal: global, before, targetState }
-  const step = planStep(unit, before, kind)
-  results.note(name, { targetState: wanted, currentState: currentState ?? null, machine: machineId ?? null })
-  const fail = (lines: readonly string[]): 'failed' => {
-    io.stderr.write(lines.map((line) => `${line}\n`).join(''))
-    results.note(name, { action: 'failed', reason: lines[0] ?? null })
-    return 'failed'
+function createStopPrinter(context: FleetContext, results: Results, verb: Verb, timeoutMs = 0) {
+  const past = verb === 'stop' ? 'stopped' : 'unloaded'
+  const labels = createMachineLabels(context)
+  const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {
+    results.note(unit, { action: 'failed', reason: reason ?? null })
+    printLines(context, lines)
   }
-  try {
-    switch (step.kind) {
-      case 'refused':
-        return isOneOfMany ? 'nothing' : fail([`Unable to stop unit ${name} in state inactive`])
-      case 'nothing':
-        if (global) results.line(`Triggered global unit ${name} ${verb}`)
-        else if (!isOneOfMany) io.stderr.write(`${name} ${verb === 'stop' ? 'does not run' : 'is on no machine'}\n`)
-        return 'nothing'
-      case 'retarget':
-        await fleet.putUnit(name, { targetState }, signal)
-        if (global) results.line(`Triggered global unit ${name} ${verb}`)
-        results.note(name, { action: 'changed', targetState })
-        return stopping
-      case 'order': {
-        const order = await fleet.order(name, { kind: 'stop' }, signal)
-        if (order === 'unsupported') return fail([`Unable to stop unit ${name}: fleet did not start it`])
-        results.note(name, { action: 'changed' })
-        return { ...stopping, order }
+  return async (event: StopEvent): Promise<void> => {
+    switch (event.kind) {
+      case 'waiting':
+      case 'stop-wait-begun':
+        return
+      case 'stop-begun': {
+        const { targetState = 'inactive', currentState = null, machineId: machine = null } = event.stored
+        return results.note(event.unit, { targetState, currentState, machine })
       }
-      case 'wait':
-        return { ...stopping, targetState: wanted === 'inactive' ? 'inactive' : targetState }
+      case 'stop-requested':
+        return results.note(event.unit, {
+          action: 'changed',
+          ...(event.targetState && { targetState: event.targetState }),
+        })
+      case 'reached':
+        return await printReached(results, labels, event)
+      case 'triggered':
+        return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
+      case 'already-stopped':
+        return printLines(context, [`${event.unit} ${verb === 'stop' ? 'does not run' : 'is on no machine'}`])
+      case 'stop-refused': {
+        const why = event.why === 'inactive' ? ' in state inactive' : ': fleet did not start it'
+        return fail(event.unit, [`Unable to stop unit ${event.unit}${why}`])
+      }
+      case 'request-failed': {
+        const { message, more } = failureOf(event.error)
+        return fail(event.unit, [`Unable to ${verb} unit ${event.unit}: ${message}`, ...more])
+      }
+      case 'stop-failed': {
+        const { unit, states } = event
+        const cell = await labels.of(states.map(({ machineId }) => machineId))
+        return fail(unit, reasonLines(`${unit} was not ${past}`, states, { cell }), states.map(reasonOf)[0]?.text)
+      }
+      case 'machine-lost': {
+        const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is lost.`
+        return fail(event.unit, [`${line} It will be ${past} if the machine returns`], 'its machine is lost')
+      }
+      case 'has-triggers':
+        return printLines(context, [`${event.unit} can be started again by ${event.triggers.join(', ')}`])
+      case 'stop-wait-ended':
+        if (event.stopped.length > 0) printLines(context, [`Successfully ${past} units [${event.stopped.join(' ')}].`])
+        for (const { name, status } of event.timedOut) {
+          const state = status.states.find(isActive)
+          const on = state === undefined ? '' : await labels.on([state.machineId])
+          const reason = state === undefined ? 'fleet has not taken it in yet' : reasonOf(state).text
+          fail(
+            name,
+            [`${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`],
+            reason,
+          )
+        }
+        return
       default:
-        return step satisfies never
+        return event satisfies never
     }
-  } catch (error) {
-    const { message, more } = failureOf(error)
-    return fail([`Unable to ${verb} unit ${name}: ${message}`, ...more])
   }
 }

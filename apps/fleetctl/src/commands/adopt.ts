@@ -4,19 +4,19 @@
  */
 
 import { exitCodes, isInterruption } from '@cluster/cli'
-import { isTemplate } from '@cluster/fleet-ops'
-import { checkUnit, problemText, readAtMostOne, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { findUnits } from '../arguments/lookup.ts'
-import { unitArguments } from '../arguments/names.ts'
+import {
+  type Candidate,
+  driftOf,
+  findUnits,
+  type HostUnit,
+  parseUnitArguments,
+  pollUnits,
+  verdictsOn,
+} from '@cluster/fleet-ops'
+import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext, RunCommand } from '../context.ts'
-import type { OwnUnit } from '../machines/own-units.ts'
 import { printFailure } from '../print/failure.ts'
-import { waitForUnits } from '../wait/wait.ts'
-
-/** Whoever stops one of these loses the cluster. */
-const neededByFleet = /^(fleetd|flanneld|kvd|etcd|cloudinit)(@.*)?\.service$/
-
-type Candidate = { readonly own: OwnUnit; readonly options: readonly UnitOption[] }
+import { printEvents } from '../print/progress.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, fleet, host, ask, signal } = context
@@ -32,7 +32,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
       io.stderr.write('This computer is not a machine of the cluster\nStart fleetd here first.\n')
       return exitCodes.failed
     }
-    const found = await host.readOwnUnits(unitArguments(args).map(({ name }) => name))
+    const found = await host.readOwnUnits(parseUnitArguments(args).map(({ name }) => name))
     if (found.length === 0 && !isAll) {
       io.stderr.write(`No unit of this computer has a name like ${args.join(' or ')}\n`)
       return exitCodes.failed
@@ -83,51 +83,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
 }
 
 /** A service that has done its work and counts as active has no process. */
-const asProcess = ({ mainPid }: OwnUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
-
-/**
- * For each unit that the cluster does not have, what `candidateOf` says. A unit stays if one that stays needs it: that one
- * starts at boot, when the units of the cluster are not there yet.
- */
-function verdictsOn(
-  found: readonly OwnUnit[],
-  inCluster: ReadonlyMap<string, unknown>,
-  machineId: string,
-): ReadonlyMap<OwnUnit, Candidate | string> {
-  const verdicts = new Map(
-    found.filter(({ name }) => !inCluster.has(name)).map((own) => [own, candidateOf(own, machineId)]),
-  )
-  for (;;) {
-    const going = [...verdicts].flatMap(([own, verdict]) => (typeof verdict === 'string' ? [] : [own]))
-    const stays = (name: string): boolean => !inCluster.has(name) && !going.some((own) => own.name === name)
-    const needed = going.find(({ neededBy }) => neededBy.some(stays))
-    if (needed === undefined) return verdicts
-    const other = needed.neededBy.find(stays)
-    verdicts.set(needed, `${other} needs it at boot, before fleetd runs; name both to take them over together`)
-  }
-}
-
-/** What the cluster is to have of the unit, or why it cannot have it. */
-function candidateOf(own: OwnUnit, machineId: string): Candidate | string {
-  const { name, files, activeState } = own
-  const [file] = files
-  if (file === undefined) return activeState === 'active' ? 'its file is gone' : 'systemd has no such unit'
-  if (neededByFleet.test(name)) return 'the cluster itself needs it'
-  if (activeState !== 'active') return `it does not run; to hand it to the cluster: fleetctl start ${file.path}`
-  if (isTemplate(name) || !file.path.endsWith(`/${name}`)) return `its file is ${file.path}, which other units share`
-  if (!files.every(({ path }) => path.startsWith('/etc/systemd/system/'))) {
-    return `${files.find(({ path }) => !path.startsWith('/etc/systemd/system/'))?.path} belongs to a package, or to another program`
-  }
-  const secret = files.find(({ isPrivate }) => isPrivate)?.path
-  if (secret !== undefined) {
-    return `${secret} is private, and units of a cluster are not; move its secrets to an EnvironmentFile=, then: chmod o+r ${secret}`
-  }
-  const checked = checkUnit(name, [...files, { path: 'adopt', text: `[X-Fleet]\nMachineID=${machineId}\n` }])
-  if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
-    return 'AtMostOne=true needs a restart; take it over without that line, then add it with fleetctl start --replace'
-  }
-  return checked.ok ? { own, options: checked.value.options } : problemText(checked.error)
-}
+const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
 
 async function adopt(context: FleetContext, { own, options }: Candidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
@@ -140,38 +96,15 @@ async function adopt(context: FleetContext, { own, options }: Candidate, directo
     await fleet.deleteUnit(name)
     throw error
   }
-  const taken = await waitForUnits(context, {
+  const adopted = pollUnits(context, {
     names: [name],
-    forWhat: 'to be taken over',
-    judge: (_, { unit }) => (unit?.currentState === 'launched' ? true : undefined),
+    goal: 'adopted',
+    check: (_, { unit }) => ({ isDone: unit?.currentState === 'launched' }),
     timeoutMs: 90_000,
   })
+  const timedOut = await printEvents(context, adopted)
   io.stdout.write(`Unit ${name} belongs to the cluster, and still runs${asProcess(own)}\n`)
-  if (taken.get(name) === undefined) {
+  if (timedOut.length > 0) {
     io.stderr.write(`fleetd has not reported it yet; see "fleetctl status ${name}"\n`)
   }
 }
-
-/** How a unit here differs from the cluster's, in words that follow its name; `undefined` if it does not. */
-function driftOf({ name, files }: OwnUnit, options: readonly UnitOption[]): string | undefined {
-  if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
-  const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`
-  const checked = checkUnit(name, files)
-  if (!checked.ok) return `${heading}\n  ${problemText(checked.error)}`
-  const [here, there] = [linesOf(checked.value.options), linesOf(options)]
-  const differences = [
-    ...beyond(here, there).map((line) => `  only here: ${line}`),
-    ...beyond(there, here).map((line) => `  only in the cluster: ${line}`),
-  ]
-  return differences.length === 0 ? undefined : [heading, ...differences].join('\n')
-}
-
-/** A repeated line counts each time: a command that is there twice runs twice. */
-function beyond(lines: readonly string[], others: readonly string[]): readonly string[] {
-  const left = [...lines]
-  for (const line of others) if (left.includes(line)) left.splice(left.indexOf(line), 1)
-  return left
-}
-
-const linesOf = (options: readonly UnitOption[]): readonly string[] =>
-  options.map(({ section, name, value }) => `[${section}] ${name}=${value}`)

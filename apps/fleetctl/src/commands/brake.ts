@@ -2,11 +2,10 @@
 
 import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
 import type { FleetBrake } from '@cluster/fleet-api'
-import { counted } from '@cluster/fleet-ops'
+import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
-import { machineIdCell, withMachineCells } from '../print/machine-cell.ts'
 import { wrapped } from '../print/wrap.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
@@ -30,8 +29,8 @@ export const run: RunCommand = async (context, { args, flags }) => {
     const isReleased = outcome === 'done' && brake.kind === 'held'
     if (isJson) printJson(io, { released: isReleased ? brake.lostMachines : [] })
     else if (isReleased) {
-      const units = counted(brake.wouldMove, 'unit')
-      io.stdout.write(`Released: ${units} may leave ${brake.lostMachines.map((id) => machineIdCell(id)).join(', ')}\n`)
+      const units = pluralize(brake.wouldMove, 'unit')
+      io.stdout.write(`Released: ${units} may leave ${brake.lostMachines.map((id) => shortMachineId(id)).join(', ')}\n`)
     } else io.stdout.write('The brake does not hold: there is nothing to release\n')
     return exitCodes.done
   } catch (error) {
@@ -45,7 +44,7 @@ function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
   const width = io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,
-    wrapped(`${withMachineCells(brake.text)}.`, { width }),
+    wrapped(`${withMachineLabels(brake.text)}.`, { width }),
     'Look at these machines. If they are lost: fleetctl brake release\n',
   ].join('')
 }

@@ -1,20 +1,19 @@
 /** `fleetctl cat`: the text of a unit as the cluster has it; of a pattern's units one after the other. */
 import { exitCodes, outputForm, printJson } from '@cluster/cli'
+import { didYouMean, findUnits, parseUnitArguments, resolveUnits } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
-import { didYouMean, findUnits, unitsNamed } from '../arguments/lookup.ts'
-import { unitArguments } from '../arguments/names.ts'
 import type { RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, fleet, signal } = context
-  const [argument] = unitArguments(args)
+  const [argument] = parseUnitArguments(args)
   if (argument === undefined || args.length > 1) {
     io.stderr.write('One unit file must be provided\n')
     return exitCodes.failed
   }
   try {
-    const { units: named } = await unitsNamed(context, args, { templates: true })
+    const { units: named } = await resolveUnits(context, args, { templates: true })
     const names = named.map(({ name }) => name)
     const known = [...(await findUnits(fleet, names, signal)).values()]
     if (known.length === 0) {

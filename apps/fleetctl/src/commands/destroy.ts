@@ -4,14 +4,20 @@
  */
 import { exitCodes, outputForm } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { findStates, findUnitsToDestroy, tellNotFound, unitsNamed } from '../arguments/lookup.ts'
+import {
+  findStates,
+  findUnitsToDestroy,
+  isActive,
+  type RemovalOptions,
+  resolveUnits,
+  waitForRemoval,
+} from '@cluster/fleet-ops'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
-import { collectResults } from '../print/results.ts'
+import { printLines } from '../print/log.ts'
+import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
+import { collectResults, printNotFound } from '../print/results.ts'
 import { reasonLines } from '../print/unit-reason.ts'
-import { isActive, judgeStop } from '../wait/outcome.ts'
-import { createStateReport, interruptible, type StateReport } from '../wait/settle.ts'
-import { attemptMs, type Sighting, waitForUnits } from '../wait/wait.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, fleet, signal } = context
@@ -19,11 +25,11 @@ export const run: RunCommand = async (context, { args, flags }) => {
     io.stderr.write('No units given\n')
     return exitCodes.done
   }
-  let named: Awaited<ReturnType<typeof unitsNamed>>
+  let named: Awaited<ReturnType<typeof resolveUnits>>
   let known: Awaited<ReturnType<typeof findUnitsToDestroy>>
   let states: readonly FleetUnitState[]
   try {
-    named = await unitsNamed(context, args, { templates: true })
+    named = await resolveUnits(context, args, { templates: true })
     const names = named.units.map(({ name }) => name)
     known = await findUnitsToDestroy(fleet, names, signal)
     states = flags.boolean('no-block') ? [] : await findStates(fleet, [...known.keys()], signal)
@@ -31,11 +37,9 @@ export const run: RunCommand = async (context, { args, flags }) => {
     return printFailure(context, '', error)
   }
   const results = collectResults(io, outputForm(flags.text('output')))
-  const missing = named.units.filter(({ name }) => !known.has(name))
-  for (const { name } of missing) results.note(name, { action: 'not-found' })
   const destroyed: string[] = []
   try {
-    let exitCode = await tellNotFound(context, missing, named.unmatched)
+    let exitCode = await printNotFound(context, results, named, known)
     for (const { name } of named.units) {
       const unit = known.get(name)
       if (unit === undefined) continue
@@ -55,55 +59,29 @@ export const run: RunCommand = async (context, { args, flags }) => {
       }
     }
     if (flags.boolean('no-block')) return exitCode
-    const report = createStateReport(context, results)
-    const attempts = flags.number('block-attempts')
-    return (await waitUntilGone(context, destroyed, { attempts, states, report })) || exitCode
+    const timeoutMs = timeoutOf(flags.number('block-attempts'))
+    return (await waitUntilGone(context, destroyed, { statesBefore: states, timeoutMs })) || exitCode
   } finally {
     results.end()
   }
 }
 
-type Gone = {
-  readonly attempts: number
-  /** What machines said before. */
-  readonly states: readonly FleetUnitState[]
-  readonly report: StateReport
-}
-
-/** A machine that has died keeps its last states published for a while; that is no reason to hang for ever. */
-const silentMsMax = 20_000
-
 async function waitUntilGone(
   context: FleetContext,
   names: readonly string[],
-  { attempts, states: before, report }: Gone,
+  options: RemovalOptions,
 ): Promise<number> {
-  const timeoutMs = attempts <= 0 ? Number.POSITIVE_INFINITY : attempts * attemptMs
-  const judge = (name: string, { unit, states }: Sighting, elapsedMs: number): Left | undefined => {
-    if (unit === undefined && states.length === 0) return { kind: 'gone' }
-    const own = before.filter((state) => state.name === name)
-    const stopped = judgeStop({ targetState: 'inactive', isGlobal: true, before: own }, { states }, elapsedMs)
-    if (stopped?.kind === 'failed') return stopped
-    const isStopping = states.some(({ report: said }) => said?.job?.kind === 'stop' && said.job.result === 'running')
-    const isOver = elapsedMs >= timeoutMs || (!isStopping && elapsedMs >= silentMsMax)
-    return isOver ? { kind: 'late', states } : undefined
-  }
-  return await interruptible(context, `${names.join(' ')} is destroyed; its machine stops it`, async () => {
-    const outcomes = await waitForUnits(context, { names, forWhat: 'to be gone', judge })
-    let exitCode: number = exitCodes.done
-    for (const [name, outcome] of outcomes) {
-      if (outcome === undefined || outcome.kind === 'gone') continue
-      const cell = await report.cells(outcome.states.map(({ machineId }) => machineId))
-      const running = outcome.states.filter(isActive)
-      const lines =
-        running.length === 0
-          ? [`${name} is destroyed, but a machine still reports it`]
-          : reasonLines(`${name} is destroyed, but still runs`, running, { cell })
-      context.io.stderr.write(lines.map((line) => `${line}\n`).join(''))
-      if (running.length > 0) exitCode = exitCodes.failed
+  const labels = createMachineLabels(context)
+  try {
+    const leftovers = await printEvents(context, waitForRemoval(context, names, options))
+    for (const { name, states } of leftovers) {
+      const running = states.filter(isActive)
+      const cell = await labels.of(states.map(({ machineId }) => machineId))
+      if (running.length === 0) printLines(context, [`${name} is destroyed, but a machine still reports it`])
+      else printLines(context, reasonLines(`${name} is destroyed, but still runs`, running, { cell }))
     }
-    return exitCode
-  })
+    return leftovers.some(({ states }) => states.some(isActive)) ? exitCodes.failed : exitCodes.done
+  } catch (error) {
+    return printAbortedWait(context, `${names.join(' ')} is destroyed; its machine stops it`, error)
+  }
 }
-
-type Left = { readonly kind: 'gone' } | { readonly kind: 'failed' | 'late'; readonly states: readonly FleetUnitState[] }

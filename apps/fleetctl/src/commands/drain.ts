@@ -1,17 +1,24 @@
 /** `fleetctl drain`: tells what would move, asks, and has machines left. Ours. */
 
-import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
-import { type Consequences, consequencesOf, counted, unitsOn } from '@cluster/fleet-ops'
-import { createPlanner, drainMachines } from '@cluster/scheduler'
-import { findMachines } from '../arguments/machine-argument.ts'
+import { exitCodes, outputForm, paintFor, printJson, startProgress } from '@cluster/cli'
+import {
+  type Consequences,
+  type DrainResult,
+  drain as drainAndWait,
+  type FleetSnapshot,
+  findMachines,
+  machineLabel,
+  pluralize,
+  previewDrain,
+  readSnapshot,
+  runOperation,
+  shortMachineId,
+} from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
-import { type FleetPicture, readPicture } from '../machines/read-picture.ts'
 import { printFailure } from '../print/failure.ts'
-import { machineCell, machineIdCell } from '../print/machine-cell.ts'
+import { printAbortedWait } from '../print/progress.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
-import { type DrainState, waitForDrain } from '../wait/drain-wait.ts'
-import { interruptible } from '../wait/settle.ts'
 
 type Options = {
   readonly form: ReturnType<typeof outputForm>
@@ -23,7 +30,7 @@ type Options = {
 
 type Drain = {
   readonly context: FleetContext
-  readonly picture: FleetPicture
+  readonly snapshot: FleetSnapshot
   /** IDs, as they were named. */
   readonly ids: readonly string[]
   /** The machines as a person is shown them. */
@@ -51,16 +58,16 @@ export const run: RunCommand = async (context, { args, flags }) => {
   }
   let drain: Drain
   try {
-    const [picture, cordons] = await Promise.all([readPicture(fleet, signal), fleet.listCordons(signal)])
+    const [snapshot, cordons] = await Promise.all([readSnapshot(fleet, signal), fleet.listCordons(signal)])
     if (cordons === 'unsupported') return unsupported(context, 'drain')
-    const found = findMachines(args, picture.machines)
+    const found = findMachines(args, snapshot.machines)
     if (!found.ok) {
       io.stderr.write(`Nothing done: ${found.error}\n`)
       return exitCodes.failed
     }
     const ids = found.value.map(({ id }) => id)
-    const named = ids.map((id) => machineCell(id, picture.machines, { full: options.full })).join(', ')
-    drain = { context, picture, ids, named, expected: foresee(picture, ids), options }
+    const named = ids.map((id) => machineLabel(id, snapshot.machines, { full: options.full })).join(', ')
+    drain = { context, snapshot, ids, named, expected: previewDrain(snapshot, ids), options }
   } catch (error) {
     return printFailure(context, 'Error reading the cluster: ', error)
   }
@@ -69,13 +76,9 @@ export const run: RunCommand = async (context, { args, flags }) => {
   return await carryOut(drain)
 }
 
-/** What the engine will do. */
-const foresee = (picture: FleetPicture, ids: readonly string[]): Consequences =>
-  consequencesOf(createPlanner(picture.state), { changes: drainMachines(ids), drained: ids }, picture)
-
-const foretold = ({ context: { io, settings }, picture, expected, options }: Drain): string =>
+const foretold = ({ context: { io, settings }, snapshot, expected, options }: Drain): string =>
   renderConsequences(expected, {
-    machines: picture.machines,
+    machines: snapshot.machines,
     paint: paintFor(io.stdout, io.env, { noColor: settings.boolean('no-color') }),
     all: options.all,
     full: options.full,
@@ -89,8 +92,8 @@ async function agrees({ context: { io, ask }, named, expected }: Drain): Promise
     return false
   }
   const stays = expected.unplaced.length
-  const rest = stays === 0 ? '' : `, ${counted(stays, 'unit')} cannot`
-  const moves = `${counted(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
+  const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
+  const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
   let answer: string
   try {
     answer = await ask(`Drain ${named}? ${moves}${rest} [y/N] `)
@@ -104,35 +107,35 @@ async function agrees({ context: { io, ask }, named, expected }: Drain): Promise
 }
 
 async function carryOut(drain: Drain): Promise<number> {
-  const { context, picture, ids, named, options } = drain
-  const { fleet, signal } = context
-  const machines = new Set(ids)
-  const before = new Set(unitsOn(picture, machines))
-  const marked: string[] = []
+  const { context, snapshot, ids, named, options } = drain
+  const cordoned: string[] = []
+  const progress = startProgress(context.io, context.clock)
   try {
-    for (const id of ids) {
-      await fleet.cordon({ machineId: id, drain: true }, signal)
-      marked.push(id)
-    }
+    const result = await runOperation(
+      drainAndWait(context, ids, { snapshot, timeoutMs: options.timeoutMs }),
+      (event) => {
+        if (event.kind === 'cordoned') cordoned.push(event.machineId)
+        else progress.show(`${pluralize(event.leaving.length, 'unit')} to leave, ${event.stopping.length} to stop`)
+      },
+    ).finally(progress.clear)
+    return report(drain, result)
   } catch (error) {
-    const done = marked.length === 0 ? 'nothing was done' : `only ${marked.join(', ')} is being drained`
+    const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids)}" ends that`
+    if (cordoned.length === ids.length) return printAbortedWait(context, intent, error)
+    const done = cordoned.length === 0 ? 'nothing was done' : `only ${cordoned.join(', ')} is being drained`
     return printFailure(context, `Error, ${done}: `, error)
   }
-  const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids)}" ends that`
-  return await interruptible(context, intent, async () =>
-    report(drain, await waitForDrain(context, { machines, before }, options.timeoutMs)),
-  )
 }
 
 /** Whether the machines are empty is the exit code: a script may go on and switch them off. */
-function report(drain: Drain, { isOver, ...state }: DrainState & { readonly isOver: boolean }): number {
+function report(drain: Drain, state: DrainResult): number {
   const { context, ids, named, options } = drain
   const { io } = context
-  const moved = movedBy(drain, state)
-  if (options.form === 'json') printJson(io, drainJson(drain, moved, { isOver, ...state }))
+  const { moved, isOver } = state
+  if (options.form === 'json') printJson(io, drainJson(drain, state))
   else if (options.form === 'plain')
     io.stdout.write(plainConsequences({ ...drain.expected, moves: moved, unplaced: [] }))
-  else io.stdout.write(`${moved.length === 0 ? 'No unit' : counted(moved.length, 'unit')} moved off ${named}.\n`)
+  else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
   if (!isOver) {
     const still = [...state.leaving, ...state.stopping]
     io.stderr.write(
@@ -152,7 +155,7 @@ function report(drain: Drain, { isOver, ...state }: DrainState & { readonly isOv
 
 /** What ends the drain. */
 const uncordonOf = (ids: readonly string[]): string =>
-  `fleetctl uncordon ${ids.map((id) => machineIdCell(id)).join(' ')}`
+  `fleetctl uncordon ${ids.map((id) => shortMachineId(id)).join(' ')}`
 
 const namedMax = 10
 const shown = (units: readonly string[], { all }: Options): string => {
@@ -160,20 +163,10 @@ const shown = (units: readonly string[], { all }: Options): string => {
   return `${some.join(', ')}${units.length > some.length ? ` and ${units.length - some.length} more` : ''}`
 }
 
-/** Units that were on the machines before and are elsewhere now. */
-function movedBy({ picture, ids }: Drain, state: DrainState): Consequences['moves'] {
-  return [...picture.units.values()].flatMap(({ name, machineId: from }) => {
-    const to = state.picture.units.get(name)?.machineId
-    const hasLeft = from !== undefined && ids.includes(from) && to !== undefined && !ids.includes(to)
-    return hasLeft ? [{ unit: name, from, to }] : []
-  })
-}
-
 /** Keys are API. */
 const drainJson = (
-  { picture, ids, expected }: Drain,
-  moved: Consequences['moves'],
-  { isOver, leaving, staying, stopping }: DrainState & { readonly isOver: boolean },
+  { snapshot, ids, expected }: Drain,
+  { isOver, moved, leaving, staying, stopping }: DrainResult,
 ): unknown => ({
   machines: ids,
   isOver,
@@ -182,5 +175,5 @@ const drainJson = (
   leaving,
   stopping,
   staying,
-  expected: consequencesJson(expected, picture.machines),
+  expected: consequencesJson(expected, snapshot.machines),
 })

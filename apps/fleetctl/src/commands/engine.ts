@@ -1,9 +1,9 @@
 /** `fleetctl engine`: which machine places units now. Ours. */
 import { exitCodes, outputForm, printJson } from '@cluster/cli'
+import { machineLabel, machinesById } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
-import { machineCell, machinesById } from '../print/machine-cell.ts'
 
 export const run: RunCommand = async (context, { flags }) => {
   const { io, fleet, signal } = context
@@ -13,7 +13,7 @@ export const run: RunCommand = async (context, { flags }) => {
     const { machineId } = engine
     if (outputForm(flags.text('output')) === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined)
-      io.stdout.write(`${machineCell(machineId, machinesById(machines), { full: flags.boolean('full') })}\n`)
+      io.stdout.write(`${machineLabel(machineId, machinesById(machines), { full: flags.boolean('full') })}\n`)
     else io.stderr.write('No machine places units now. Another one takes over within seconds.\n')
     return machineId === undefined ? exitCodes.failed : exitCodes.done
   } catch (error) {

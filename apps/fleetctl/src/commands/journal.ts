@@ -1,15 +1,21 @@
 /** `fleetctl journal`: the log of a unit, from its machine; of a global unit from all that have it. */
 import { exitCodes, type Invocation } from '@cluster/cli'
-import { didYouMean, findUnits, unitsNamed } from '../arguments/lookup.ts'
-import { findMachine } from '../arguments/machine-argument.ts'
-import { unitArguments } from '../arguments/names.ts'
+import {
+  didYouMean,
+  findMachine,
+  findUnits,
+  type MachinesById,
+  machineLabel,
+  machinesById,
+  machinesOf,
+  parseUnitArguments,
+  resolveUnits,
+} from '@cluster/fleet-ops'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { followLogs } from '../machines/follow-log.ts'
 import type { LogPlace, LogRequest } from '../machines/log-forms.ts'
-import { machinesOf } from '../machines/machines-of.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 
 export const run: RunCommand = async (context, invocation) => {
   const { io, fleet, signal } = context
@@ -20,13 +26,13 @@ export const run: RunCommand = async (context, invocation) => {
     form: flags.text('output'),
     sudo: flags.boolean('sudo'),
   }
-  const [argument] = unitArguments(args)
+  const [argument] = parseUnitArguments(args)
   if (argument === undefined || args.length > 1) {
     io.stderr.write('One unit file must be provided.\n')
     return exitCodes.failed
   }
   try {
-    const { units: named } = await unitsNamed(context, args)
+    const { units: named } = await resolveUnits(context, args)
     const names = named.map(({ name }) => name)
     const units = [...(await findUnits(fleet, names, signal)).values()]
     if (units.length === 0) {
@@ -54,7 +60,7 @@ export const run: RunCommand = async (context, invocation) => {
     let exitCode: number = exitCodes.done
     for (const place of all) {
       // The heading is no part of the log.
-      if (all.length > 1) io.stderr.write(`${place.unit} on ${machineCell(place.machineId, machines)}:\n`)
+      if (all.length > 1) io.stderr.write(`${place.unit} on ${machineLabel(place.machineId, machines)}:\n`)
       const code = await printUnitLog(context, place, request, invocation)
       exitCode ||= code
     }
@@ -65,8 +71,8 @@ export const run: RunCommand = async (context, invocation) => {
 }
 
 /** A unit that has moved has left its older lines where it was. */
-function tellOlder({ io }: FleetContext, unit: string, machineId: string, machines: Machines): void {
-  const cell = machineCell(machineId, machines)
+function tellOlder({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
+  const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)
 }

@@ -1,5 +1,6 @@
 /** `fleetctl lint`: what is wrong or doubtful in unit files, before a cluster sees them. Ours; needs no daemon. */
 import { exitCodes, type Invocation, paintFor, printJson } from '@cluster/cli'
+import { isOfQuadlet, quadletFindings } from '@cluster/fleet-ops/quadlet'
 import {
   fixUnits,
   type LintContext,
@@ -13,7 +14,6 @@ import {
 import type { Context } from '../context.ts'
 import type { FoundFiles, LintFiles } from '../files/lint-files.ts'
 import { unitFileBytesMax } from '../files/local-files.ts'
-import { isOfQuadlet, quadletFindings } from '../files/quadlet-findings.ts'
 import { failureOf } from '../print/failure.ts'
 import {
   findingJson,

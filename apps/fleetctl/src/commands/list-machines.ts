@@ -1,16 +1,15 @@
 /** `fleetctl list-machines`: the machines that are up. */
+
 import { exitCodes, outputForm, printTable } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
+import { findMachine, hostNames, isPattern, machinesById, shortMachineId } from '@cluster/fleet-ops'
 import { matchGlob } from '@cluster/unit-file'
-import { findMachine, hostNames } from '../arguments/machine-argument.ts'
-import { isPattern } from '../arguments/names.ts'
 import type { RunCommand } from '../context.ts'
 import { failureOf } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
-import { machineIdCell, machinesById, metadataCell } from '../print/machine-cell.ts'
+import { type Column, chooseColumns, layOut, metadataCell, refuseFields } from '../print/fields.ts'
 
 const columnsFor = (full: boolean): readonly Column<FleetMachine>[] => [
-  { name: 'machine', cell: ({ id }) => machineIdCell(id, { full }) },
+  { name: 'machine', cell: ({ id }) => shortMachineId(id, { full }) },
   { name: 'ip', cell: ({ primaryIp }) => primaryIp || '-' },
   { name: 'host', cell: ({ hostName }) => hostName ?? '-' },
   { name: 'metadata', cell: ({ metadata }) => metadataCell(metadata) },

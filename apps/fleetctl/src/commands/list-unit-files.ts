@@ -2,14 +2,13 @@
 
 import { outputForm, printTable } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { isGlobal } from '@cluster/fleet-ops'
+import { isGlobal, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
 import type { RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
-import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 
 type Row = {
   readonly unit: FleetUnit
@@ -25,8 +24,8 @@ const rowOf = (unit: FleetUnit): Row => ({
   isGlobal: isGlobal(unit.name, unit.options),
 })
 
-function columnsFor(machines: Machines, full: boolean): readonly Column<Row>[] {
-  const target = (row: Row): string => (row.isGlobal ? 'global' : machineCell(row.unit.machineId, machines, { full }))
+function columnsFor(machines: MachinesById, full: boolean): readonly Column<Row>[] {
+  const target = (row: Row): string => (row.isGlobal ? 'global' : machineLabel(row.unit.machineId, machines, { full }))
   return [
     { name: 'unit', cell: ({ unit }) => unit.name },
     { name: 'hash', cell: ({ hash }) => (full ? hash : shortHash(hash)) },

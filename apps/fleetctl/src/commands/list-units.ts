@@ -1,18 +1,18 @@
 /** `fleetctl list-units`: what systemd says of units, one line for each machine that has them, and why some are in trouble. */
 import { outputForm, printTable } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
+import { type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
-import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 import { reasonLines } from '../print/unit-reason.ts'
 import { systemdStates } from '../systemd-states.ts'
 
-const columnsFor = (machines: Machines, full: boolean): readonly Column<FleetUnitState>[] => [
+const columnsFor = (machines: MachinesById, full: boolean): readonly Column<FleetUnitState>[] => [
   { name: 'unit', cell: ({ name }) => name },
-  { name: 'machine', cell: ({ machineId }) => machineCell(machineId, machines, { full }) },
+  { name: 'machine', cell: ({ machineId }) => machineLabel(machineId, machines, { full }) },
   { name: 'load', cell: ({ loadState }) => loadState || '-' },
   { name: 'active', cell: ({ activeState }) => activeState || '-' },
   { name: 'sub', cell: ({ subState }) => subState || '-' },
@@ -74,7 +74,7 @@ export const run: RunCommand = async (context, invocation) => {
 const troubledMax = 10
 
 /** Below the table and not in it: scripts count its columns. */
-function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: Machines): void {
+function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {
     if (state.report?.reason === undefined) continue
@@ -84,7 +84,7 @@ function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], m
   if (troubled.size === 0) return
   const lines = [...troubled]
     .slice(0, troubledMax)
-    .flatMap(([name, each]) => reasonLines(name, each, { cell: (id) => machineCell(id, machines) }))
+    .flatMap(([name, each]) => reasonLines(name, each, { cell: (id) => machineLabel(id, machines) }))
   const left = troubled.size - troubledMax
   const more = left > 0 ? [`${left} more: fleetctl list-units --fields unit,machine,reason`] : []
   io.stderr.write(['', ...lines, ...more].map((line) => `${line}\n`).join(''))

@@ -2,5 +2,4 @@
 import { runActivation } from '../change/activation.ts'
 import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) =>
-  runActivation(context, invocation, { verb: 'load', targetState: 'loaded', errorPrefix: 'Error loading units: ' })
+export const run: RunCommand = (context, invocation) => runActivation(context, invocation, 'load')

@@ -1,20 +1,20 @@
-/**
- * `fleetctl restart`: units stopped and started again, one after another, a global one machine by machine. When one does
- * not come back, the next is left alone.
- */
-
+/** `fleetctl restart`: a rolling restart of units. */
 import { exitCodes, outputForm } from '@cluster/cli'
-import type { FleetUnit } from '@cluster/fleet-api'
-import { differsHere, isGlobal, sourceOf, type UnitArgument, type UnitFiles } from '@cluster/fleet-ops'
-import { findStates, findUnits, tellNotFound, unitsNamed } from '../arguments/lookup.ts'
-import { relaunch } from '../change/relaunch.ts'
+import {
+  findUnits,
+  localFileDiffers,
+  type RestartEvent,
+  readUnitFiles,
+  resolveUnits,
+  restartUnits,
+  sourceOf,
+} from '@cluster/fleet-ops'
 import type { FleetContext, RunCommand } from '../context.ts'
-import { readLocalUnits } from '../files/local-units.ts'
 import { printFailure } from '../print/failure.ts'
-import { log } from '../print/log.ts'
-import { collectResults } from '../print/results.ts'
-import { createStateReport, interruptible } from '../wait/settle.ts'
-import { type SettleOptions, type SettlingUnit, settleStart } from '../wait/settle-start.ts'
+import { log, printLines } from '../print/log.ts'
+import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
+import { collectResults, printNotFound, type Results } from '../print/results.ts'
+import { createStartPrinter } from '../print/start-events.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, fleet, files, signal } = context
@@ -23,117 +23,75 @@ export const run: RunCommand = async (context, { args, flags }) => {
     return exitCodes.done
   }
   const results = collectResults(io, outputForm(flags.text('output')))
-  const report = createStateReport(context, results)
-  const options: SettleOptions = { targetState: 'launched', attempts: flags.number('block-attempts'), results, report }
+  const timeoutMs = timeoutOf(flags.number('block-attempts'))
+  /** The restart that has begun and not finished. */
+  let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {
-    const { units: named, unmatched, byPattern } = await unitsNamed(context, args)
-    const [known, local] = await Promise.all([
-      findUnits(
-        fleet,
-        named.map(({ name }) => name),
-        signal,
-      ),
-      readLocalUnits(files, named),
-    ])
-    const missing = named.filter(({ name }) => !known.has(name))
-    for (const { name } of missing) results.note(name, { action: 'not-found' })
-    let exitCode = await tellNotFound(context, missing, unmatched)
-    const units = named.flatMap((argument) => {
-      const unit = known.get(argument.name)
-      return unit === undefined ? [] : [{ argument, unit }]
+    const named = await resolveUnits(context, args)
+    const names = named.units.map(({ name }) => name)
+    const [known, local] = await Promise.all([findUnits(fleet, names, signal), readUnitFiles(files, named.units)])
+    const exitCode = await printNotFound(context, results, named, known)
+    const argumentOf = (name: string) => named.units.find((unit) => unit.name === name) ?? { name, path: name }
+    const restart = restartUnits(
+      context,
+      names.flatMap((name) => known.get(name) ?? []),
+      {
+        timeoutMs,
+        onlyIfRunning: named.byPattern,
+        sourceOf: (unit) => sourceOf(unit, argumentOf(unit.name), local),
+      },
+    )
+    const print = createRestartPrinter(context, results, timeoutMs)
+    const isDone = await printEvents(context, restart, async (event) => {
+      if (event.kind === 'restart-finished') current = undefined
+      if (event.kind !== 'restart-begun') return await print(event)
+      current = event
+      const { path } = argumentOf(event.unit)
+      if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
+      const warning = `WARNING: ${path} differs from what the cluster has and restarts now`
+      printLines(context, [`${warning}; to run it: fleetctl start --replace ${path}`])
     })
-    for (const [index, { argument, unit }] of units.entries()) {
-      const { name } = unit
-      if (!isRunning(unit)) {
-        if (byPattern.has(name)) continue
-        if (unit.currentState !== 'loaded') {
-          const { machineId, targetState } = unit
-          const hint = targetState === 'launched' ? `fleetctl why ${name}` : `fleetctl start ${name}`
-          io.stderr.write(`Unable to restart unit ${name} in state inactive\nSee "${hint}".\n`)
-          results.note(name, { action: 'failed', machine: machineId ?? null, reason: 'in state inactive' })
-          exitCode = exitCodes.failed
-          continue
-        }
-      }
-      const restarted = await restartUnit(context, unit, argument, local, options)
-      if (restarted === exitCodes.done) continue
-      const left = units.slice(index + 1).map((other) => other.unit.name)
-      if (left.length > 0) io.stderr.write(`Not restarted: ${left.join(' ')}.\n`)
-      return restarted
-    }
-    return exitCode
+    return isDone ? exitCode : exitCodes.failed
   } catch (error) {
-    return printFailure(context, 'Error restarting units: ', error)
+    if (current === undefined) return printFailure(context, 'Error restarting units: ', error)
+    return printAbortedWait(context, `${current.unit} is to be launched; fleet keeps trying`, error)
   } finally {
+    if (current?.remaining.length) printLines(context, [`Not restarted: ${current.remaining.join(' ')}.`])
     results.end()
   }
 }
 
-const isRunning = ({ name, options, currentState, targetState }: FleetUnit): boolean =>
-  isGlobal(name, options) ? targetState === 'launched' : currentState === 'launched'
-
-async function restartUnit(
-  context: FleetContext,
-  unit: FleetUnit,
-  argument: UnitArgument,
-  local: UnitFiles,
-  options: SettleOptions,
-): Promise<number> {
-  const { io, fleet, signal } = context
-  const { name } = unit
-  if (differsHere(local, argument, unit)) {
-    io.stderr.write(
-      `WARNING: ${argument.path} differs from what the cluster has and restarts now; ` +
-        `to run it: fleetctl start --replace ${argument.path}\n`,
-    )
-  }
-  const statesBefore = await findStates(fleet, [name], signal)
-  const settling: SettlingUnit = {
-    name,
-    options: unit.options,
-    isGlobal: isGlobal(name, unit.options),
-    source: sourceOf(unit, argument, local),
-    statesBefore,
-  }
-  return await interruptible(context, `${name} is to be launched; fleet keeps trying`, async () => {
-    if (settling.isGlobal) return await restartEverywhere(context, settling, options)
-    let waited: SettlingUnit | undefined = settling
-    if (unit.currentState === 'loaded') {
-      log(context, 'INFO', `Unit(${name}) already loaded, starting.`)
-      await fleet.putUnit(name, { targetState: 'launched' }, signal)
-    } else {
-      waited = await relaunch(context, settling, { kind: 'restart' }, options.attempts)
+function createRestartPrinter(context: FleetContext, results: Results, timeoutMs: number | undefined) {
+  const labels = createMachineLabels(context)
+  const printStart = createStartPrinter(context, { verb: 'start', results, labels, timeoutMs })
+  return async (event: Exclude<RestartEvent, { kind: 'restart-begun' }>): Promise<void> => {
+    switch (event.kind) {
+      case 'not-restartable': {
+        const { unit, stored } = event
+        const next = `fleetctl ${stored.targetState === 'launched' ? 'why' : 'start'} ${unit}`
+        results.note(unit, { action: 'failed', machine: stored.machineId ?? null, reason: 'in state inactive' })
+        return printLines(context, [`Unable to restart unit ${unit} in state inactive`, `See "${next}".`])
+      }
+      case 'starting-loaded':
+        return log(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
+      case 'restart-requested':
+        return results.note(event.unit, { action: 'restarted', targetState: 'launched' })
+      case 'global-restart-unsupported': {
+        const reason = 'not all of its machines run this fleetd'
+        results.note(event.unit, { action: 'failed', reason })
+        return printLines(context, [`Unable to restart global unit ${event.unit}: ${reason}`])
+      }
+      case 'on-no-machine':
+        return printLines(context, [`${event.unit} is on no machine`])
+      case 'machine-restarted':
+        results.note(event.unit, { action: 'restarted', targetState: 'launched' })
+        return results.line(`Unit ${event.unit} launched${await labels.on([event.machineId])}`)
+      case 'machines-skipped':
+        return printLines(context, [`${event.unit} was not restarted${await labels.on(event.machineIds)}.`])
+      case 'restart-finished':
+        return event.wasRunning ? log(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
+      default:
+        return await printStart(event)
     }
-    options.results.note(name, { action: 'restarted', targetState: 'launched' })
-    const exitCode = waited === undefined ? exitCodes.failed : await settleStart(context, [waited], options)
-    if (exitCode === exitCodes.done && unit.currentState !== 'loaded')
-      log(context, 'INFO', `Unit(${name}) was restarted.`)
-    return exitCode
-  })
-}
-
-/** One machine after the other, so that the unit is never down on all of them. */
-async function restartEverywhere(context: FleetContext, unit: SettlingUnit, options: SettleOptions): Promise<number> {
-  const { name, statesBefore } = unit
-  const { results, report } = options
-  const machines = statesBefore.map(({ machineId }) => machineId)
-  if (statesBefore.some((state) => state.report === undefined)) {
-    context.io.stderr.write(`Unable to restart global unit ${name}: not all of its machines run this fleetd\n`)
-    results.note(name, { action: 'failed', reason: 'not all of its machines run this fleetd' })
-    return exitCodes.failed
   }
-  if (machines.length === 0) context.io.stderr.write(`${name} is on no machine\n`)
-  for (const [index, machineId] of machines.entries()) {
-    const waited = await relaunch(context, unit, { kind: 'restart', machineId }, options.attempts)
-    const exitCode =
-      waited === undefined ? exitCodes.failed : await settleStart(context, [{ ...waited, onlyOn: machineId }], options)
-    if (exitCode !== exitCodes.done) {
-      const left = machines.slice(index + 1)
-      if (left.length > 0) context.io.stderr.write(`${name} was not restarted${await report.places(left)}.\n`)
-      return exitCode
-    }
-    results.note(name, { action: 'restarted', targetState: 'launched' })
-    results.line(`Unit ${name} launched${await report.places([machineId])}`)
-  }
-  return exitCodes.done
 }

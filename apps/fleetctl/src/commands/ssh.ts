@@ -5,17 +5,14 @@
 
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { isGlobal } from '@cluster/fleet-ops'
+import { findMachine, isGlobal, machineLabel, machinesById, parseUnitArguments } from '@cluster/fleet-ops'
 import { err, ok, type Result } from '@cluster/prelude'
-import { findMachine } from '../arguments/machine-argument.ts'
-import { unitArguments } from '../arguments/names.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { isReachable, runSsh, sshFailed } from '../machines/on-machine.ts'
 import { processFolderOf } from '../machines/process-machine.ts'
 import { knownHostsFile, sshCall } from '../machines/ssh.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
-import { machineCell, machinesById } from '../print/machine-cell.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, host } = context
@@ -35,7 +32,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
   }
   const machine = found.value
   if ((await processFolderOf(context, machine.id)) !== undefined) {
-    io.stderr.write(`${machineCell(machine.id, machinesById([machine]))} is this computer: no ssh is needed\n`)
+    io.stderr.write(`${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed\n`)
     return exitCodes.failed
   }
   if (!isReachable(context, machine)) return exitCodes.failed
@@ -79,7 +76,7 @@ async function findTarget(
     const machine = findMachine(machineName, machines)
     return machine.ok ? machine : refuse('Unable to proceed: machine does not exist', machine.error)
   }
-  const name = unitArguments([either ?? unitName])[0]?.name ?? ''
+  const name = parseUnitArguments([either ?? unitName])[0]?.name ?? ''
   const unit = await fleet.getUnit(name, signal)
   const ofUnit = machines.get(unit?.machineId ?? '')
   if (either === undefined) {

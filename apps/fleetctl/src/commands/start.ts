@@ -2,5 +2,4 @@
 import { runActivation } from '../change/activation.ts'
 import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) =>
-  runActivation(context, invocation, { verb: 'start', targetState: 'launched', errorPrefix: 'Error starting units: ' })
+export const run: RunCommand = (context, invocation) => runActivation(context, invocation, 'start')

@@ -5,18 +5,25 @@
 
 import { exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { textInCluster, type UnitArgument } from '@cluster/fleet-ops'
-import { didYouMean, type NamedUnits, unitsNamed } from '../arguments/lookup.ts'
+import {
+  didYouMean,
+  machineLabel,
+  machinesById,
+  machinesOf,
+  type ResolvedUnits,
+  resolveUnits,
+  storedSource,
+  type UnitArgument,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
 import type { FleetContext, RunCommand } from '../context.ts'
-import { printClusterStatus } from '../machines/cluster-status.ts'
 import { readFleetLog } from '../machines/fleet-log.ts'
-import { machinesOf } from '../machines/machines-of.ts'
 import { runOnMachine } from '../machines/on-machine.ts'
 import { printProcessStatus, printPublishedStatus, processFolderOf } from '../machines/process-machine.ts'
+import { printClusterStatus } from '../print/cluster-status.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
-import { machineCell, machinesById, withMachineCells } from '../print/machine-cell.ts'
-import { detailsOf } from '../print/unit-reason.ts'
+import { reasonDetails } from '../print/unit-reason.ts'
 
 export const run: RunCommand = async (context, invocation) => {
   const { io } = context
@@ -28,9 +35,9 @@ export const run: RunCommand = async (context, invocation) => {
       return exitCode
     })
   }
-  let named: NamedUnits
+  let named: ResolvedUnits
   try {
-    named = await unitsNamed(context, invocation.args)
+    named = await resolveUnits(context, invocation.args)
   } catch (error) {
     return printFailure(context, 'Error retrieving unit: ', error)
   }
@@ -82,7 +89,7 @@ async function printStatus(
       const [line] = typeof said === 'string' ? [] : said.lines
       if (unit.targetState === 'inactive') hint(context, `Nobody has started it: fleetctl start ${name}`)
       if (line !== undefined) {
-        io.stderr.write(`${withMachineCells(line, machinesById(await fleet.listMachines(signal)))}\n`)
+        io.stderr.write(`${withMachineLabels(line, machinesById(await fleet.listMachines(signal)))}\n`)
       }
       return exitCodes.failed
     }
@@ -91,7 +98,7 @@ async function printStatus(
     const seen: number[] = []
     for (const [index, machineId] of machines.entries()) {
       const gap = index === 0 ? '' : '\n'
-      if (machines.length > 1) io.stdout.write(`${gap}${name} on ${machineCell(machineId, known)}:\n`)
+      if (machines.length > 1) io.stdout.write(`${gap}${name} on ${machineLabel(machineId, known)}:\n`)
       seen.push(await printStatusOn(context, unit, machineId, invocation))
     }
     return firstBad(seen)
@@ -126,7 +133,7 @@ async function printStatusOn(
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
   const { log: _, ...reason } = state?.report?.reason ?? {}
   if ('text' in reason) {
-    const lines = [`fleetd: ${reason.text}`, ...detailsOf(reason, textInCluster(unit)).map((line) => `  ${line}`)]
+    const lines = [`fleetd: ${reason.text}`, ...reasonDetails(reason, storedSource(unit)).map((line) => `  ${line}`)]
     io.stdout.write(lines.map((line) => `${line}\n`).join(''))
   }
   return exitCode

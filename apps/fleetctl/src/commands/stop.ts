@@ -2,5 +2,4 @@
 import { runDeactivation } from '../change/deactivation.ts'
 import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) =>
-  runDeactivation(context, invocation, { verb: 'stop', past: 'stopped', targetState: 'loaded' })
+export const run: RunCommand = (context, invocation) => runDeactivation(context, invocation, 'stop')

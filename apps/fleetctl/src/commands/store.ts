@@ -1,15 +1,22 @@
 /** `fleetctl store`: which machines keep the store together, and changes of that. Ours. */
 
 import { exitCodes, isInterruption, outputForm, printTable } from '@cluster/cli'
-import type { FleetStore, FleetStoreMember } from '@cluster/fleet-api'
-import { counted } from '@cluster/fleet-ops'
-import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { findMachine, hostNames } from '../arguments/machine-argument.ts'
+import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
+import {
+  findStoreMembers,
+  type MachinesById,
+  machinesById,
+  orEmpty,
+  peerUrlOf,
+  pluralize,
+  pollStore,
+  shortMachineId,
+} from '@cluster/fleet-ops'
+import { isClusterError } from '@cluster/prelude'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
 import { layOut } from '../print/fields.ts'
-import { type Machines, machineIdCell, machinesById } from '../print/machine-cell.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io, fleet, signal } = context
@@ -24,15 +31,12 @@ export const run: RunCommand = async (context, { args, flags }) => {
     if (store === 'unsupported') return unsupported(context, 'show the store')
     if (!isChange) return printStore(context, store, outputForm(flags.text('output')))
     // Without a majority of the store, fleetd lists no machines; the members are known all the same.
-    const listed = await fleet.listMachines(signal).catch((error: unknown) => {
-      if (isInterruption(error)) throw error
-      return []
-    })
+    const listed = await orEmpty(fleet.listMachines(signal))
     const change = word === 'add' ? add : remove
     return await change(context, store, wanted, machinesById(listed))
   } catch (error) {
-    if (isClusterError(error, 'fleet-api/refused') && !isInterruption(error)) {
-      io.stderr.write(`Nothing done: ${failureOf(error).message.replace(/^googleapi: Error \d+: /, '')}\n`)
+    if (isFleetApiError(error) && error.code === 'fleet-api/refused') {
+      io.stderr.write(`Nothing done: ${error.answer?.message || failureOf(error).message}\n`)
       return exitCodes.failed
     }
     return printFailure(context, `Error with "store ${word}": `, error)
@@ -50,7 +54,7 @@ function printStore({ io }: FleetContext, store: FleetStore, form: ReturnType<ty
   return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
 }
 
-const nameCell = (name: string): string => (/^[\da-f]{32}$/.test(name) ? machineIdCell(name) : name || '-')
+const nameCell = (name: string): string => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-')
 
 const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
 
@@ -60,7 +64,7 @@ const problemLines = (member: FleetStoreMember): readonly string[] =>
 function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
   if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
   if (leads) return 'leads'
-  const distance = behind > 0 ? `, ${counted(behind, 'change')} behind` : ''
+  const distance = behind > 0 ? `, ${pluralize(behind, 'change')} behind` : ''
   return `${votes ? 'follows' : 'gets the data'}${distance}`
 }
 
@@ -74,7 +78,7 @@ function safetyOf({ mayFail, members }: FleetStore): string {
     return [`If ${place} does not come back: fleetctl store remove ${place}`]
   })
   if (mayFail < 0)
-    return `The store takes no changes until ${counted(-mayFail, 'more member')} can be reached.\nIf they are lost for good, see "The store inside fleetd" in operating.md.\n`
+    return `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.\nIf they are lost for good, see "The store inside fleetd" in operating.md.\n`
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
     lines.push(`With ${3 - voters} more, any one may: fleetctl store add MACHINE`)
@@ -85,7 +89,7 @@ function safetyOf({ mayFail, members }: FleetStore): string {
 /** After this time, somebody may have to be told what the other machine needs. */
 const startMs = 5000
 
-async function add(context: FleetContext, store: FleetStore, wanted: string, machines: Machines): Promise<number> {
+async function add(context: FleetContext, store: FleetStore, wanted: string, machines: MachinesById): Promise<number> {
   const { io, fleet, clock, signal } = context
   const found = peerUrlOf(wanted, store, machines)
   if (!found.ok) {
@@ -122,9 +126,14 @@ function settingsFor(url: string, peers: readonly string[]): string {
   return `Its fleet.conf needs these lines, and no etcd_servers:\n${lines}${url.startsWith('https:') ? byToken : ''}`
 }
 
-async function remove(context: FleetContext, store: FleetStore, wanted: string, machines: Machines): Promise<number> {
+async function remove(
+  context: FleetContext,
+  store: FleetStore,
+  wanted: string,
+  machines: MachinesById,
+): Promise<number> {
   const { io, fleet, signal } = context
-  const [member, ...more] = membersNamed(wanted, store, machines)
+  const [member, ...more] = findStoreMembers(wanted, store, machines)
   if (member === undefined || more.length > 0) {
     const places = (more.length > 0 && member ? [member, ...more] : store.members).map(placeOf).join(', ')
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
@@ -142,10 +151,6 @@ async function remove(context: FleetContext, store: FleetStore, wanted: string, 
   return await untilStore(context, 'the member is removed', isLed, 'On another machine, see: fleetctl store status\n')
 }
 
-const pauseMs = 500
-/** fleetd may be starting again, or the store may be looking for a leader. */
-const failingMsMax = 30_000
-
 /**
  * Waits until the store is as wanted, then says how safe it is.
  *
@@ -157,59 +162,22 @@ async function untilStore(
   isWanted: (store: FleetStore) => boolean,
   ifGone?: string,
 ): Promise<number> {
-  const { io, fleet, clock, signal } = context
-  let answeredMs = clock.monotonicMs()
+  const { io } = context
   try {
-    for (;;) {
-      try {
-        const store = await fleet.store(signal)
-        answeredMs = clock.monotonicMs()
-        if (store !== 'unsupported' && isWanted(store)) {
-          io.stdout.write(safetyOf(store))
-          return exitCodes.done
-        }
-      } catch (error) {
-        const isLate = clock.monotonicMs() - answeredMs > failingMsMax
-        if (isInterruption(error) || !isClusterError(error) || isLate) throw error
-        if (ifGone !== undefined) {
-          io.stdout.write(ifGone)
-          return exitCodes.done
-        }
-      }
-      await clock.sleep(pauseMs, signal)
-      signal.throwIfAborted()
+    for await (const store of pollStore(context, { retries: ifGone === undefined })) {
+      if (!isWanted(store)) continue
+      io.stdout.write(safetyOf(store))
+      break
     }
+    return exitCodes.done
   } catch (error) {
-    if (!isInterruption(error)) return printFailure(context, 'Error waiting for the store: ', error)
-    io.stderr.write(`Interrupted. ${intent}\n`)
-    return exitCodes.interrupted
+    if (isInterruption(error)) {
+      io.stderr.write(`Interrupted. ${intent}\n`)
+      return exitCodes.interrupted
+    }
+    if (ifGone === undefined || !isClusterError(error))
+      return printFailure(context, 'Error waiting for the store: ', error)
+    io.stdout.write(ifGone)
+    return exitCodes.done
   }
-}
-
-/** Where the fleetd of a machine listens for the others: as they do. A URL is taken as it is. */
-function peerUrlOf(wanted: string, { members }: FleetStore, machines: Machines): Result<string, string> {
-  if (/^https?:\/\//.test(wanted)) return ok(wanted.replace(/\/+$/, ''))
-  const machine = findMachine(wanted, machines)
-  const isPlace = /^[\w.-]+(:\d+)?$|^\[?[\da-f:.]+\]?(:\d+)?$/i.test(wanted) && /[.:]/.test(wanted)
-  const host = machine.ok ? machine.value.primaryIp : isPlace ? wanted : ''
-  const like = members.flatMap(({ peerUrls }) => peerUrls)[0] ?? ''
-  if (host === '' || !URL.canParse(like)) return err(machine.ok ? `${wanted} tells no address` : machine.error)
-  const url = new URL(like)
-  // An IPv6 address without a port.
-  const place = /^(?!\[).*:.*:/.test(host) ? `[${host}]` : host
-  // A URL keeps its old host if the new one is invalid.
-  if (!URL.canParse(`http://${place}`)) return err(`${wanted} is not an address`)
-  url.host = place
-  return ok(url.origin)
-}
-
-/** The members that somebody means by a name, an ID, an address or a URL. Their machines may be gone. */
-function membersNamed(wanted: string, { members }: FleetStore, machines: Machines): readonly FleetStoreMember[] {
-  const machine = findMachine(wanted, machines)
-  const words = machine.ok ? [wanted, machine.value.id, machine.value.primaryIp, ...hostNames(machine.value)] : [wanted]
-  return members.filter(({ id, name, peerUrls }) => {
-    const places = peerUrls.flatMap((url) => [url, new URL(url).host, new URL(url).hostname.replace(/^\[|\]$/g, '')])
-    const isBeginning = /^[\da-f]{4,}$/.test(wanted) && name.startsWith(wanted)
-    return isBeginning || [id, name, ...places].some((one) => one !== '' && words.includes(one))
-  })
 }

@@ -1,8 +1,8 @@
 /** `fleetctl submit`: units into the cluster, without starting them. */
 import { exitCodes, outputForm } from '@cluster/cli'
-import { submitUnits } from '../change/submit-units.ts'
 import type { RunCommand } from '../context.ts'
 import { collectResults } from '../print/results.ts'
+import { submitAndPrint } from '../print/submit-events.ts'
 
 export const run: RunCommand = async (context, { args, flags }) => {
   const { io } = context
@@ -11,15 +11,8 @@ export const run: RunCommand = async (context, { args, flags }) => {
     return exitCodes.done
   }
   const results = collectResults(io, outputForm(flags.text('output')))
-  const submitted = await submitUnits(context, {
-    verb: 'submit',
-    args,
-    replace: flags.boolean('replace'),
-    targetState: 'inactive',
-    targetErrorPrefix: 'Error creating units: ',
-    results,
-  })
+  const submitted = await submitAndPrint(context, results, { verb: 'submit', args, replace: flags.boolean('replace') })
   results.end()
-  if (!submitted.ok) return submitted.error
-  return submitted.value.some(({ isRefused }) => isRefused) ? exitCodes.failed : exitCodes.done
+  if (typeof submitted === 'number') return submitted
+  return submitted.some(({ isRefused }) => isRefused) ? exitCodes.failed : exitCodes.done
 }

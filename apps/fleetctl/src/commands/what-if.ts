@@ -5,35 +5,37 @@ import {
   type Consequences,
   consequencesOf,
   consequencesOfLoss,
-  counted,
-  noAnswerLines,
+  expandPatterns,
+  type FleetSnapshot,
+  findMachines,
+  machineLabel,
   noticeText,
+  parseUnitArguments,
   planWhatIf,
-  type Question,
+  pluralize,
   questionText,
+  readSnapshot,
+  readUnitFiles,
+  resolveUnits,
+  runSliced,
   type UnitArgument,
-  type WhatIf,
+  type WhatIfPlan,
+  type WhatIfQuestion,
+  whatIfErrorLines,
 } from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
 import { createPlanner, type Planner, type SetOutcome, type SetsProgress, whatIfLost } from '@cluster/scheduler'
-import { unitsNamed } from '../arguments/lookup.ts'
-import { findMachines } from '../arguments/machine-argument.ts'
-import { expandPatterns, unitArguments } from '../arguments/names.ts'
 import { type NamedQuestion, parseQuestion } from '../arguments/what-if-question.ts'
 import type { FleetContext, RunCommand } from '../context.ts'
-import { readLocalUnits } from '../files/local-units.ts'
-import { type FleetPicture, readPicture } from '../machines/read-picture.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint, log } from '../print/log.ts'
-import { machineCell } from '../print/machine-cell.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
-import { runSliced } from '../sliced.ts'
 
 type Asking = {
   readonly context: FleetContext
   readonly planner: Planner
-  readonly picture: FleetPicture
-  readonly question: Question
+  readonly snapshot: FleetSnapshot
+  readonly question: WhatIfQuestion
   /** The question as a sentence. */
   readonly title: string
   readonly options: {
@@ -54,16 +56,16 @@ export const run: RunCommand = async (context, { args, flags }) => {
   }
   const named = asked.value
   try {
-    const [picture, found] = await Promise.all([readPicture(fleet, signal), withUnits(context, named)])
-    const question = withMachines(found, picture)
+    const [snapshot, found] = await Promise.all([readSnapshot(fleet, signal), withUnits(context, named)])
+    const question = withMachines(found, snapshot)
     if (!question.ok) {
       io.stderr.write(`No answer: ${question.error}\n`)
       return exitCodes.failed
     }
-    const planner = createPlanner(picture.state)
-    const plan = planWhatIf(question.value, planner, picture)
+    const planner = createPlanner(snapshot.state)
+    const plan = planWhatIf(question.value, planner, snapshot)
     if (!plan.ok) {
-      const lines = noAnswerLines(plan.error, (unit) => nearestWords(unit, [...picture.units.keys()]))
+      const lines = whatIfErrorLines(plan.error, (unit) => nearestWords(unit, [...snapshot.units.keys()]))
       io.stderr.write(lines.map((line) => `${line}\n`).join(''))
       return exitCodes.failed
     }
@@ -73,8 +75,8 @@ export const run: RunCommand = async (context, { args, flags }) => {
       full: flags.boolean('full'),
       failOnUnplaced: flags.boolean('fail-on-unplaced'),
     }
-    const title = questionText(question.value, (id) => machineCell(id, picture.machines), planner.machines().length)
-    const asking = { context, planner, picture, question: question.value, title, options }
+    const title = questionText(question.value, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
+    const asking = { context, planner, snapshot, question: question.value, title, options }
     return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
   } catch (error) {
     return printFailure(context, 'Error reading the cluster: ', error)
@@ -82,15 +84,15 @@ export const run: RunCommand = async (context, { args, flags }) => {
 }
 
 /** Reads the files of the units that the question names. */
-async function withUnits(context: FleetContext, question: NamedQuestion): Promise<Question> {
+async function withUnits(context: FleetContext, question: NamedQuestion): Promise<WhatIfQuestion> {
   const { files } = context
   switch (question.kind) {
     case 'remove':
       return { kind: 'remove', units: (await inCluster(context, question.units)).map(({ name }) => name) }
     case 'add':
     case 'edit': {
-      const units = unitArguments(await expandPatterns(question.units, files))
-      return { kind: question.kind, units, files: await readLocalUnits(files, units) }
+      const units = parseUnitArguments(await expandPatterns(question.units, files))
+      return { kind: question.kind, units, files: await readUnitFiles(files, units) }
     }
     default:
       return question
@@ -98,42 +100,42 @@ async function withUnits(context: FleetContext, question: NamedQuestion): Promis
 }
 
 /** The question with the IDs of its machines; or one line that says which is none. */
-function withMachines(question: Question, { machines }: FleetPicture): Result<Question, string> {
+function withMachines(question: WhatIfQuestion, { machines }: FleetSnapshot): Result<WhatIfQuestion, string> {
   if (question.kind !== 'lose' && question.kind !== 'drain') return ok(question)
   const found = findMachines(question.machines, machines)
   return found.ok ? ok({ ...question, machines: found.value.map(({ id }) => id) }) : found
 }
 
 /** What a set of machines is called; `undefined` where its machines say it. */
-function setNames({ question, picture }: Asking): ((machines: readonly string[]) => string) | undefined {
+function setNames({ question, snapshot }: Asking): ((machines: readonly string[]) => string) | undefined {
   if (question.kind !== 'lose-sets' || question.which.kind !== 'metadata') return undefined
   const { key } = question.which
-  return ([first = '']) => `${key}=${picture.machines.get(first)?.metadata[key] ?? ''}`
+  return ([first = '']) => `${key}=${snapshot.machines.get(first)?.metadata[key] ?? ''}`
 }
 
 /** A pattern that means no unit stays, and is told as a name that is not there. */
 async function inCluster(context: FleetContext, names: readonly string[]): Promise<readonly UnitArgument[]> {
-  const { units, unmatched } = await unitsNamed(context, names, { templates: true })
-  return [...units, ...unitArguments(unmatched)]
+  const { units, unmatched } = await resolveUnits(context, names, { templates: true })
+  return [...units, ...parseUnitArguments(unmatched)]
 }
 
-function answerChanges(asking: Asking, plan: Extract<WhatIf, { kind: 'changes' }>): number {
-  const { context, planner, picture, question, title, options } = asking
+function answerChanges(asking: Asking, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
+  const { context, planner, snapshot, question, title, options } = asking
   const { io } = context
   for (const notice of plan.notices) log(context, 'WARN', noticeText(notice))
-  const consequences = consequencesOf(planner, plan, picture)
+  const consequences = consequencesOf(planner, plan, snapshot)
   if (options.form === 'json') {
-    const facts = consequencesJson(consequences, picture.machines)
+    const facts = consequencesJson(consequences, snapshot.machines)
     printJson(io, { question: questionJson(question, title), consequences: facts })
   } else if (options.form === 'plain') io.stdout.write(plainConsequences(consequences))
   else io.stdout.write(`${title}\n\n${rendered(asking, consequences)}`)
   return options.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
 }
 
-const rendered = ({ context, picture, question, options }: Asking, consequences: Consequences): string => {
+const rendered = ({ context, snapshot, question, options }: Asking, consequences: Consequences): string => {
   const { io, settings } = context
   return renderConsequences(consequences, {
-    machines: picture.machines,
+    machines: snapshot.machines,
     paint: paintFor(io.stdout, io.env, { noColor: settings.boolean('no-color') }),
     all: options.all,
     full: options.full,
@@ -142,8 +144,8 @@ const rendered = ({ context, picture, question, options }: Asking, consequences:
   })
 }
 
-async function answerSets(asking: Asking, { sets }: Extract<WhatIf, { kind: 'sets' }>): Promise<number> {
-  const { context, planner, picture, options } = asking
+async function answerSets(asking: Asking, { sets }: Extract<WhatIfPlan, { kind: 'sets' }>): Promise<number> {
+  const { context, planner, snapshot, options } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
   const each: SetOutcome[] = []
@@ -156,7 +158,7 @@ async function answerSets(asking: Asking, { sets }: Extract<WhatIf, { kind: 'set
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
-  const consequences = worst && consequencesOfLoss(planner, worst, picture)
+  const consequences = worst && consequencesOfLoss(planner, worst, snapshot)
   if (options.form === 'json') printJson(io, setsJson(asking, { last, isComplete, each, consequences }))
   else if (options.form === 'plain') io.stdout.write(plainSets(each, worst))
   else io.stdout.write(setsText(asking, { last, isComplete, each, consequences }))
@@ -194,9 +196,9 @@ type SetsAnswer = {
 }
 
 function setsText(asking: Asking, { last, isComplete, each, consequences }: SetsAnswer): string {
-  const { picture, options } = asking
+  const { snapshot, options } = asking
   const { failing, worst, done, total } = last
-  const count = isComplete ? counted(total, 'set') : `${done} of ${counted(total, 'set')} looked at`
+  const count = isComplete ? pluralize(total, 'set') : `${done} of ${pluralize(total, 'set')} looked at`
   const verdict =
     failing === 0
       ? 'every unit keeps a machine in each'
@@ -205,9 +207,9 @@ function setsText(asking: Asking, { last, isComplete, each, consequences }: Sets
   const table = nameOf === undefined || each.length < 2 ? '' : `\n${setsTable(each, nameOf, options.all)}`
   const head = `${asking.title}\n${total === 1 ? '' : `\n${count}: ${verdict}.\n${table}`}`
   if (worst === undefined || consequences === undefined) return head
-  const cells = worst.machines.map((id) => machineCell(id, picture.machines, { full: options.full }))
+  const cells = worst.machines.map((id) => machineLabel(id, snapshot.machines, { full: options.full }))
   const name =
-    nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${counted(cells.length, 'machine')})`
+    nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${pluralize(cells.length, 'machine')})`
   const title = total === 1 ? '' : `\n${isComplete ? 'The worst' : 'The worst so far'}: ${name}\n`
   return `${head}${title}\n${rendered(asking, consequences)}`
 }
@@ -241,7 +243,7 @@ const plainSets = (each: readonly SetOutcome[], worst: SetOutcome | undefined): 
     .join('')
 
 function setsJson(asking: Asking, { last, isComplete, each, consequences }: SetsAnswer): unknown {
-  const { picture, question, title } = asking
+  const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
   const setJson = ({ machines, outcome }: SetOutcome) => ({
@@ -255,8 +257,8 @@ function setsJson(asking: Asking, { last, isComplete, each, consequences }: Sets
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
     worst: worst === undefined ? null : setJson(worst),
-    consequences: consequences === undefined ? null : consequencesJson(consequences, picture.machines),
+    consequences: consequences === undefined ? null : consequencesJson(consequences, snapshot.machines),
   }
 }
 
-const questionJson = (question: Question, text: string): unknown => ({ kind: question.kind, text })
+const questionJson = (question: WhatIfQuestion, text: string): unknown => ({ kind: question.kind, text })

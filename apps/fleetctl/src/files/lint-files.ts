@@ -2,9 +2,9 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { chmod, chown, open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops'
 import { encodeText, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'
 import { fileOfError, unitFileBytesMax } from './local-files.ts'
-import { quadletSuffix, quadletTypes } from './quadlet-types.ts'
 
 export type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
 

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { expandPatterns } from '@cluster/fleet-ops'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { expandPatterns } from '../arguments/names.ts'
 import { fileOfError, filesIn, unitFileBytesMax } from './local-files.ts'
 
 let folder = ''

@@ -1,23 +1,13 @@
 /** Unit files on this computer. Read synchronously: they are small, and `fs/promises` takes longer to load than they do. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { FoundDropIn, FoundFile } from '@cluster/fleet-ops'
-
-export type LocalFiles = {
-  readonly read: (path: string) => Promise<FoundFile>
-  /** The drop-ins beside a unit's file, in the order in which they apply; the file itself need not be there. */
-  readonly dropIns: (path: string) => Promise<readonly FoundDropIn[]>
-  readonly exists: (path: string) => Promise<boolean>
-  readonly isFolder: (path: string) => Promise<boolean>
-  /** Paths of files that match, as a shell would find them; a backslash is an ordinary character. */
-  readonly glob: (pattern: string) => Promise<readonly string[]>
-}
+import type { FoundDropIn, FoundFile, UnitFileReader } from '@cluster/fleet-ops'
 
 /** The largest file that is taken for a unit. The store refuses far smaller values by default. */
 export const unitFileBytesMax = 4 * 1024 * 1024
 
 /** The files as seen from a folder. */
-export function filesIn(folder: string): LocalFiles {
+export function filesIn(folder: string): UnitFileReader {
   const listings = new Map<string, readonly string[]>()
   /** Read once each: all units of a folder ask for the same. One that is not there or not ours to read is empty. */
   const list = (path: string): readonly string[] => {

@@ -1,5 +1,5 @@
 /** `fleetctl doctor`: what usually keeps a machine from being a good member of a cluster, and what to do. Ours. */
-import { counted } from '@cluster/fleet-ops'
+import { pluralize } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import { settingsIn } from '../files/fleet-conf.ts'
 import { checkNetwork } from './check-network.ts'
@@ -102,7 +102,7 @@ async function checkDisk({ read, freeBytes }: Computer): Promise<readonly Checke
 
 async function checkFleetd({ askFleetd }: Computer): Promise<CheckedPart> {
   const machines = await askFleetd()
-  if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${counted(machines, 'machine')}`)
+  if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${pluralize(machines, 'machine')}`)
   const hint = isClusterError(machines, 'fleet-api/timeout')
     ? 'see journalctl -u fleetd. After a start, fleetd answers only when most members of its store run'
     : 'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'

@@ -1,13 +1,10 @@
 /** Following units from machine to machine: their logs go on where they run. */
 
 import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
-import { isGlobal } from '@cluster/fleet-ops'
+import { findUnits, isGlobal, type MachinesById, machineLabel, machinesById, machinesOf } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import { findUnits } from '../arguments/lookup.ts'
 import type { FleetContext } from '../context.ts'
-import { type Machines, machineCell, machinesById } from '../print/machine-cell.ts'
 import type { LogPlace, LogRequest } from './log-forms.ts'
-import { machinesOf } from './machines-of.ts'
 import { sshFailed } from './on-machine.ts'
 import { printUnitLog } from './unit-log.ts'
 
@@ -39,7 +36,7 @@ export async function followLogs(
   const { io, clock, signal } = context
   const readers = new Map<string, Reader>()
   const say = (text: string): void => io.stderr.write(`${text}\n`)
-  let machines: Machines = new Map()
+  let machines: MachinesById = new Map()
   let seenMs: number | undefined
   try {
     for (;;) {
@@ -56,11 +53,11 @@ export async function followLogs(
           if (wanted.has(key)) continue
           await stop()
           readers.delete(key)
-          if (!seen.machines.has(place.machineId)) say(`${machineCell(place.machineId, machines)} is lost`)
+          if (!seen.machines.has(place.machineId)) say(`${machineLabel(place.machineId, machines)} is lost`)
         }
         for (const [key, place] of wanted) {
           if (readers.has(key)) continue
-          if (seenMs !== undefined) say(`${place.unit} runs on ${machineCell(place.machineId, machines)} from here on`)
+          if (seenMs !== undefined) say(`${place.unit} runs on ${machineLabel(place.machineId, machines)} from here on`)
           const { lines: _, ...all } = request
           const asked = seenMs === undefined ? request : { ...all, sinceMs: seenMs - clockSkewMs }
           readers.set(key, read(context, place, asked, invocation))
@@ -112,7 +109,7 @@ function read(context: FleetContext, place: LogPlace, request: LogRequest, invoc
 
 type Seen = {
   readonly places: readonly LogPlace[]
-  readonly machines: Machines
+  readonly machines: MachinesById
   /** Whether the cluster has none of the units any more. */
   readonly areGone: boolean
 }

@@ -4,8 +4,8 @@
  */
 import type { Invocation } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
+import { machineLabel, machinesById, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { machineCell, machineIdCell, machinesById } from '../print/machine-cell.ts'
 import { knownHostsFile, shellQuoted, sshCall } from './ssh.ts'
 
 export type Command = readonly [string, ...string[]]
@@ -24,7 +24,7 @@ export async function runOnMachine(
   const machine = (await context.fleet.listMachines(context.signal)).find(({ id }) => id === machineId)
   if (machine === undefined) {
     context.io.stderr.write(
-      `Error getting machine IP: machine ${machineIdCell(machineId)} is not among the machines that are up\n` +
+      `Error getting machine IP: machine ${shortMachineId(machineId)} is not among the machines that are up\n` +
         'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.\n',
     )
     return 1
@@ -38,7 +38,7 @@ export async function runOnMachine(
 
 /** Whether ssh can get to the machine from here; if not, it is told why. */
 export function isReachable({ io }: FleetContext, machine: FleetMachine): boolean {
-  const cell = machineCell(machine.id, machinesById([machine]))
+  const cell = machineLabel(machine.id, machinesById([machine]))
   // A machine can publish any text, and ssh puts it into the shell command of a tunnel.
   if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {
     io.stderr.write(

@@ -1,30 +1,14 @@
 /** Units of this computer that the cluster does not have: what systemd says of them, and how fleetd gets their files. */
+
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import type { HostUnit, HostUnitFile } from '@cluster/fleet-ops'
 import { ClusterError } from '@cluster/prelude'
 import { withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
-
-export type OwnFile = {
-  readonly path: string
-  readonly text: string
-  /** Whether some users of the machine may not read it. */
-  readonly isPrivate?: boolean
-}
-
-export type OwnUnit = {
-  readonly name: string
-  /** The unit file first, then the drop-ins of this unit alone; empty when there is no file. */
-  readonly files: readonly OwnFile[]
-  readonly activeState: string
-  readonly mainPid: number
-  readonly invocationId: string
-  /** Units that start it, or do not run without it; no targets. */
-  readonly neededBy: readonly string[]
-}
 
 export class OwnUnitError extends ClusterError<'fleetctl/no-systemd' | 'fleetctl/not-taken-over'> {
   override readonly name = 'OwnUnitError'
@@ -51,7 +35,7 @@ async function systemctl(...words: readonly string[]): Promise<string> {
 }
 
 /** The units of these names; without names, all services that run. @throws OwnUnitError `fleetctl/no-systemd` */
-export async function readOwnUnits(names: readonly string[]): Promise<readonly OwnUnit[]> {
+export async function readOwnUnits(names: readonly string[]): Promise<readonly HostUnit[]> {
   const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
   const said = await systemctl(
     'show',
@@ -89,7 +73,7 @@ export async function readOwnUnits(names: readonly string[]): Promise<readonly O
 }
 
 /** Without what fleetd adds on a machine. */
-const readUnitFile = async (path: string): Promise<OwnFile> => ({
+const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   path,
   text: Buffer.from(withoutLocalAdditions(await readFile(path))).toString('utf8'),
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
@@ -108,7 +92,7 @@ async function copy(from: string, to: string): Promise<void> {
  * @param directory where fleetd keeps unit files
  * @throws OwnUnitError; then everything is as it was
  */
-export async function takeOver({ name, files, ...before }: OwnUnit, text: string, directory: string): Promise<void> {
+export async function takeOver({ name, files, ...before }: HostUnit, text: string, directory: string): Promise<void> {
   // Its links into targets go too: fleetd starts it from now on. `systemctl disable` would also disable its Also= units.
   const targets = (await readdir(ownFolder)).filter((folder) => /\.target\.(wants|requires)$/.test(folder))
   const own = [...files.map(({ path }) => path), ...targets.map((folder) => join(ownFolder, folder, name))].filter(

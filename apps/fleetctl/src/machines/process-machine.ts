@@ -4,10 +4,9 @@
  */
 
 import type { FleetUnit } from '@cluster/fleet-api'
-import { textInCluster } from '@cluster/fleet-ops'
+import { machineLabel, machinesById, storedSource } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { machineCell, machinesById } from '../print/machine-cell.ts'
-import { detailsOf } from '../print/unit-reason.ts'
+import { reasonDetails } from '../print/unit-reason.ts'
 import { type LoggedLine, logForms, namedMachine, shortForm } from './log-forms.ts'
 
 /** The process manager's folder of a machine, when it is among those that `--process-dir` names. */
@@ -76,12 +75,12 @@ export async function printPublishedStatus(
   const isActive = state?.activeState === 'active' || state?.activeState === 'reloading'
   // The log is below.
   const { log: _, ...reason } = state?.report?.reason ?? {}
-  const [text = '', ...details] = 'text' in reason ? [reason.text, ...detailsOf(reason, textInCluster(unit))] : []
+  const [text = '', ...details] = 'text' in reason ? [reason.text, ...reasonDetails(reason, storedSource(unit))] : []
   const rows = [
     ['Loaded', state?.loadState ?? 'unknown: its machine has published nothing yet'],
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
     ...(text === '' ? [] : [['Reason', text], ...details.map((detail) => ['', detail])]),
-    ['Machine', machineCell(machineId, machinesById(machines))],
+    ['Machine', machineLabel(machineId, machinesById(machines))],
     ...(manager === undefined ? [] : [['Manager', manager]]),
   ]
   io.stdout.write(`${isActive ? '●' : '○'} ${name}${description === undefined ? '' : ` - ${description}`}\n`)

@@ -36,3 +36,10 @@ export const layOut = <Row>(
   heading: columns.map(({ name }) => name.toUpperCase()),
   rows: rows.map((row) => columns.map(({ cell }) => cell(row))),
 })
+
+/** `k=v,…` by key; `-` for none. */
+export const metadataCell = (metadata: Readonly<Record<string, string>>): string =>
+  Object.entries(metadata)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',') || '-'

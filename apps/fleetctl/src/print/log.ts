@@ -18,3 +18,8 @@ export function log(
 export function hint({ io }: Pick<Context, 'io'>, text: string): void {
   if (io.stderr.isTerminal) io.stderr.write(`${text}\n`)
 }
+
+/** Writes lines to stderr in one call, leaving out the `undefined` ones. */
+export function printLines({ io }: Pick<Context, 'io'>, lines: readonly (string | undefined)[]): void {
+  io.stderr.write(lines.map((line) => (line === undefined ? '' : `${line}\n`)).join(''))
+}

@@ -1,5 +1,5 @@
 /** What machines say to a unit, for a terminal. */
-import { counted, fileLineText, type MachineReason, type ReasonGroup } from '@cluster/fleet-ops'
+import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
 import { wrapped } from './wrap.ts'
 
 export type ReasonStyle = {
@@ -28,8 +28,8 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
   const [text = rule] = texts
   const says = texts.size > 1 ? rule : text
   const head = fits
-    ? `${counted(reasons.length, 'machine')} can run it`
-    : `${counted(reasons.length, 'machine')}: ${says}`
+    ? `${pluralize(reasons.length, 'machine')} can run it`
+    : `${pluralize(reasons.length, 'machine')}: ${says}`
   const words =
     texts.size > 1
       ? [...shown.map((reason) => `${cell(reason.machineId)}: ${reason.text}`), ...more]

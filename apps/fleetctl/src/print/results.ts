@@ -1,5 +1,9 @@
 /** What a command did to each unit: lines as it happens, or one JSON list at the end. */
-import { type Io, type OutputForm, printJson } from '@cluster/cli'
+import { exitCodes, type Io, type OutputForm, printJson } from '@cluster/cli'
+import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { printLines } from './log.ts'
+import type { MachineLabels } from './progress.ts'
 
 /** What was done with a unit, so far. The keys are API. */
 export type UnitResult = {
@@ -44,4 +48,31 @@ export function collectResults(io: Io, form: OutputForm): Results {
       if (form === 'json') printJson(io, [...byUnit.values()])
     },
   }
+}
+
+/** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
+export async function printNotFound(
+  context: FleetContext,
+  results: Results,
+  { units, unmatched }: ResolvedUnits,
+  found: ReadonlyMap<string, unknown>,
+): Promise<number> {
+  const missing = units.filter(({ name }) => !found.has(name))
+  for (const { name } of missing) results.note(name, { action: 'not-found' })
+  const names = [...missing.map(({ name }) => name), ...unmatched]
+  if (names.length === 0) return exitCodes.done
+  printLines(context, [`Units not found in registry: ${names.join(' ')}`])
+  for (const unit of missing) printLines(context, [await didYouMean(context, unit)])
+  return exitCodes.failed
+}
+
+/** Prints the original's `Unit NAME STATE on MACHINE`. */
+export async function printReached(
+  results: Results,
+  labels: MachineLabels,
+  { unit, currentState = '', machineId }: Extract<StartEvent, { kind: 'reached' }>,
+): Promise<void> {
+  results.note(unit, { currentState, machine: machineId ?? null })
+  const isNowhere = machineId === undefined || currentState === 'inactive'
+  results.line(`Unit ${unit} ${currentState}${isNowhere ? '' : await labels.on([machineId])}`)
 }

@@ -1,16 +1,7 @@
 /** Why a unit is not as it should be, in the machine's words, for a person. */
 
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api'
-import { counted, fileLineText, type UnitSource } from '@cluster/fleet-ops'
-
-/** What is to be said when a machine gives no reason of its own. */
-export function reasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {
-  if (report?.reason !== undefined) return report.reason
-  if (report?.job?.result === 'skipped')
-    return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
-  if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }
-  return { kind: 'unknown', text: `systemd says ${activeState} (${subState})` }
-}
+import { fileLineText, pluralize, reasonOf, type UnitSource } from '@cluster/fleet-ops'
 
 export type ReasonStyle = {
   /** How a machine is shown. */
@@ -39,16 +30,16 @@ export function reasonLines(
   }
   return [...groups.values()].flatMap(({ reason, machines }) => {
     const [first = '', ...others] = machines
-    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'more machine')}`
+    const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'more machine')}`
     return [
       `${what} on ${cell(first)}${more}: ${reason.text}`,
-      ...detailsOf(reason, source).map((line) => indent + line),
+      ...reasonDetails(reason, source).map((line) => indent + line),
     ]
   })
 }
 
 /** Line, remedy and the last lines of its log. */
-export function detailsOf(
+export function reasonDetails(
   { text, line, hint, log = [] }: UnitReason,
   source: UnitSource | undefined,
 ): readonly string[] {

@@ -1,13 +1,22 @@
 /** Consequences for people and programs. */
 
 import { type Paint, renderTable } from '@cluster/cli'
-import { type Consequences, counted, fileLineText, groupsBy, type LoadSummary, type Unplaced } from '@cluster/fleet-ops'
-import { type Machines, machineCell, withMachineCells } from './machine-cell.ts'
+import {
+  type Consequences,
+  fileLineText,
+  groupBy,
+  type LoadSummary,
+  type MachinesById,
+  machineLabel,
+  pluralize,
+  type UnplacedUnit,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
 import { wrapped } from './wrap.ts'
 
 export type ReportStyle = {
-  readonly machines: Machines
+  readonly machines: MachinesById
   readonly paint: Paint
   readonly full: boolean
   /** Whether every move, unit and machine is named. */
@@ -35,7 +44,7 @@ export function renderConsequences(consequences: Consequences, style: ReportStyl
       style,
     ),
     ...globals.map(
-      ({ unit, machines }) => `${unit} is global and would run on ${counted(machines.length, 'machine')}.\n`,
+      ({ unit, machines }) => `${unit} is global and would run on ${pluralize(machines.length, 'machine')}.\n`,
     ),
     renderLoads(loads, style),
     renderSummary(before, after, style),
@@ -45,7 +54,7 @@ export function renderConsequences(consequences: Consequences, style: ReportStyl
   return parts.filter((part) => part !== '').join('\n')
 }
 
-function renderUnplaced(unplaced: readonly Unplaced[], style: ReportStyle): string {
+function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ReportStyle): string {
   const { paint, all, width, isDrain } = style
   if (unplaced.length === 0) return `${paint.good('Every unit that has a machine would still have one.')}\n`
   const isOne = unplaced.length === 1
@@ -56,22 +65,22 @@ function renderUnplaced(unplaced: readonly Unplaced[], style: ReportStyle): stri
   const shown = all ? groups : groups.slice(0, reasonedMax)
   const left = groups.slice(shown.length).reduce((sum, group) => sum + group.length, 0)
   return [
-    `${paint.bad(`${counted(unplaced.length, 'unit')} ${fate}:`)}\n`,
+    `${paint.bad(`${pluralize(unplaced.length, 'unit')} ${fate}:`)}\n`,
     ...shown.flatMap((group) => renderGroup(group, style)),
-    ...(left > 0 ? [wrapped(`and ${counted(left, 'unit')} more (--all names them)`, { width, indent: '  ' })] : []),
+    ...(left > 0 ? [wrapped(`and ${pluralize(left, 'unit')} more (--all names them)`, { width, indent: '  ' })] : []),
   ].join('')
 }
 
 /** Units with the same reasons together; those of the first one are shown. */
-const groupUnplaced = (unplaced: readonly Unplaced[]): readonly (readonly Unplaced[])[] =>
-  groupsBy(unplaced, ({ lines, reasons }) => {
+const groupUnplaced = (unplaced: readonly UnplacedUnit[]): readonly (readonly UnplacedUnit[])[] =>
+  groupBy(unplaced, ({ lines, reasons }) => {
     const said = reasons.map((group) =>
       group.reasons.map(({ machineId, text, line }) => [machineId, line?.text ?? text, group.rule]),
     )
     return JSON.stringify([lines, said])
   })
 
-function renderGroup(group: readonly Unplaced[], style: ReportStyle): readonly string[] {
+function renderGroup(group: readonly UnplacedUnit[], style: ReportStyle): readonly string[] {
   const { machines, paint, full, all, width } = style
   const [first] = group
   if (first === undefined) return []
@@ -85,7 +94,7 @@ function renderGroup(group: readonly Unplaced[], style: ReportStyle): readonly s
   return [
     `${paint.bold(head.trimEnd())}\n`,
     ...first.lines.map((line) =>
-      wrapped(withMachineCells(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
+      wrapped(withMachineLabels(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
     ),
     renderReasons(first.reasons, { cell: cellOf(style), all, width, indent: '    ' }),
   ]
@@ -94,7 +103,7 @@ function renderGroup(group: readonly Unplaced[], style: ReportStyle): readonly s
 const cellOf =
   ({ machines, full }: ReportStyle) =>
   (id: string): string =>
-    machines.has(id) ? machineCell(id, machines, { full }) : id
+    machines.has(id) ? machineLabel(id, machines, { full }) : id
 
 const moreOf = (left: number): readonly string[] => (left > 0 ? [`  and ${left} more (--all names them)\n`] : [])
 
@@ -106,8 +115,8 @@ function renderMoves(moves: Consequences['moves'], style: ReportStyle): string {
   const arriving = moves.filter(({ from }) => from === undefined).length
   const moving = moves.length - arriving
   const head = [
-    ...(moving === 0 ? [] : [`${counted(moving, 'unit')} ${moving === 1 ? 'moves' : 'move'}`]),
-    ...(arriving === 0 ? [] : [`${counted(arriving, 'unit')} ${arriving === 1 ? 'gets' : 'get'} a machine`]),
+    ...(moving === 0 ? [] : [`${pluralize(moving, 'unit')} ${moving === 1 ? 'moves' : 'move'}`]),
+    ...(arriving === 0 ? [] : [`${pluralize(arriving, 'unit')} ${arriving === 1 ? 'gets' : 'get'} a machine`]),
   ].join(', ')
   return [`${head}:\n`, renderTable([['  FROM', 'TO', 'UNIT'], ...rows]), ...moreOf(moves.length - shown.length)].join(
     '',
@@ -135,7 +144,7 @@ function renderLoads(loads: Consequences['loads'], style: ReportStyle): string {
 function renderSummary(before: LoadSummary, after: LoadSummary, style: ReportStyle): string {
   const cell = cellOf(style)
   const words = ({ machines, units, busiest }: LoadSummary): string =>
-    `${counted(units, 'unit')} on ${counted(machines, 'machine')}` +
+    `${pluralize(units, 'unit')} on ${pluralize(machines, 'machine')}` +
     (busiest === undefined ? '' : `, at most ${busiest.units} (${cell(busiest.machine)})`)
   return `Before: ${words(before)}\nAfter:  ${words(after)}\n`
 }
@@ -144,7 +153,7 @@ function namesOf(what: string, units: readonly string[], { all, width }: ReportS
   if (units.length === 0) return ''
   const shown = all ? units : units.slice(0, reasonedMax)
   const left = units.length - shown.length
-  const text = `${counted(units.length, 'unit')} ${what}: ${shown.join(', ')}${left > 0 ? ` and ${left} more` : ''}`
+  const text = `${pluralize(units.length, 'unit')} ${what}: ${shown.join(', ')}${left > 0 ? ` and ${left} more` : ''}`
   return wrapped(text, { width, hanging: '  ' })
 }
 
@@ -161,7 +170,7 @@ export function plainConsequences({ moves, unplaced, loads }: Consequences): str
 /** Keys are API. */
 export const consequencesJson = (
   { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: Consequences,
-  machines: Machines,
+  machines: MachinesById,
 ): unknown => ({
   moves: moves.map(({ unit, from, to }) => ({ unit, from: from ?? null, to })),
   ended,

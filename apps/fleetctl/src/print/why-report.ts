@@ -2,14 +2,22 @@
 
 import type { Paint } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { counted, groupReasons, type KnownRemedy, type MachineReason, type WhyAnswer } from '@cluster/fleet-ops'
-import { type Machines, machineCell, withMachineCells } from './machine-cell.ts'
+import {
+  groupReasons,
+  type MachineReason,
+  type MachinesById,
+  machineLabel,
+  pluralize,
+  type TestedRemedy,
+  type WhyAnswer,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { detailsOf } from './unit-reason.ts'
+import { reasonDetails } from './unit-reason.ts'
 import { wrapped } from './wrap.ts'
 
 export type WhyStyle = {
-  readonly machines: Machines
+  readonly machines: MachinesById
   readonly paint: Paint
   readonly full: boolean
   /** Whether every machine and remedy is named. */
@@ -19,8 +27,8 @@ export type WhyStyle = {
 }
 
 /** The same for a person, with machines as lists show them. */
-export function withCells(answer: WhyAnswer, machines: Machines, full: boolean): WhyAnswer {
-  const celled = (text: string): string => withMachineCells(text, machines, { full })
+export function withCells(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
+  const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
   return {
     ...answer,
@@ -37,7 +45,7 @@ export function renderWhy(
   { machines, paint, full, all, width }: WhyStyle,
 ): string {
   const { summary, reasons, machineId, remedies, source } = withCells(answer, machines, full)
-  const cell = (id: string): string => machineCell(id, machines, { full })
+  const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
   const isHere = ({ machineId: id, fits }: MachineReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
@@ -46,7 +54,7 @@ export function renderWhy(
     ...more.map((line) => wrapped(line, { width, hanging: '  ' })),
     ...states.flatMap((state) => {
       const line = wrapped(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
-      const details = state.report?.reason === undefined ? [] : detailsOf(state.report.reason, source)
+      const details = state.report?.reason === undefined ? [] : reasonDetails(state.report.reason, source)
       return [
         isTrouble(state) ? `${paint.bad(line.trimEnd())}\n` : line,
         ...details.map((detail) => wrapped(detail, { width, indent: '  ', hanging: '    ' })),
@@ -59,7 +67,7 @@ export function renderWhy(
 }
 
 function renderRemedies(
-  remedies: readonly KnownRemedy[],
+  remedies: readonly TestedRemedy[],
   { paint, all, width }: Pick<WhyStyle, 'paint' | 'all' | 'width'>,
 ): readonly string[] {
   const shown = all ? remedies : firstOfEachKind(remedies)
@@ -77,14 +85,14 @@ function renderRemedies(
 /** At most this many remedies of a kind are shown: a thousand machines can be relabelled in a thousand ways. */
 const ofOneKindMax = 2
 
-const firstOfEachKind = (remedies: readonly KnownRemedy[]): readonly KnownRemedy[] =>
+const firstOfEachKind = (remedies: readonly TestedRemedy[]): readonly TestedRemedy[] =>
   remedies.filter(
     ({ kind }, index) => remedies.slice(0, index).filter((other) => other.kind === kind).length < ofOneKindMax,
   )
 
-function remedyText({ text, moves, unplaced }: KnownRemedy): string {
+function remedyText({ text, moves, unplaced }: TestedRemedy): string {
   const price = [
-    ...(moves === 0 ? [] : [`${counted(moves, 'other unit')} ${moves === 1 ? 'moves' : 'move'}`]),
+    ...(moves === 0 ? [] : [`${pluralize(moves, 'other unit')} ${moves === 1 ? 'moves' : 'move'}`]),
     ...(unplaced.length === 0
       ? []
       : [`then without a machine: ${unplaced.slice(0, 3).join(', ')}${etc(unplaced.length - 3)}`]),

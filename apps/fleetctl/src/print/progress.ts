@@ -1,0 +1,98 @@
+/** Output that all waits share: the progress line, machine labels, and the message for a wait that ends early. */
+import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
+import {
+  type MachinesById,
+  machineLabel,
+  machinesById,
+  orEmpty,
+  pluralize,
+  primaryState,
+  runOperation,
+  type UnitStatus,
+  type WaitGoal,
+  type WaitingEvent,
+} from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { failureOf } from './failure.ts'
+import { printLines } from './log.ts'
+
+/** The length of one attempt of `--block-attempts`. */
+export const attemptMs = 2000
+
+/** `--block-attempts` as a timeout; 0 means no limit. */
+export const timeoutOf = (attempts: number): number | undefined => (attempts <= 0 ? undefined : attempts * attemptMs)
+
+const goalTexts: Readonly<Record<WaitGoal, string>> = {
+  loaded: 'to be loaded',
+  started: 'to start',
+  stopped: 'to stop',
+  gone: 'to be gone',
+  adopted: 'to be taken over',
+  condition: 'to change',
+}
+
+const isWaiting = (event: { readonly kind: string }): event is WaitingEvent => event.kind === 'waiting'
+
+/** Runs an operation. Shows its `waiting` events as a progress line, and passes all other events to `print`. */
+export async function printEvents<Event extends { readonly kind: string }, Value>(
+  { io, clock }: FleetContext,
+  operation: AsyncGenerator<Event, Value>,
+  print: (event: Event) => void | Promise<void> = () => {},
+): Promise<Value> {
+  let progress: Progress | undefined
+  return await runOperation(operation, async (event) => {
+    progress?.clear()
+    if (!isWaiting(event)) return await print(event)
+    if (event.isFirst) progress = startProgress(io, clock)
+    const { goal, pending } = event
+    const only = pending.length === 1 ? pending[0] : undefined
+    const subject = only?.name ?? `${pending.length} units`
+    progress?.show(`waiting for ${subject} ${goalTexts[goal]}${only === undefined ? '' : delayText(only.status)}`)
+  }).finally(() => progress?.clear())
+}
+
+function delayText(status: UnitStatus): string {
+  const state = primaryState(status)
+  if (state !== undefined)
+    return `: ${state.report?.reason?.text ?? `systemd says ${state.activeState} (${state.subState})`}`
+  return status.unit !== undefined && status.unit.machineId === undefined ? ': no machine has it yet' : ''
+}
+
+/**
+ * Reports an interrupted or failed wait, and returns the exit code.
+ *
+ * @param intent the request that stays in effect: `a.service is to be launched`
+ */
+export function printAbortedWait(context: FleetContext, intent: string, error: unknown): number {
+  if (isInterruption(error)) {
+    printLines(context, [`Interrupted. Your request stands: ${intent}.`])
+    return exitCodes.interrupted
+  }
+  const { message, more } = failureOf(error)
+  printLines(context, [`Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`])
+  return exitCodes.failed
+}
+
+export type MachineLabels = {
+  /** Returns a function that labels these machines. */
+  readonly of: (machineIds: readonly string[]) => Promise<(machineId: string) => string>
+  /** ` on MACHINE`, ` on 3 machines`, or the empty string for none. */
+  readonly on: (machineIds: readonly string[]) => Promise<string>
+}
+
+/** Caches the list of machines, and reads it again when a machine is missing from it (docs/rules/fleet.md trap 57). */
+export function createMachineLabels({ fleet, signal }: FleetContext): MachineLabels {
+  let machines: MachinesById = new Map()
+  const of: MachineLabels['of'] = async (machineIds) => {
+    if (machineIds.some((id) => !machines.has(id))) machines = machinesById(await orEmpty(fleet.listMachines(signal)))
+    return (machineId) => machineLabel(machineId, machines)
+  }
+  return {
+    of,
+    on: async (machineIds) => {
+      const [first, ...others] = machineIds
+      if (first === undefined) return ''
+      return ` on ${others.length === 0 ? (await of([first]))(first) : pluralize(machineIds.length, 'machine')}`
+    },
+  }
+}

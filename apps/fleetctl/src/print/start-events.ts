@@ -1,0 +1,165 @@
+/**
+ * Prints the events of a load, start or restart. The lines on stdout are the original's, and so are the errors about
+ * original agents: docs/rules/fleet.md §10.3.
+ */
+import { paintFor } from '@cluster/cli'
+import type { FleetUnitState } from '@cluster/fleet-api'
+import {
+  keepsOldRun,
+  type PendingUnit,
+  primaryState,
+  reasonOf,
+  type StartEvent,
+  statesOf,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { hint, printLines } from './log.ts'
+import { attemptMs, type MachineLabels } from './progress.ts'
+import { printReached, type Results } from './results.ts'
+import { reasonLines } from './unit-reason.ts'
+import { renderWhy } from './why-report.ts'
+
+export type StartOutput = {
+  readonly verb: 'load' | 'start'
+  readonly results: Results
+  readonly labels: MachineLabels
+  readonly timeoutMs: number | undefined
+}
+
+type EventOf<Kind> = Extract<StartEvent, { kind: Kind }>
+
+const targetStates = { load: 'loaded', start: 'launched' }
+
+export function createStartPrinter(context: FleetContext, output: StartOutput): (event: StartEvent) => Promise<void> {
+  const { verb, results, labels } = output
+  /** Failures on original agents, which the original prints together at the end of the wait. */
+  const originalFailures: FleetUnitState[] = []
+  return async (event) => {
+    switch (event.kind) {
+      case 'waiting':
+        return
+      case 'reached':
+        return await printReached(results, labels, event)
+      case 'triggered':
+        return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
+      case 'already': {
+        const { unit, state } = event
+        const on = await labels.on(event.machineIds)
+        if (state === 'launched')
+          return printLines(context, [`${unit} is launched${on} and keeps running; to stop it: fleetctl stop ${unit}`])
+        return printLines(context, [`${unit} ${state === 'running' ? 'runs' : 'is loaded'} already${on}`])
+      }
+      case 'order-refused':
+        return printLines(context, [`Unable to ${event.order} unit ${event.unit}: ${withMachineLabels(event.message)}`])
+      case 'restart-stop-timed-out':
+        return printLines(context, [
+          `Error waiting for units: timed out waiting for unit ${event.unit} to stop`,
+          `It was told to stop, and was not started again. To start it: fleetctl start ${event.unit}`,
+        ])
+      case 'withdrawn':
+        results.note(event.unit, { action: 'failed', reason: 'stopped or destroyed by somebody else' })
+        return printLines(context, [
+          `${event.unit} is no longer to be ${targetStates[verb]}: somebody else has stopped or destroyed it`,
+        ])
+      case 'unschedulable':
+        results.note(event.unit, { reason: event.answer.lines[0] ?? null })
+        return printUnschedulable(context, event)
+      case 'start-finished':
+        for (const { state, outcome } of event.results) {
+          if (outcome.kind === 'failed' && state.report === undefined) originalFailures.push(state)
+        }
+        return await printResults(context, output, event)
+      case 'start-wait-ended':
+        originalFailures.push(...printTimedOut(context, output, event.timedOut))
+        return printOriginalFailures(context, originalFailures.splice(0), output.timeoutMs)
+      default:
+        return event satisfies never
+    }
+  }
+}
+
+function printUnschedulable(
+  context: FleetContext,
+  { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
+): void {
+  const { io, settings } = context
+  const paint = paintFor(io.stderr, io.env, { noColor: settings.boolean('no-color') })
+  const width = io.stderr.isTerminal ? (io.stderr.columns ?? 80) : undefined
+  const style = { machines: snapshot.machines, paint, full: false, all: false, width }
+  io.stderr.write(renderWhy(answer, statesOf(snapshot, unit), style))
+  if (!isGlobal)
+    printLines(context, [`It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`])
+}
+
+async function printResults(
+  context: FleetContext,
+  output: StartOutput,
+  { unit, results, source }: EventOf<'start-finished'>,
+): Promise<void> {
+  const statesWith = (kind: string): readonly FleetUnitState[] =>
+    results.flatMap(({ state, outcome }) => (outcome.kind === kind && state.report !== undefined ? [state] : []))
+  const style = { cell: await output.labels.of(results.map(({ state }) => state.machineId)), source }
+  const [failed, ended] = [statesWith('failed'), statesWith('ended')]
+  if (failed[0] !== undefined) output.results.note(unit, { action: 'failed', reason: reasonOf(failed[0]).text })
+  const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined
+  printLines(context, [
+    ...reasonLines(`${unit} runs as before`, failed.filter(keepsOldRun), style),
+    ...reasonLines(
+      `${unit} failed`,
+      failed.filter((state) => !keepsOldRun(state)),
+      style,
+    ),
+    ...reasonLines(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
+    ...ended
+      .filter((state) => !hasReason(state))
+      .map(({ machineId }) => `${unit} is done: it ran on ${style.cell(machineId)} and ended with success`),
+  ])
+}
+
+/** @returns the states of units that original agents have launched; those are printed as failures */
+function printTimedOut(
+  context: FleetContext,
+  { verb, timeoutMs = 0, results }: StartOutput,
+  units: readonly PendingUnit[],
+): readonly FleetUnitState[] {
+  const errors: string[] = []
+  const launched: FleetUnitState[] = []
+  let firstUnreported: string | undefined
+  for (const { name, status } of units) {
+    const state = primaryState(status)
+    const reason = state === undefined ? 'no machine has it yet' : reasonOf(state).text
+    results.note(name, { action: 'failed', reason })
+    if (state?.report !== undefined) {
+      const goal = verb === 'start' ? 'up' : 'loaded'
+      printLines(context, [`${name} is not ${goal} after ${timeoutMs / 1000} s; its machine keeps trying: ${reason}`])
+    } else if (state !== undefined && status.unit?.currentState === 'launched') launched.push(state)
+    else {
+      firstUnreported ??= name
+      errors.push(`timed out waiting for unit ${name} to report state ${targetStates[verb]}`)
+    }
+  }
+  if (firstUnreported === undefined) return launched
+  printLines(context, [
+    ...errors.map((error) => `Error waiting for units: ${error}`),
+    `Error waiting for unit states, exit status: ${errors[0]}`,
+  ])
+  hint(context, `"fleetctl why ${firstUnreported}" shows the reason; your request stands`)
+  return launched
+}
+
+function printOriginalFailures(context: FleetContext, states: readonly FleetUnitState[], timeoutMs = attemptMs): void {
+  if (states.length === 0) return
+  const within = `within ${timeoutMs / 1000}s`
+  const errors = states.map(
+    ({ name }) => `Failed to find an active unit ${name} ${within}, err: Failed to fetch states ${within}`,
+  )
+  printLines(context, [
+    ...errors.map((error) => `Error waiting for units: ${error}`),
+    `Error waiting for systemd unit states, err: ${errors[0]}`,
+  ])
+  for (const state of states) {
+    const { name } = state
+    hint(context, `${name}: ${reasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`)
+  }
+}

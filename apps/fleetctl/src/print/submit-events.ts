@@ -1,0 +1,97 @@
+/** Prints the events of a submission, with the original's texts and on the original's streams. */
+import { exitCodes, isInterruption } from '@cluster/cli'
+import {
+  isTemplate,
+  noticeText,
+  type SubmitEvent,
+  type SubmitOptions,
+  type SubmittedUnit,
+  type SubmittingVerb,
+  submissionErrorText,
+  submitUnits,
+  suggestArgument,
+} from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { failureOf, printFailure } from './failure.ts'
+import { hint, log, printLines } from './log.ts'
+import { printEvents } from './progress.ts'
+import type { Results } from './results.ts'
+
+/** @returns the submitted units, or the exit code after a failure */
+export async function submitAndPrint(
+  context: FleetContext,
+  results: Results,
+  options: Omit<SubmitOptions, 'files'>,
+): Promise<readonly SubmittedUnit[] | number> {
+  let exitCode: number = exitCodes.failed
+  const submitted = await printEvents(context, submitUnits(context, { ...options, files: context.files }), (event) => {
+    if (event.kind === 'send-failed' && isInterruption(event.error)) exitCode = exitCodes.interrupted
+    return printSubmitEvent(context, results, options.verb, event)
+  })
+  // The original prints these lines only after it has created the last unit.
+  for (const { name, isGlobal, kept } of submitted ?? []) {
+    if (kept === undefined) results.line(`Unit ${name} ${isGlobal ? '' : 'inactive'}`)
+  }
+  return submitted ?? exitCode
+}
+
+const errorPrefixes = {
+  submit: 'Error creating units: ',
+  load: 'Error loading units: ',
+  start: 'Error starting units: ',
+}
+
+async function printSubmitEvent(
+  context: FleetContext,
+  results: Results,
+  verb: SubmittingVerb,
+  event: SubmitEvent,
+): Promise<void> {
+  switch (event.kind) {
+    case 'lookup-failed': {
+      const which = `${event.units.length === 1 ? 'Unit' : 'Units'}(${event.units.join(' ')})`
+      printFailure(context, `Error creating units: error retrieving ${which} from Registry: `, event.error)
+      return
+    }
+    case 'notice': {
+      const text = noticeText(event.notice)
+      if (event.notice.kind === 'same') return results.line(text)
+      const isLogged = ['problem', 'unknown-key', 'cr-lf'].includes(event.notice.kind)
+      return isLogged ? log(context, 'WARN', text) : printLines(context, [text])
+    }
+    case 'rejected': {
+      const { message, more, hint: remedy } = submissionErrorText(event.error)
+      const meant = await suggestArgument(context, event.error, { verb, files: context.files })
+      printLines(context, [`Error creating units: ${message}`, ...more, meant])
+      return remedy === undefined ? undefined : hint(context, remedy)
+    }
+    case 'daemon-warning':
+      return log(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
+    case 'sent':
+      return results.note(event.unit, {
+        action: event.action,
+        targetState: event.targetState,
+        currentState: 'inactive',
+      })
+    case 'kept':
+      return results.note(event.unit, {
+        action: event.targetState === undefined ? 'unchanged' : 'changed',
+        targetState: event.targetState ?? event.before.targetState ?? null,
+        currentState: event.before.currentState ?? null,
+        machine: event.before.machineId ?? null,
+      })
+    case 'send-failed': {
+      const { unit, error, done, remaining } = event
+      const list = (names: readonly string[]): string => names.join(' ') || 'none'
+      const isOnly = done.length + remaining.length === 0
+      const summary = isOnly ? undefined : `Done before that: ${list(done)}; not done: ${list(remaining)}.`
+      if (isInterruption(error))
+        return printLines(context, [`Interrupted while ${unit} was sent; it may have arrived.`, summary])
+      const { message, more } = failureOf(error)
+      const prefix =
+        event.sending === 'text' ? `Error creating units: failed creating unit ${unit}: ` : errorPrefixes[verb]
+      printLines(context, [`${prefix}${message}`, ...more, summary])
+      if (isTemplate(unit)) hint(context, `name an instance: fleetctl ${verb} ${unit.replace('@.', '@1.')}`)
+    }
+  }
+}

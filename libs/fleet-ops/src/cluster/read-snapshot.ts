@@ -1,0 +1,24 @@
+/** Reads the whole cluster from the API, as input for the explanations. */
+import type { FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
+import { type ClusterSnapshot, createSnapshot } from './cluster-snapshot.ts'
+import { type MachinesById, machinesById } from './machine-label.ts'
+
+/** A {@link ClusterSnapshot} with the API's full records of machines and unit states. */
+export type FleetSnapshot = Omit<ClusterSnapshot, 'states'> & {
+  readonly machines: MachinesById
+  readonly states: readonly FleetUnitState[]
+}
+
+/** Lists all units, unit states and machines, in three parallel requests. @throws FleetApiError */
+export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Promise<FleetSnapshot> {
+  const [units, states, machines] = await Promise.all([
+    fleet.listUnits(signal),
+    fleet.listStates({}, signal),
+    fleet.listMachines(signal),
+  ])
+  return { ...createSnapshot(units, machines, states), states, machines: machinesById(machines) }
+}
+
+/** The states of one unit: one for each machine that has it. */
+export const statesOf = ({ states }: Pick<FleetSnapshot, 'states'>, unit: string): readonly FleetUnitState[] =>
+  states.filter(({ name }) => name === unit)

@@ -1,0 +1,56 @@
+/** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
+import type { FleetStore, FleetStoreMember } from '@cluster/fleet-api/browser'
+import { err, isClusterError, ok, type Result } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { poll } from '../wait/poll.ts'
+import { findMachine, hostNames } from './find-machine.ts'
+import type { MachinesById } from './machine-label.ts'
+
+/**
+ * Yields the store's membership twice a second, until the caller stops iterating.
+ *
+ * @param retries whether to tolerate errors for 30 s, as while fleetd restarts or the store elects a leader
+ */
+export const pollStore = (context: OpsContext, { retries = true } = {}): AsyncIterable<FleetStore> =>
+  poll<FleetStore>(context, {
+    async *attempt() {
+      const store = await context.fleet.store(context.signal)
+      if (store !== 'unsupported') yield store
+      return false
+    },
+    isRetryable: (error) => retries && isClusterError(error),
+    firstPauseMs: 500,
+    pauseMsMax: 500,
+  })
+
+/** Where the fleetd of a machine listens for the others: as they do. A URL is taken as it is. */
+export function peerUrlOf(wanted: string, { members }: FleetStore, machines: MachinesById): Result<string, string> {
+  if (/^https?:\/\//.test(wanted)) return ok(wanted.replace(/\/+$/, ''))
+  const machine = findMachine(wanted, machines)
+  const isPlace = /^[\w.-]+(:\d+)?$|^\[?[\da-f:.]+\]?(:\d+)?$/i.test(wanted) && /[.:]/.test(wanted)
+  const host = machine.ok ? machine.value.primaryIp : isPlace ? wanted : ''
+  const like = members.flatMap(({ peerUrls }) => peerUrls)[0] ?? ''
+  if (host === '' || !URL.canParse(like)) return err(machine.ok ? `${wanted} tells no address` : machine.error)
+  const url = new URL(like)
+  // An IPv6 address without a port.
+  const place = /^(?!\[).*:.*:/.test(host) ? `[${host}]` : host
+  // A URL keeps its old host if the new one is invalid.
+  if (!URL.canParse(`http://${place}`)) return err(`${wanted} is not an address`)
+  url.host = place
+  return ok(url.origin)
+}
+
+/** The members that somebody means by a name, an ID, an address or a URL. Their machines may be gone. */
+export function findStoreMembers(
+  wanted: string,
+  { members }: FleetStore,
+  machines: MachinesById,
+): readonly FleetStoreMember[] {
+  const machine = findMachine(wanted, machines)
+  const words = machine.ok ? [wanted, machine.value.id, machine.value.primaryIp, ...hostNames(machine.value)] : [wanted]
+  return members.filter(({ id, name, peerUrls }) => {
+    const places = peerUrls.flatMap((url) => [url, new URL(url).host, new URL(url).hostname.replace(/^\[|\]$/g, '')])
+    const isBeginning = /^[\da-f]{4,}$/.test(wanted) && name.startsWith(wanted)
+    return isBeginning || [id, name, ...places].some((one) => one !== '' && words.includes(one))
+  })
+}

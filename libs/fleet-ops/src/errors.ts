@@ -1,0 +1,131 @@
+/** The errors that the methods of `FleetOps` reject with, and which events they come from. */
+import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
+import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
+import type { DrainEvent } from './cluster/drain.ts'
+import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
+import type { SubmissionError } from './units/submission.ts'
+import { submissionErrorText } from './units/submission-text.ts'
+import type { PendingUnit } from './wait/poll-units.ts'
+import { primaryState, reasonOf } from './wait/unit-status.ts'
+
+export type FleetOpsErrorCode =
+  /** The cluster has no such unit, template or machine. */
+  | 'fleet-ops/not-found'
+  /** The unit's name or text is invalid; nothing was sent. */
+  | 'fleet-ops/invalid-unit'
+  /** The operation is not possible in the unit's current state, or with an original fleetd. */
+  | 'fleet-ops/refused'
+  /** No machine can run the unit. It stays launched, and starts when a machine can. */
+  | 'fleet-ops/unschedulable'
+  /** The unit failed, or systemd skipped it because a condition is not met. */
+  | 'fleet-ops/start-failed'
+  /** The unit still runs, or its machine is down. */
+  | 'fleet-ops/stop-failed'
+  /** Another client stopped or destroyed the unit during the wait. */
+  | 'fleet-ops/withdrawn'
+  /** The wait timed out. The request stays in effect. */
+  | 'fleet-ops/timeout'
+
+/** The cluster did not do what an operation asked for. */
+export class FleetOpsError extends ClusterError<FleetOpsErrorCode> {
+  override readonly name = 'FleetOpsError'
+  /** The agent's reason, with the unit file's line and the last log lines. */
+  readonly reason: UnitReason | undefined
+  readonly machineId: string | undefined
+
+  constructor(
+    code: FleetOpsErrorCode,
+    message: string,
+    { reason, machineId, ...options }: ClusterErrorOptions & { reason?: UnitReason; machineId?: string } = {},
+  ) {
+    super(code, message, options)
+    this.reason = reason
+    this.machineId = machineId
+  }
+}
+
+export const notFoundError = (unit: string): FleetOpsError =>
+  new FleetOpsError('fleet-ops/not-found', `the cluster has no unit ${unit}`, {
+    hint: 'give its text to start or submit',
+  })
+
+export function submissionError(error: SubmissionError): FleetOpsError {
+  if (error.kind === 'no-unit') return notFoundError(error.argument.name)
+  if (error.kind === 'no-template') return notFoundError(error.template)
+  const { message, more, hint = more.join('; ') } = submissionErrorText(error)
+  return new FleetOpsError('fleet-ops/invalid-unit', message, hint === '' ? {} : { hint })
+}
+
+export function timeoutError({ name, status }: PendingUnit, verb: string): FleetOpsError {
+  const state = primaryState(status)
+  if (state !== undefined) return stateError('fleet-ops/timeout', `${name} did not ${verb} in time`, state)
+  return new FleetOpsError('fleet-ops/timeout', `${name} did not ${verb} in time: no machine has it`)
+}
+
+function stateError(code: FleetOpsErrorCode, what: string, state: FleetUnitState): FleetOpsError {
+  const { machineId } = state
+  const reason = reasonOf(state)
+  const { text, line, hint, log = [] } = reason
+  const details = [...(line === undefined ? [] : [line]), ...log].map((detail) => `\n  ${detail}`).join('')
+  return new FleetOpsError(code, `${what} on ${machineId}: ${text}${details}`, {
+    reason,
+    machineId,
+    ...(hint && { hint }),
+  })
+}
+
+const refused = (message: string, hint?: string): FleetOpsError =>
+  new FleetOpsError('fleet-ops/refused', message, hint === undefined ? {} : { hint })
+
+/** The error for an event that reports a failure; `undefined` for any other event. */
+export function errorOfEvent(event: SubmitEvent | RestartEvent | StopEvent | DrainEvent): unknown {
+  switch (event.kind) {
+    case 'lookup-failed':
+    case 'send-failed':
+    case 'request-failed':
+      return event.error
+    case 'rejected':
+      return submissionError(event.error)
+    case 'notice': {
+      const { notice } = event
+      if (notice.kind !== 'in-use') return undefined
+      return refused(`${notice.unit} is ${notice.targetState}, so submit cannot replace it`, 'replace it with start')
+    }
+    case 'order-refused':
+      return refused(`cannot ${event.order} ${event.unit}: ${event.message}`)
+    case 'not-restartable':
+      return refused(`cannot restart ${event.unit}: it is on no machine`, 'start it')
+    case 'global-restart-unsupported':
+      return refused(`cannot restart ${event.unit}: one of its machines runs the original fleetd`, 'stop and start it')
+    case 'stop-refused':
+      return refused(`cannot stop ${event.unit}: fleet did not start it`)
+    case 'restart-stop-timed-out':
+      return new FleetOpsError('fleet-ops/timeout', `${event.unit} did not stop in time`, { hint: 'start it again' })
+    case 'withdrawn':
+      return new FleetOpsError('fleet-ops/withdrawn', `another client stopped or destroyed ${event.unit}`)
+    case 'unschedulable': {
+      const { lines, remedies: [remedy] = [] } = event.answer
+      return new FleetOpsError('fleet-ops/unschedulable', lines.join('\n  '), remedy && { hint: remedy.text })
+    }
+    case 'start-finished': {
+      const failed = event.results.find(({ outcome }) => outcome.kind === 'failed' || outcome.kind === 'skipped')
+      return failed && stateError('fleet-ops/start-failed', `${event.unit} did not start`, failed.state)
+    }
+    case 'stop-failed': {
+      const [state] = event.states
+      return state && stateError('fleet-ops/stop-failed', `${event.unit} did not stop`, state)
+    }
+    case 'machine-lost': {
+      const { unit, machineId } = event
+      const hint = 'the unit stops if the machine returns'
+      return new FleetOpsError('fleet-ops/stop-failed', `${machineId}, which has ${unit}, is down`, { machineId, hint })
+    }
+    case 'start-wait-ended':
+    case 'stop-wait-ended': {
+      const [late] = event.timedOut
+      return late && timeoutError(late, event.kind === 'stop-wait-ended' ? 'stop' : 'start')
+    }
+    default:
+      return undefined
+  }
+}

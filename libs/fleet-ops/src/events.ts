@@ -1,0 +1,99 @@
+/** The events that operations on units yield. `unit` is always the unit's name. */
+import type { FleetUnit, FleetUnitState, UnitOrder } from '@cluster/fleet-api/browser'
+import type { TargetState } from '@cluster/scheduler'
+import type { FleetSnapshot } from './cluster/read-snapshot.ts'
+import type { WhyAnswer } from './explain/why.ts'
+import type { UnitSource } from './files/unit-source.ts'
+import type { SubmissionError, SubmissionNotice } from './units/submission.ts'
+import type { StartOutcome } from './wait/outcome.ts'
+import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
+
+/** An operation in progress. It yields events, and returns whether it succeeded for every unit. */
+export type Operation<Event> = AsyncGenerator<Event, boolean>
+
+type UnitEvent<Kind, Fields = unknown> = { readonly kind: Kind; readonly unit: string } & Readonly<Fields>
+
+export type SubmitEvent =
+  /** Reading the cluster failed; nothing was sent. */
+  | { readonly kind: 'lookup-failed'; readonly units: readonly string[]; readonly error: unknown }
+  | { readonly kind: 'notice'; readonly notice: SubmissionNotice }
+  /** A unit is invalid or missing; nothing was sent. */
+  | { readonly kind: 'rejected'; readonly error: SubmissionError }
+  /** fleetd warned of something that the local check did not find. */
+  | UnitEvent<'daemon-warning', { text: string }>
+  | UnitEvent<'sent', { action: 'created' | 'replaced'; targetState: TargetState }>
+  /** The stored text stays. `targetState` is present if the target state was changed. */
+  | UnitEvent<'kept', { before: FleetUnit; targetState?: TargetState | undefined }>
+  /** A request failed or was aborted. The units in `done` were changed before it; those in `remaining` were not sent. */
+  | UnitEvent<
+      'send-failed',
+      { sending: 'text' | 'target-state'; error: unknown; done: readonly string[]; remaining: readonly string[] }
+    >
+
+/** fleet reports the unit in its target state. For a start, systemd's result is still to come. */
+type ReachedEvent = UnitEvent<'reached', { currentState: string | undefined; machineId: string | undefined }>
+
+/** The request was accepted, and no `reached` event follows: the unit is global, or the caller does not wait. */
+type TriggeredEvent = UnitEvent<'triggered', { isGlobal: boolean }>
+
+/** The result of a start on one machine. */
+export type MachineStartResult = { readonly state: FleetUnitState; readonly outcome: StartOutcome }
+
+export type StartEvent =
+  | WaitingEvent
+  | ReachedEvent
+  | TriggeredEvent
+  /** Nothing to do. `launched`: a load leaves a launched unit running. */
+  | UnitEvent<'already', { state: 'launched' | 'running' | 'loaded'; machineIds: readonly string[] }>
+  | UnitEvent<'order-refused', { order: UnitOrder['kind']; message: string }>
+  /** An original agent was told to stop the unit for a restart, and did not in time. The unit was not started again. */
+  | UnitEvent<'restart-stop-timed-out'>
+  /** Another client stopped or destroyed the unit during the wait. */
+  | UnitEvent<'withdrawn'>
+  /** No machine can run the unit. For a global unit this does not count as a failure. */
+  | UnitEvent<'unschedulable', { isGlobal: boolean; answer: WhyAnswer; snapshot: FleetSnapshot }>
+  /** Every machine that has the unit has a result, successful or not. */
+  | UnitEvent<'start-finished', { results: readonly MachineStartResult[]; source: UnitSource }>
+  /** The last event of a wait. The machines keep trying to start the units that timed out. */
+  | { readonly kind: 'start-wait-ended'; readonly timedOut: readonly PendingUnit[] }
+
+export type RestartEvent =
+  | StartEvent
+  /** The unit is on no machine, so it is skipped. */
+  | UnitEvent<'not-restartable', { stored: FleetUnit }>
+  /** If this restart fails, the units in `remaining` are left alone. */
+  | UnitEvent<'restart-begun', { stored: FleetUnit; remaining: readonly string[] }>
+  /** The unit was loaded but not running, so it is started instead. */
+  | UnitEvent<'starting-loaded'>
+  | UnitEvent<'restart-requested'>
+  /** A global unit cannot be restarted machine by machine if any of its machines runs an original agent. */
+  | UnitEvent<'global-restart-unsupported'>
+  | UnitEvent<'on-no-machine'>
+  | UnitEvent<'machine-restarted', { machineId: string }>
+  /** A global unit failed on one machine, so these machines were left alone. */
+  | UnitEvent<'machines-skipped', { machineIds: readonly string[] }>
+  /** `wasRunning`: the unit is not global, and was stopped first. */
+  | UnitEvent<'restart-finished', { wasRunning: boolean }>
+
+export type StopEvent =
+  | WaitingEvent
+  | ReachedEvent
+  | TriggeredEvent
+  /** The first event of each unit. */
+  | UnitEvent<'stop-begun', { stored: FleetUnit }>
+  /** `targetState` is absent if an order stops the unit and its target state stays. */
+  | UnitEvent<'stop-requested', { targetState?: TargetState }>
+  | UnitEvent<'already-stopped'>
+  /** `inactive`: the unit is not loaded. `no-orders`: the unit runs without being launched, and fleetd is an original. */
+  | UnitEvent<'stop-refused', { why: 'inactive' | 'no-orders' }>
+  | UnitEvent<'request-failed', { error: unknown }>
+  /** All requests are sent; the wait for these units begins. */
+  | { readonly kind: 'stop-wait-begun'; readonly units: readonly string[]; readonly targetState: TargetState }
+  /** These machines still run the unit. */
+  | UnitEvent<'stop-failed', { states: readonly FleetUnitState[] }>
+  /** The unit's machine is down, so it is unknown whether the unit still runs. */
+  | UnitEvent<'machine-lost', { machineId: string }>
+  /** These sockets, timers or paths are launched and can start the unit again. */
+  | UnitEvent<'has-triggers', { triggers: readonly string[] }>
+  /** The last event of a wait. */
+  | { readonly kind: 'stop-wait-ended'; readonly stopped: readonly string[]; readonly timedOut: readonly PendingUnit[] }

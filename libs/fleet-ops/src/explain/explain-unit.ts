@@ -1,0 +1,45 @@
+/** Answers `why` for a unit name: of the stored unit, or else of its local file as if it were started. */
+import { err, ok, type Result } from '@cluster/prelude'
+import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
+import type { OpsContext } from '../context.ts'
+import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
+import type { UnitArgument } from '../files/unit-argument.ts'
+import { sourceOf } from '../files/unit-source.ts'
+import { planSubmission, type SubmissionError } from '../units/submission.ts'
+import { explainIfStarted, explainStoredUnit, type WhyAnswer } from './why.ts'
+
+/**
+ * Explains where a unit runs, or why it cannot be scheduled.
+ *
+ * @returns as the error, why the local file is invalid, or `not-found` if there is neither a unit nor a file
+ * @throws FleetApiError
+ */
+export async function explainUnit(
+  { fleet, signal }: OpsContext,
+  argument: UnitArgument,
+  reader: UnitFileReader,
+): Promise<Result<{ readonly answer: WhyAnswer; readonly snapshot: FleetSnapshot }, SubmissionError | 'not-found'>> {
+  const { name } = argument
+  const [explanation, snapshot, files] = await Promise.all([
+    fleet.why(name, signal),
+    readSnapshot(fleet, signal),
+    readUnitFiles(reader, [argument]),
+  ])
+  const unit = snapshot.units.get(name)
+  if (unit !== undefined && explanation !== 'no-such-unit')
+    return ok({ snapshot, answer: explainStoredUnit(explanation, unit, snapshot, sourceOf(unit, argument, files)) })
+  const { outcome } = planSubmission({
+    verb: 'start',
+    replace: false,
+    units: [argument],
+    remote: snapshot.units,
+    files,
+  })
+  const [step] = outcome.ok ? outcome.value : []
+  if (step !== undefined && step.kind !== 'keep') {
+    const source = sourceOf({ name, options: step.options }, argument, files)
+    return ok({ snapshot, answer: explainIfStarted(name, step.options, snapshot, source) })
+  }
+  const hasFile = [...files.files.values()].some(({ kind }) => kind !== 'absent')
+  return err(!outcome.ok && hasFile ? outcome.error : 'not-found')
+}

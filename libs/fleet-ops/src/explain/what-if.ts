@@ -1,0 +1,228 @@
+/** A question of the kind “what if”, as changes of the cluster. */
+import { err, ok, type Result } from '@cluster/prelude'
+import {
+  type ClusterChange,
+  drainMachines,
+  loseMachines,
+  type Machine,
+  type MachineSets,
+  machineSets,
+  type Planner,
+} from '@cluster/scheduler'
+import { match, P } from 'ts-pattern'
+import { type ClusterSnapshot, type ListedUnit, plannedUnits } from '../cluster/cluster-snapshot.ts'
+import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
+import { sourceOf, type UnitSource } from '../files/unit-source.ts'
+import { planSubmission, type SubmissionError, type SubmissionNotice } from '../units/submission.ts'
+import { submissionErrorLines } from '../units/submission-text.ts'
+import type { Scenario } from './consequences.ts'
+import { pluralize } from './machine-reasons.ts'
+
+export type WhatIfQuestion =
+  /** `machines`: their IDs. */
+  | { readonly kind: 'drain' | 'lose'; readonly machines: readonly string[] }
+  /** Each set by itself. */
+  | { readonly kind: 'lose-sets'; readonly which: MachineSets }
+  | { readonly kind: 'add-machine'; readonly count: number; readonly metadata: Machine['metadata'] }
+  | { readonly kind: 'remove'; readonly units: readonly string[] }
+  /** Units with their files in `files`. */
+  | { readonly kind: 'add' | 'edit'; readonly units: readonly UnitArgument[]; readonly files: UnitFiles }
+
+/** One set of changes, or many sets of machines to lose. */
+export type WhatIfPlan =
+  /** `notices`: what is to be said of the files. */
+  | (Scenario & { readonly kind: 'changes'; readonly notices: readonly SubmissionNotice[] })
+  | { readonly kind: 'sets'; readonly sets: ReturnType<typeof machineSets> }
+
+/** Why a question has no answer in this cluster. */
+export type WhatIfError =
+  | { readonly kind: 'no-such-units'; readonly units: readonly string[]; readonly isToBeEdited: boolean }
+  | { readonly kind: 'unit-is-there'; readonly unit: string }
+  | { readonly kind: 'too-few-machines'; readonly count: number; readonly up: number }
+  | { readonly kind: 'too-many-sets'; readonly count: number; readonly up: number; readonly sets: number }
+  /** `known`: keys, or values of that key, that machines have. */
+  | { readonly kind: 'no-such-metadata'; readonly wanted: string; readonly known: readonly string[] }
+  | { readonly kind: 'refused'; readonly refusal: SubmissionError }
+
+/** Sets beyond this are not counted out: it would take days. */
+const setsMax = 10_000_000
+
+/** The question as changes of this cluster. */
+export function planWhatIf(
+  question: WhatIfQuestion,
+  planner: Planner,
+  snapshot: ClusterSnapshot,
+): Result<WhatIfPlan, WhatIfError> {
+  switch (question.kind) {
+    case 'drain':
+      return ok({ ...changesOf(drainMachines(question.machines)), drained: question.machines })
+    case 'lose':
+      return ok(changesOf(loseMachines(question.machines)))
+    case 'lose-sets':
+      return planSets(question.which, planner.machines())
+    case 'add-machine': {
+      const { metadata } = question
+      const ids = newIds(question.count, new Set(snapshot.state.machines.map(({ id }) => id)))
+      return ok(changesOf(ids.map((id) => ({ kind: 'put-machine', machine: { id, metadata } }))))
+    }
+    case 'remove': {
+      const missing = question.units.filter((name) => !snapshot.units.has(name))
+      if (missing.length > 0) return err({ kind: 'no-such-units', units: missing, isToBeEdited: false })
+      return ok(changesOf(unitChanges(planner, snapshot, [], question.units)))
+    }
+    case 'add':
+    case 'edit':
+      return planUnits(question, planner, snapshot)
+    default:
+      return question satisfies never
+  }
+}
+
+const changesOf = (changes: readonly ClusterChange[]) => ({ kind: 'changes', changes, notices: [] }) as const
+
+function planSets(which: MachineSets, machines: readonly Machine[]): Result<WhatIfPlan, WhatIfError> {
+  const sets = machineSets(machines, which)
+  const up = machines.length
+  if (which.kind === 'any') {
+    const { count } = which
+    if (sets.total === 0) return err({ kind: 'too-few-machines', count, up })
+    if (sets.total > setsMax) return err({ kind: 'too-many-sets', count, up, sets: sets.total })
+  } else if (sets.total === 0) {
+    const { key, value } = which
+    const known = machines.flatMap(({ metadata }) =>
+      value === undefined ? Object.keys(metadata) : (metadata[key] ?? []),
+    )
+    const wanted = value === undefined ? key : `${key}=${value}`
+    return err({ kind: 'no-such-metadata', wanted, known: [...new Set(known)].sort() })
+  }
+  return ok({ kind: 'sets', sets })
+}
+
+function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
+  const ids: string[] = []
+  for (let number = 1; ids.length < count; number++) {
+    const id = `new-machine-${String(number).padStart(String(count).length, '0')}`
+    if (!machines.has(id)) ids.push(id)
+  }
+  return ids
+}
+
+function planUnits(
+  { kind, units, files }: WhatIfQuestion & { readonly kind: 'add' | 'edit' },
+  planner: Planner,
+  snapshot: ClusterSnapshot,
+): Result<WhatIfPlan, WhatIfError> {
+  const isEdit = kind === 'edit'
+  for (const { name: unit } of units) {
+    if (isEdit && !snapshot.units.has(unit)) return err({ kind: 'no-such-units', units: [unit], isToBeEdited: true })
+    if (!isEdit && snapshot.units.has(unit)) return err({ kind: 'unit-is-there', unit })
+  }
+  const remote = isEdit ? asInactive(snapshot.units) : snapshot.units
+  const { outcome, notices } = planSubmission({
+    verb: isEdit ? 'submit' : 'start',
+    replace: isEdit,
+    units,
+    files,
+    remote,
+  })
+  if (!outcome.ok) return err({ kind: 'refused', refusal: outcome.error })
+  const sources = new Map<string, UnitSource>()
+  const put: ListedUnit[] = []
+  for (const step of outcome.value) {
+    if (step.kind === 'keep') continue
+    const { unit: name, options } = step
+    const argument = units.find((unit) => unit.name === name) ?? { path: name }
+    sources.set(name, sourceOf({ name, options }, argument, files))
+    const { targetState = 'launched' } = snapshot.units.get(name) ?? {}
+    put.push({ name, options, targetState })
+  }
+  return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
+}
+
+/** Units that come, change or go, and those in the cluster that follow others because of it: sockets, timers and the like. */
+function unitChanges(
+  planner: Planner,
+  snapshot: ClusterSnapshot,
+  put: readonly ListedUnit[],
+  removed: readonly string[] = [],
+): readonly ClusterChange[] {
+  const after = new Map([...snapshot.units, ...put.map((unit) => [unit.name, unit] as const)])
+  for (const name of removed) after.delete(name)
+  const peersBefore = new Map(
+    snapshot.state.units.map(({ name, requirements }) => [name, requirements.machineOf.join()]),
+  )
+  const isPut = new Set(put.map(({ name }) => name))
+  const changed = plannedUnits([...after.values()]).filter(
+    ({ name, requirements }) => isPut.has(name) || requirements.machineOf.join() !== peersBefore.get(name),
+  )
+  return [
+    ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
+    ...changed.map((unit) => ({ kind: 'put-unit', unit: { ...unit, machine: planner.placeOf(unit.name) } }) as const),
+  ]
+}
+
+/** For a question nothing is in the way of a replacement. */
+const asInactive = (units: ClusterSnapshot['units']): ClusterSnapshot['units'] =>
+  new Map([...units].map(([name, unit]) => [name, { ...unit, targetState: 'inactive' }]))
+
+/** Why there is no answer, and what to do, one line each. @param near units that a name may be meant for */
+export const whatIfErrorLines = (why: WhatIfError, near: (unit: string) => readonly string[]): readonly string[] =>
+  match(why)
+    .with({ kind: 'no-such-units' }, ({ units, isToBeEdited }) => [
+      ...units.map((unit) => {
+        const names = near(unit).slice(0, 3)
+        return `Unit ${unit} is not in the cluster.${names.length === 0 ? '' : ` Did you mean ${names.join(', ')}?`}`
+      }),
+      ...(isToBeEdited ? ['See "fleetctl what-if add".'] : []),
+    ])
+    .with({ kind: 'unit-is-there' }, ({ unit }) => [
+      `Unit ${unit} is in the cluster already.`,
+      'See "fleetctl what-if edit".',
+    ])
+    .with({ kind: 'too-few-machines' }, ({ count, up }) => [
+      `There are no ${count} machines: ${pluralize(up, 'machine')} up.`,
+    ])
+    .with({ kind: 'too-many-sets' }, ({ count, up, sets }) => [
+      `${count} of ${up} machines are ${sets} sets, more than ${setsMax}.`,
+      'Take --any 1 or --any 2, or --by a key of metadata.',
+    ])
+    .with({ kind: 'no-such-metadata' }, ({ wanted, known }) => [
+      `No machine has metadata ${wanted}.`,
+      known.length === 0 ? 'No machine has any.' : `There is ${known.slice(0, 10).join(', ')}.`,
+    ])
+    .with({ kind: 'refused' }, ({ refusal }) => submissionErrorLines(refusal))
+    .exhaustive()
+
+/** The question as a sentence: `What if 1a000000... is lost?` @param nameOf how a machine is shown */
+export function questionText(
+  question: WhatIfQuestion,
+  nameOf: (machineId: string) => string,
+  machineCount: number,
+): string {
+  const are = (names: readonly string[]): string => `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'}`
+  const event = match(question)
+    .with({ kind: 'drain' }, ({ machines }) => `${are(machines.map(nameOf))} drained`)
+    .with({ kind: 'lose' }, ({ machines }) => `${are(machines.map(nameOf))} lost`)
+    .with(
+      { kind: 'lose-sets', which: { kind: 'any' } },
+      ({ which: { count } }) =>
+        `any ${count} of ${pluralize(machineCount, 'machine')} ${count === 1 ? 'is' : 'are'} lost`,
+    )
+    .with(
+      { kind: 'lose-sets', which: { kind: 'metadata', value: P.string } },
+      ({ which: { key, value } }) => `all of ${key}=${value} are lost`,
+    )
+    .with(
+      { kind: 'lose-sets', which: { kind: 'metadata' } },
+      ({ which }) => `all machines of one ${which.key} are lost`,
+    )
+    .with({ kind: 'add-machine' }, ({ count, metadata }) => {
+      const words = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
+      return `there were ${pluralize(count, 'more machine')}${words.length === 0 ? '' : ` with ${words.join(' ')}`}`
+    })
+    .with({ kind: 'remove' }, ({ units }) => `${are(units)} removed`)
+    .with({ kind: 'add' }, ({ units }) => `${are(units.map(({ name }) => name))} added and started`)
+    .with({ kind: 'edit' }, ({ units }) => `${are(units.map(({ name }) => name))} edited`)
+    .exhaustive()
+  return `What if ${event}?`
+}

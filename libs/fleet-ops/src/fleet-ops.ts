@@ -1,0 +1,206 @@
+/** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
+import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import { assert, type Clock } from '@cluster/prelude'
+import { createPlanner } from '@cluster/scheduler'
+import { defaultFleetSuffix, hashOptions } from '@cluster/unit-file'
+import { isGlobal } from './cluster/cluster-snapshot.ts'
+import { type DrainEvent, type DrainResult, drain } from './cluster/drain.ts'
+import { readSnapshot } from './cluster/read-snapshot.ts'
+import { type ClusterStatus, readClusterStatus } from './cluster/status.ts'
+import type { OpsContext } from './context.ts'
+import { errorOfEvent, FleetOpsError, notFoundError, submissionError, timeoutError } from './errors.ts'
+import type { Operation, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
+import { type Consequences, consequencesOf } from './explain/consequences.ts'
+import { explainUnit } from './explain/explain-unit.ts'
+import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './explain/what-if.ts'
+import type { WhyAnswer } from './explain/why.ts'
+import { memoryFiles } from './files/read-unit-files.ts'
+import { isPattern } from './files/unit-argument.ts'
+import { storedSource } from './files/unit-source.ts'
+import { restartUnits } from './units/restart.ts'
+import { activateUnits } from './units/start.ts'
+import { stopUnits } from './units/stop.ts'
+import { submitUnits } from './units/submit.ts'
+import { runOperation } from './wait/poll.ts'
+import { pollUnits } from './wait/poll-units.ts'
+import { isActive, type UnitStatus } from './wait/unit-status.ts'
+import { waitForStart } from './wait/wait-for-start.ts'
+
+/** Any event of any operation. */
+export type FleetOpsEvent = SubmitEvent | RestartEvent | StopEvent | DrainEvent
+
+export type CallOptions = {
+  /** Cancels the call. Changes that were already sent stay in effect. */
+  readonly signal?: AbortSignal | undefined
+  /** Limit of each wait. Default: 5 minutes; `Infinity` for none. */
+  readonly timeoutMs?: number | undefined
+  /** Receives progress and warnings. */
+  readonly onEvent?: ((event: FleetOpsEvent) => void) | undefined
+}
+
+/** `running`: the stored text has started. `stopped`: no machine runs the unit. A function: until it returns true. */
+export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
+
+/** A name without a type suffix gets `.service`. Methods reject with FleetOpsError, or with FleetApiError from the client. */
+export type FleetOps = {
+  /** Stores a unit or a template without starting it. Replaces a stored text only while the unit is inactive. */
+  readonly submit: (name: string, text: string, options?: CallOptions) => Promise<void>
+  /**
+   * Stores or replaces the unit, and resolves when that text runs or, for a oneshot, has exited successfully. Without
+   * `text`, starts the stored unit, or a new instance of the stored template. Resolves to the state on each machine.
+   */
+  readonly start: (name: string, text?: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
+  /** Resolves when no machine runs the unit. It stays loaded. */
+  readonly stop: (name: string, options?: CallOptions) => Promise<void>
+  /** Resolves when the new run is up. Restarts a global unit one machine at a time. */
+  readonly restart: (name: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
+  /** Waits without changing anything, for example for a unit that another client starts. */
+  readonly waitFor: (name: string, condition: WaitCondition, options?: CallOptions) => Promise<void>
+  /** Moves the units off machines, given by full ID. Units that fit nowhere else are listed in `staying`. */
+  readonly drain: (machineIds: readonly string[], options?: CallOptions) => Promise<DrainResult>
+  readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
+  /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
+  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<WhyAnswer>
+  /** Predicts the moves that a change would cause, without making it. */
+  readonly whatIf: (
+    question: Exclude<WhatIfQuestion, { kind: 'lose-sets' }>,
+    options?: Pick<CallOptions, 'signal'>,
+  ) => Promise<Consequences>
+}
+
+const defaultTimeoutMs = 300_000
+
+/** Binds the operations to a client. `clock` defaults to the system clock. */
+export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?: Clock } = {}): FleetOps {
+  const callOf = (name: string, { signal, timeoutMs = defaultTimeoutMs, onEvent }: CallOptions = {}): Call => ({
+    context: { fleet, clock, signal },
+    name: defaultFleetSuffix(name),
+    timeoutMs,
+    onEvent,
+  })
+  const statesAfter = async (call: Call, operation: Operation<FleetOpsEvent>) => {
+    await complete(call, operation)
+    return await fleet.listStates({ unit: call.name }, call.context.signal)
+  }
+  return {
+    async submit(name, text, options) {
+      const call = callOf(name, options)
+      await complete(call, submit(call, text))
+    },
+    start(name, text, options) {
+      const call = callOf(name, options)
+      return statesAfter(call, start(call, text))
+    },
+    async stop(name, options) {
+      const call = callOf(name, options)
+      await complete(call, stop(call))
+    },
+    async restart(name, options) {
+      const call = callOf(name, options)
+      return await statesAfter(call, restartUnits(call.context, [await getUnit(call)], { timeoutMs: call.timeoutMs }))
+    },
+    async waitFor(name, condition, options) {
+      const call = callOf(name, options)
+      await complete(call, waitFor(call, condition))
+    },
+    async drain(machineIds, { signal, timeoutMs = defaultTimeoutMs, onEvent } = {}) {
+      const snapshot = await readSnapshot(fleet, signal)
+      const unknown = machineIds.find((id) => !snapshot.machines.has(id))
+      if (unknown !== undefined)
+        throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
+      if ((await fleet.listCordons(signal)) === 'unsupported')
+        throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
+      const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
+      if (result.isOver) return result
+      const units = [...result.leaving, ...result.stopping].join(', ')
+      throw new FleetOpsError('fleet-ops/timeout', `${units} did not leave in time`, { hint: 'the drain continues' })
+    },
+    status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
+    async why(typed, options) {
+      const { context, name } = callOf(typed, options)
+      const found = await explainUnit(context, { name, path: name, typed, otherPaths: [] }, memoryFiles(new Map()))
+      if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionError(found.error)
+      return found.value.answer
+    },
+    async whatIf(question, { signal } = {}) {
+      const snapshot = await readSnapshot(fleet, signal)
+      const planner = createPlanner(snapshot.state)
+      const plan = planWhatIf(question, planner, snapshot)
+      if (!plan.ok) throw new FleetOpsError('fleet-ops/refused', whatIfErrorLines(plan.error, () => []).join(' '))
+      assert(plan.value.kind === 'changes', 'only lose-sets plans sets of machines')
+      return consequencesOf(planner, plan.value, snapshot)
+    },
+  }
+}
+
+type Call = {
+  readonly context: OpsContext
+  readonly name: string
+  readonly timeoutMs: number
+  readonly onEvent: CallOptions['onEvent']
+}
+
+/** Runs an operation, and throws at the first event that reports a failure. */
+async function complete({ name, onEvent }: Call, operation: Operation<FleetOpsEvent>): Promise<void> {
+  const isDone = await runOperation(operation, (event) => {
+    onEvent?.(event)
+    const error = errorOfEvent(event)
+    if (error !== undefined) throw error
+  })
+  assert(isDone, `an operation on ${name} yields the reason of its failure`)
+}
+
+async function getUnit({ context: { fleet, signal }, name }: Call): Promise<FleetUnit> {
+  const unit = await fleet.getUnit(name, signal)
+  if (unit === undefined) throw notFoundError(name)
+  return unit
+}
+
+function submitText({ context, name }: Call, verb: 'submit' | 'start', text: string | undefined) {
+  // `submitUnits` takes paths and patterns, too; here they would select other units than the caller named.
+  if (isPattern(name) || name.includes('/'))
+    throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
+  const files = memoryFiles(new Map(text === undefined ? [] : [[name, text]]))
+  return submitUnits(context, { verb, args: [name], files, replace: text !== undefined })
+}
+
+async function* submit(call: Call, text: string): Operation<FleetOpsEvent> {
+  return (yield* submitText(call, 'submit', text)) !== undefined
+}
+
+async function* start(call: Call, text: string | undefined): Operation<FleetOpsEvent> {
+  const submitted = yield* submitText(call, 'start', text)
+  if (submitted === undefined) return false
+  // Require the hash even if the text was stored already: another client may have sent it a moment ago.
+  const units = submitted.map((unit) => ({ ...unit, expectedHash: hashOptions(unit.options) }))
+  return yield* activateUnits(call.context, units, { verb: 'start', waitForOriginals: true, timeoutMs: call.timeoutMs })
+}
+
+async function* stop(call: Call): Operation<FleetOpsEvent> {
+  const { context, name, timeoutMs } = call
+  const [unit, states] = await Promise.all([getUnit(call), context.fleet.listStates({ unit: name }, context.signal)])
+  return yield* stopUnits(context, [unit], { verb: 'stop', states, onlyIfRunning: new Set([name]), timeoutMs })
+}
+
+async function* waitFor(call: Call, condition: WaitCondition): Operation<FleetOpsEvent> {
+  const { context, name, timeoutMs } = call
+  const holds = typeof condition === 'function' ? condition : preconditions[condition]
+  const [late] = yield* pollUnits(context, {
+    names: [name],
+    goal: 'condition',
+    check: (_, status) => ({ isDone: holds(status) }),
+    timeoutMs,
+  })
+  if (late !== undefined) throw timeoutError(late, 'meet the condition')
+  if (condition !== 'running') return true
+  const unit = await getUnit(call)
+  const { options } = unit
+  const starting = { name, options, isGlobal: isGlobal(name, options), source: storedSource(unit), statesBefore: [] }
+  const wait = { targetState: 'launched', timeoutMs } as const
+  return yield* waitForStart(context, [{ ...starting, expectedHash: hashOptions(options) }], wait)
+}
+
+const preconditions = {
+  running: ({ unit }: UnitStatus) => unit?.targetState === 'launched',
+  stopped: ({ unit, states }: UnitStatus) => unit?.currentState !== 'launched' && !states.some(isActive),
+}

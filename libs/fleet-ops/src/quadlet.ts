@@ -1,0 +1,6 @@
+/**
+ * podman's Quadlet files as arguments of operations. A separate entry, because it loads the Quadlet translator.
+ * @packageDocumentation
+ */
+export { isOfQuadlet, quadletFindings } from './files/quadlet-findings.ts'
+export { type QuadletArguments, type QuadletUse, unitsForQuadlet } from './files/quadlet-units.ts'

@@ -1,9 +1,0 @@
-/** Which units start another one by themselves: sockets, timers, paths and automounts. */
-import { triggeredBy } from '@cluster/unit-file'
-import type { ListedUnit } from './cluster-picture.ts'
-
-/** Names of the launched units that can start a unit. */
-export const triggersOf = (unit: string, units: readonly ListedUnit[]): readonly string[] =>
-  units.flatMap(({ name, options, targetState }) =>
-    targetState === 'launched' && triggeredBy(name, options) === unit ? [name] : [],
-  )

@@ -1,0 +1,95 @@
+/** Decides which running units of a host the cluster can adopt, and compares adopted units with their local files. */
+import { checkUnit, problemText, readAtMostOne, type UnitOption } from '@cluster/unit-file'
+import { isTemplate } from '../files/unit-argument.ts'
+
+export type HostUnitFile = {
+  readonly path: string
+  readonly text: string
+  /** Whether some users of the machine may not read it. */
+  readonly isPrivate?: boolean
+}
+
+export type HostUnit = {
+  readonly name: string
+  /** The unit file first, then the drop-ins of this unit alone; empty when there is no file. */
+  readonly files: readonly HostUnitFile[]
+  readonly activeState: string
+  readonly mainPid: number
+  readonly invocationId: string
+  /** Units that start it, or do not run without it; no targets. */
+  readonly neededBy: readonly string[]
+}
+
+/** Whoever stops one of these loses the cluster. */
+const neededByFleet = /^(fleetd|flanneld|kvd|etcd|cloudinit)(@.*)?\.service$/
+
+/** A unit that can be adopted, with the options that the cluster will store. */
+export type Candidate = { readonly own: HostUnit; readonly options: readonly UnitOption[] }
+
+/**
+ * For each unit that the cluster does not have, what `candidateOf` says. A unit stays if one that stays needs it: that one
+ * starts at boot, when the units of the cluster are not there yet.
+ */
+export function verdictsOn(
+  found: readonly HostUnit[],
+  inCluster: ReadonlyMap<string, unknown>,
+  machineId: string,
+): ReadonlyMap<HostUnit, Candidate | string> {
+  const verdicts = new Map(
+    found.filter(({ name }) => !inCluster.has(name)).map((own) => [own, candidateOf(own, machineId)]),
+  )
+  for (;;) {
+    const going = [...verdicts].flatMap(([own, verdict]) => (typeof verdict === 'string' ? [] : [own]))
+    const stays = (name: string): boolean => !inCluster.has(name) && !going.some((own) => own.name === name)
+    const needed = going.find(({ neededBy }) => neededBy.some(stays))
+    if (needed === undefined) return verdicts
+    const other = needed.neededBy.find(stays)
+    verdicts.set(needed, `${other} needs it at boot, before fleetd runs; name both to take them over together`)
+  }
+}
+
+/** What the cluster is to have of the unit, or why it cannot have it. */
+function candidateOf(own: HostUnit, machineId: string): Candidate | string {
+  const { name, files, activeState } = own
+  const [file] = files
+  if (file === undefined) return activeState === 'active' ? 'its file is gone' : 'systemd has no such unit'
+  if (neededByFleet.test(name)) return 'the cluster itself needs it'
+  if (activeState !== 'active') return `it does not run; to hand it to the cluster: fleetctl start ${file.path}`
+  if (isTemplate(name) || !file.path.endsWith(`/${name}`)) return `its file is ${file.path}, which other units share`
+  if (!files.every(({ path }) => path.startsWith('/etc/systemd/system/'))) {
+    return `${files.find(({ path }) => !path.startsWith('/etc/systemd/system/'))?.path} belongs to a package, or to another program`
+  }
+  const secret = files.find(({ isPrivate }) => isPrivate)?.path
+  if (secret !== undefined) {
+    return `${secret} is private, and units of a cluster are not; move its secrets to an EnvironmentFile=, then: chmod o+r ${secret}`
+  }
+  const checked = checkUnit(name, [...files, { path: 'adopt', text: `[X-Fleet]\nMachineID=${machineId}\n` }])
+  if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
+    return 'AtMostOne=true needs a restart; take it over without that line, then add it with fleetctl start --replace'
+  }
+  return checked.ok ? { own, options: checked.value.options } : problemText(checked.error)
+}
+
+/** How a unit here differs from the cluster's, in words that follow its name; `undefined` if it does not. */
+export function driftOf({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
+  if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
+  const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`
+  const checked = checkUnit(name, files)
+  if (!checked.ok) return `${heading}\n  ${problemText(checked.error)}`
+  const [here, there] = [linesOf(checked.value.options), linesOf(options)]
+  const differences = [
+    ...beyond(here, there).map((line) => `  only here: ${line}`),
+    ...beyond(there, here).map((line) => `  only in the cluster: ${line}`),
+  ]
+  return differences.length === 0 ? undefined : [heading, ...differences].join('\n')
+}
+
+/** A repeated line counts each time: a command that is there twice runs twice. */
+function beyond(lines: readonly string[], others: readonly string[]): readonly string[] {
+  const left = [...lines]
+  for (const line of others) if (left.includes(line)) left.splice(left.indexOf(line), 1)
+  return left
+}
+
+const linesOf = (options: readonly UnitOption[]): readonly string[] =>
+  options.map(({ section, name, value }) => `[${section}] ${name}=${value}`)

@@ -1,0 +1,43 @@
+/**
+ * Starts or restarts a unit whose target state is already `launched`. Our agents take a one-time order. Original agents
+ * have no orders, so the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
+ */
+import { isFleetApiError, type UnitOrder } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
+import type { StartEvent } from '../events.ts'
+import { pollUnits } from '../wait/poll-units.ts'
+import { isActive } from '../wait/unit-status.ts'
+import type { StartingUnit } from '../wait/wait-for-start.ts'
+
+/** @returns the unit to wait for, or `undefined` after an event that says why it was not started */
+export async function* relaunch(
+  context: OpsContext,
+  unit: StartingUnit,
+  order: UnitOrder,
+  timeoutMs: number | undefined,
+): AsyncGenerator<StartEvent, StartingUnit | undefined> {
+  const { fleet, signal } = context
+  const { name, statesBefore } = unit
+  const takesOrders = statesBefore.every(({ report }) => report !== undefined)
+  try {
+    const id = takesOrders ? await fleet.order(name, order, signal) : 'unsupported'
+    if (id !== 'unsupported') return { ...unit, order: id }
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    yield { kind: 'order-refused', unit: name, order: order.kind, message: error.answer.message }
+    return undefined
+  }
+  await fleet.putUnit(name, { targetState: 'loaded' }, signal)
+  const timedOut = yield* pollUnits(context, {
+    names: [name],
+    goal: 'stopped',
+    check: (_, { unit: stored, states }) => ({ isDone: stored?.currentState !== 'launched' && !states.some(isActive) }),
+    timeoutMs,
+  })
+  if (timedOut.length > 0) {
+    yield { kind: 'restart-stop-timed-out', unit: name }
+    return undefined
+  }
+  await fleet.putUnit(name, { targetState: 'launched' }, signal)
+  return unit
+}

@@ -1,0 +1,79 @@
+/** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
+import type { Operation, StartEvent } from '../events.ts'
+import { isUp } from '../wait/unit-status.ts'
+import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
+import { relaunch } from './relaunch.ts'
+import { type SubmittedUnit, targetStateOf } from './submit.ts'
+
+export type ActivateOptions = {
+  /** The verb that the units were submitted with. */
+  readonly verb: 'load' | 'start'
+  /** Return after the requests, without waiting for results. Default: false. */
+  readonly noBlock?: boolean | undefined
+  /** Also wait for units on original agents whose target state did not change (docs/rules/fleet.md trap 21). */
+  readonly waitForOriginals?: boolean | undefined
+  /** Limit of each wait. Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Starts those submitted units again that have failed or exited, then waits until all are loaded or running. */
+export async function* activateUnits(
+  context: OpsContext,
+  submitted: readonly SubmittedUnit[],
+  options: ActivateOptions,
+): Operation<StartEvent> {
+  const { verb, noBlock = false, timeoutMs } = options
+  let hasFailed = submitted.some(({ isRefused }) => isRefused)
+  const units: StartingUnit[] = []
+  for (const unit of submitted) {
+    const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, options)
+    if (starting === 'failed') hasFailed = true
+    if (typeof starting === 'string') continue
+    if (unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: true }
+    units.push(starting)
+  }
+  if (!noBlock)
+    return (yield* waitForStart(context, units, { targetState: targetStateOf[verb], timeoutMs })) && !hasFailed
+  for (const { name, isGlobal } of units) if (!isGlobal) yield { kind: 'triggered', unit: name, isGlobal }
+  return !hasFailed
+}
+
+/**
+ * Handles a unit that had the target state already.
+ *
+ * @returns the unit if there is something to wait for
+ */
+async function* ensureActive(
+  context: OpsContext,
+  unit: SubmittedUnit,
+  { verb, waitForOriginals = false, timeoutMs }: ActivateOptions,
+): AsyncGenerator<StartEvent, StartingUnit | 'done' | 'failed'> {
+  const { name, kept, isGlobal, statesBefore, expectedHash } = unit
+  const states = isGlobal ? statesBefore : statesBefore.filter(({ machineId }) => machineId === kept?.machineId)
+  const machineIds = states.map(({ machineId }) => machineId)
+  if (verb === 'load' && kept?.targetState === 'launched') {
+    yield { kind: 'already', unit: name, state: 'launched', machineIds }
+    return 'done'
+  }
+  // The text is stored, but a machine still has its predecessor.
+  if (expectedHash !== undefined && states.some(({ hash }) => hash !== expectedHash)) return unit
+  const isOriginal =
+    states.length === 0
+      ? (await context.fleet.why(name, context.signal)) === 'unsupported'
+      : states.some((state) => state.report === undefined)
+  const hasExited = verb === 'start' && !states.every(isUpOrStarting)
+  // Without orders, restarting a global unit would also stop it on the machines where it is healthy.
+  if (hasExited && !(isOriginal && isGlobal))
+    return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
+  if (isOriginal) return waitForOriginals ? unit : 'done'
+  if (states.length === 0 || !states.every(verb === 'start' ? isUp : isLoaded)) return { ...unit, statesBefore: [] }
+  yield { kind: 'already', unit: name, state: verb === 'start' ? 'running' : 'loaded', machineIds }
+  return 'done'
+}
+
+const isLoaded = ({ loadState }: FleetUnitState): boolean => loadState === 'loaded'
+
+const isUpOrStarting = (state: FleetUnitState): boolean =>
+  isUp(state) || (state.activeState === 'activating' && state.subState !== 'auto-restart')

@@ -1,0 +1,172 @@
+/**
+ * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other units
+ * if one request fails (docs/rules/fleet.md §10.3, trap 23).
+ */
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import { match } from 'ts-pattern'
+import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isAborted, type OpsContext } from '../context.ts'
+import type { Operation, StopEvent } from '../events.ts'
+import { checkStop, type ExpectedStop } from '../wait/outcome.ts'
+import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from '../wait/poll-units.ts'
+import { isActive, type UnitStatus } from '../wait/unit-status.ts'
+import { triggersOf } from './triggers.ts'
+
+export type StopOptions = {
+  /** `stop` keeps the unit loaded on its machine; `unload` removes it from the machine. */
+  readonly verb: 'stop' | 'unload'
+  /** The current states of the units, from `findStates`. */
+  readonly states: readonly FleetUnitState[]
+  /** Names of units to skip silently unless there is something to stop, such as the matches of a pattern. */
+  readonly onlyIfRunning?: ReadonlySet<string> | undefined
+  /** Return after the requests, without waiting for results. Default: false. */
+  readonly noBlock?: boolean | undefined
+  /** Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+type StoppingUnit = ExpectedStop & { readonly name: string }
+
+/** Requests the stop of every unit, then waits until their machines have stopped them. */
+export async function* stopUnits(
+  context: OpsContext,
+  units: readonly FleetUnit[],
+  options: StopOptions,
+): Operation<StopEvent> {
+  const stopping: StoppingUnit[] = []
+  let hasFailed = false
+  for (const unit of units) {
+    yield { kind: 'stop-begun', unit: unit.name, stored: unit }
+    try {
+      const requested = yield* requestStop(context, unit, options)
+      if (requested === 'failed') hasFailed = true
+      else if (requested !== 'done') stopping.push(requested)
+    } catch (error) {
+      if (isAborted(error)) throw error
+      yield { kind: 'request-failed', unit: unit.name, error }
+      hasFailed = true
+    }
+  }
+  if (stopping.length === 0) return !hasFailed
+  if (options.noBlock !== true) return (yield* waitForStop(context, stopping, options)) && !hasFailed
+  for (const unit of stopping) if (!unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: false }
+  return !hasFailed
+}
+
+/** `order`: the unit runs although it is not launched, because a socket, a timer or an operator started it. */
+type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
+
+const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const
+
+function planStop(
+  { name, options, targetState = 'inactive' }: FleetUnit,
+  states: readonly FleetUnitState[],
+  verb: StopOptions['verb'],
+): StopStep {
+  if (targetState !== targetStateOf[verb] && targetState !== 'inactive') return 'retarget'
+  // Trust only our agents here: an original agent publishes its states late.
+  const isRunning = states.some((state) => state.report !== undefined && isActive(state))
+  return match({ verb, targetState, isRunning, isGlobal: isGlobal(name, options) })
+    .returnType<StopStep>()
+    .with({ verb: 'stop', targetState: 'loaded', isRunning: true }, () => 'order')
+    .with({ isRunning: true }, () => 'wait')
+    .with({ verb: 'stop', targetState: 'inactive', isGlobal: false }, () => 'refuse')
+    .otherwise(() => 'nothing')
+}
+
+/** @returns the unit if there is something to wait for */
+async function* requestStop(
+  { fleet, signal }: OpsContext,
+  stored: FleetUnit,
+  { verb, states, onlyIfRunning }: StopOptions,
+): AsyncGenerator<StopEvent, StoppingUnit | 'done' | 'failed'> {
+  const { name: unit, options } = stored
+  const targetState = targetStateOf[verb]
+  const before = states.filter(({ name }) => name === unit)
+  const stopping: StoppingUnit = { name: unit, isGlobal: isGlobal(unit, options), before, targetState }
+  const isOptional = onlyIfRunning?.has(unit) === true
+  switch (planStop(stored, before, verb)) {
+    case 'refuse':
+      if (isOptional) return 'done'
+      yield { kind: 'stop-refused', unit, why: 'inactive' }
+      return 'failed'
+    case 'nothing':
+      if (stopping.isGlobal) yield { kind: 'triggered', unit, isGlobal: true }
+      else if (!isOptional) yield { kind: 'already-stopped', unit }
+      return 'done'
+    case 'retarget':
+      await fleet.putUnit(unit, { targetState }, signal)
+      if (stopping.isGlobal) yield { kind: 'triggered', unit, isGlobal: true }
+      yield { kind: 'stop-requested', unit, targetState }
+      return stopping
+    case 'order': {
+      const order = await fleet.order(unit, { kind: 'stop' }, signal)
+      if (order === 'unsupported') {
+        yield { kind: 'stop-refused', unit, why: 'no-orders' }
+        return 'failed'
+      }
+      yield { kind: 'stop-requested', unit }
+      return { ...stopping, order }
+    }
+    case 'wait':
+      return stored.targetState === targetState ? stopping : { ...stopping, targetState: 'inactive' }
+  }
+}
+
+/** A machine that has just received a unit needs this long to publish a state; ask only then whether it is lost. */
+const firstStateMs = 1000
+
+async function* waitForStop(
+  context: OpsContext,
+  units: readonly StoppingUnit[],
+  { verb, timeoutMs }: StopOptions,
+): Operation<StopEvent> {
+  const names = units.map(({ name }) => name)
+  const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'unknown'>()
+  const checkerOf = (expected: StoppingUnit) => {
+    const unit = expected.name
+    const why = throttledWhy(context, unit, firstStateMs)
+    return async (status: UnitStatus, elapsedMs: number): Promise<UnitCheck<StopEvent>> => {
+      const { currentState, machineId } = status.unit ?? {}
+      const outcome = checkStop(expected, status, elapsedMs)
+      if (outcome === undefined) {
+        const isLost = machineId !== undefined && status.states.length === 0 && isUnschedulable(await why(elapsedMs))
+        if (!isLost) return { isDone: false }
+        ends.set(unit, 'lost')
+        return { isDone: true, events: [{ kind: 'machine-lost', unit, machineId }] }
+      }
+      ends.set(unit, outcome.kind)
+      if (outcome.kind === 'failed')
+        return { isDone: true, events: [{ kind: 'stop-failed', unit, states: outcome.states }] }
+      return {
+        isDone: true,
+        events:
+          expected.isGlobal || outcome.kind === 'unknown' ? [] : [{ kind: 'reached', unit, currentState, machineId }],
+      }
+    }
+  }
+  const checkers = new Map(units.map((unit) => [unit.name, checkerOf(unit)]))
+  yield { kind: 'stop-wait-begun', units: names, targetState: targetStateOf[verb] }
+  const timedOut = yield* pollUnits<StopEvent>(context, {
+    names,
+    goal: 'stopped',
+    check: (name, status, elapsedMs) => checkers.get(name)?.(status, elapsedMs) ?? { isDone: true },
+    timeoutMs,
+  })
+  const endedAs = (kind: string): readonly string[] => names.filter((name) => ends.get(name) === kind)
+  const [stopped, failed] = [endedAs('stopped'), endedAs('failed')]
+  if (verb === 'stop') yield* findTriggers(context, [...stopped, ...failed])
+  yield { kind: 'stop-wait-ended', stopped, timedOut }
+  return timedOut.length + failed.length + endedAs('lost').length === 0
+}
+
+/** Like `systemctl stop`, warn about stopped units that a socket, timer or path can start again. */
+async function* findTriggers({ fleet, signal }: OpsContext, names: readonly string[]): AsyncGenerator<StopEvent> {
+  const triggerable = names.filter((name) => /\.(service|mount)$/.test(name))
+  if (triggerable.length === 0) return
+  const units = await fleet.listUnits(signal)
+  for (const unit of triggerable) {
+    const triggers = triggersOf(unit, units)
+    if (triggers.length > 0) yield { kind: 'has-triggers', unit, triggers }
+  }
+}

@@ -1,0 +1,144 @@
+/** Notices and refusals of a submission in words: the original's where it has some, which scripts compare. */
+import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
+import { match, P } from 'ts-pattern'
+import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
+import { fileLineText } from '../files/unit-source.ts'
+import type { SubmissionError, SubmissionNotice } from './submission.ts'
+
+/** One line for a person. */
+export const noticeText = (notice: SubmissionNotice): string =>
+  match(notice)
+    .with({ kind: 'problem' }, ({ unit, problem: { message, remedy, place } }) => {
+      const at = place === undefined ? '' : `${place.path}:${place.line}: `
+      return `Unit ${unit}: ${at}${message}: ${remedy}`
+    })
+    .with({ kind: 'unknown-key' }, ({ unit, key }) => `Unit ${unit}: ${unrecognizedFleetKeyMessage(key)}`)
+    .with({ kind: 'cr-lf' }, ({ unit }) => `Unit ${unit}: its lines end in CR LF, which is read as LF`)
+    .with({ kind: 'with-drop-ins' }, ({ unit, paths }) => `Unit ${unit} is sent together with ${paths.join(', ')}`)
+    .with({ kind: 'differs' }, ({ unit, path, origin }) => {
+      const what = origin === 'template' ? 'template unit file' : 'unit file'
+      return `WARNING: Unit ${unit} in registry differs from local ${what} ${path}. Add --replace to override.`
+    })
+    .with({ kind: 'same' }, ({ unit }) => `Found same Unit(${unit}) in Registry, nothing to do`)
+    .with({ kind: 'in-use' }, ({ unit, path, targetState }) => {
+      const command = `fleetctl ${targetState === 'loaded' ? 'load' : 'start'} --replace ${path}`
+      return `Warning: can not replace Unit(${unit}) in state '${targetState}', use the appropriate command: ${command}`
+    })
+    .with(
+      { kind: 'template-stays' },
+      ({ template, path }) =>
+        `Unit ${template} in registry stays as it is, for instances to come; ` +
+        `replace it with: fleetctl submit --replace ${path}`,
+    )
+    .exhaustive()
+
+export type SubmissionErrorText = {
+  /** One line, what and where. */
+  readonly message: string
+  /** Further lines, what to do. */
+  readonly more: readonly string[]
+  /** What to do, where a script may compare stderr with the original's. */
+  readonly hint?: string | undefined
+}
+
+/** The lines that say why nothing is sent. */
+export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorText =>
+  match(refusal)
+    .returnType<SubmissionErrorText>()
+    .with({ kind: 'unreadable-file' }, ({ path, why, remedy }) => ({
+      message: `failed getting Unit(${path}) from file: ${why}`,
+      more: [remedy],
+    }))
+    .with({ kind: 'bad-unit' }, badUnitText)
+    .with({ kind: 'several-texts' }, ({ unit, paths }) => ({
+      message: `${unit} is given ${paths.length} times, with different content: ${paths.join(', ')}`,
+      more: ['a cluster has one unit of a name: rename the files, or name one of them'],
+    }))
+    .with({ kind: 'cycle' }, ({ units }) => ({
+      message: `MachineOf= leads in a circle: ${[...units, units[0]].join(' -> ')}`,
+      more: ['Each would wait for the other to be placed, for ever: remove MachineOf= from one of them.'],
+    }))
+    .with({ kind: 'template-does-not-run' }, ({ unit }) => ({
+      message: `cannot activate template "${unit}"`,
+      more: [],
+      hint: `start an instance, such as ${unit.replace('@', '@1')}`,
+    }))
+    .with({ kind: 'no-unit' }, ({ argument }) => ({
+      message: `unable to find Unit(${argument.name}) in Registry or on filesystem`,
+      more: unknownType(argument),
+      hint: `types of units: ${fleetUnitTypes.join(' ')}; any other name gets .service appended`,
+    }))
+    .with({ kind: 'no-template' }, ({ argument, template }) => ({
+      message:
+        `failed getting Unit(${argument.path}) from template: ` +
+        `unable to find template Unit(${template}) in Registry or on filesystem`,
+      more: [],
+    }))
+    .with({ kind: 'no-replacement' }, ({ argument: { path }, template }) => ({
+      message:
+        template === undefined
+          ? `error Unit ${path} does not seem to be a template unit`
+          : `stat ${siblingPath(path, template)}: no such file or directory`,
+      more: [],
+      hint: `there is no ${path} here to replace it with`,
+    }))
+    .exhaustive()
+
+/** All of it, one line each. */
+export function submissionErrorLines(refusal: SubmissionError): readonly string[] {
+  const { message, more, hint } = submissionErrorText(refusal)
+  return [message, ...more, ...(hint === undefined ? [] : [hint])]
+}
+
+/** `my.target`: systemd has such units, fleet does not. */
+function unknownType({ typed }: UnitArgument): readonly string[] {
+  const type = unitTypes.find((each) => typed.endsWith(`.${each}`))
+  return type === undefined || fleetUnitTypes.some((each) => each === type)
+    ? []
+    : [`${typed}: a cluster runs no units of type ${type}, only ${fleetUnitTypes.join(', ')}`]
+}
+
+const badUnitText = ({
+  unit,
+  path,
+  problem,
+  line,
+}: SubmissionError & { readonly kind: 'bad-unit' }): SubmissionErrorText =>
+  match({ ...problem, subject: subjectOf(problem.kind) })
+    .returnType<SubmissionErrorText>()
+    .with({ subject: 'name' }, ({ message, fleetMessage = message }) => ({
+      message: fleetMessage,
+      more: [],
+      hint: `${path}: rename the file`,
+    }))
+    .with({ subject: 'requirements', fleetMessage: P.string }, ({ fleetMessage, remedy }) => ({
+      message: fleetMessage,
+      more: [],
+      hint: `${path}: ${remedy}`,
+    }))
+    .with({ subject: 'requirements' }, ({ message, remedy }) => ({
+      message: `Unit ${unit}: ${message}`,
+      more: [`${path}: ${remedy}`],
+    }))
+    .with({ subject: 'text' }, ({ message, fleetMessage, remedy }) => ({
+      message: `failed getting Unit(${path}) from file: ${fleetMessage ?? message}`,
+      more: [fleetMessage === undefined || line === undefined ? remedy : fileLineText(line)],
+    }))
+    .exhaustive()
+
+function subjectOf(kind: UnitProblem['kind']): 'name' | 'requirements' | 'text' {
+  switch (kind) {
+    case 'bad-name':
+      return 'name'
+    case 'refused-combination':
+    case 'malformed-metadata':
+    case 'bad-quoting':
+    case 'bad-peer':
+    case 'unlikely-value':
+    case 'unknown-key':
+    case 'too-large':
+      return 'requirements'
+    default:
+      return 'text'
+  }
+}

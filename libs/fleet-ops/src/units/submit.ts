@@ -1,0 +1,165 @@
+/** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { TargetState } from '@cluster/scheduler'
+import { checkUnit, hashOptions, problemText, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import type { OpsContext } from '../context.ts'
+import type { SubmitEvent } from '../events.ts'
+import { expandPatterns, readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
+import { isPattern, parseUnitArguments, type UnitArgument, type UnitFiles } from '../files/unit-argument.ts'
+import { sourceOf } from '../files/unit-source.ts'
+import type { StartingUnit } from '../wait/wait-for-start.ts'
+import { findStates, findUnits, resolveUnits } from './lookup.ts'
+import { planSubmission, type SubmissionStep, type SubmittingVerb, templatesNeeded } from './submission.ts'
+
+/** A unit that is in the cluster after {@link submitUnits}. */
+export type SubmittedUnit = StartingUnit & {
+  /** Whether this call changed the unit's target state. */
+  readonly isRetargeted: boolean
+  /** Whether the unit should have been replaced, but its target state does not allow this verb to do so. */
+  readonly isRefused: boolean
+  /** The stored unit, if its text was kept; absent if a text was sent. */
+  readonly kept?: FleetUnit | undefined
+}
+
+export type SubmitOptions = {
+  /** Decides the target state: `inactive`, `loaded` or `launched`. */
+  readonly verb: SubmittingVerb
+  /** Unit names, paths of unit files, or glob patterns. */
+  readonly args: readonly string[]
+  readonly files: UnitFileReader
+  /** Replace a stored unit whose file differs. Default: false. */
+  readonly replace?: boolean | undefined
+}
+
+/** The target state that each verb sets. */
+export const targetStateOf = { submit: 'inactive', load: 'loaded', start: 'launched' } as const
+
+type Observed = {
+  readonly units: readonly UnitArgument[]
+  readonly remote: ReadonlyMap<string, FleetUnit>
+  readonly files: UnitFiles
+  readonly states: readonly FleetUnitState[]
+}
+
+/**
+ * Checks all units, then sends each with the verb's target state, in the order given. Failures are events, not throws.
+ *
+ * @returns the units, or `undefined` after a `lookup-failed`, `rejected` or `send-failed` event
+ */
+export async function* submitUnits(
+  context: OpsContext,
+  options: SubmitOptions,
+): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
+  const { verb, replace = false } = options
+  let names = options.args
+  let observed: Observed
+  try {
+    const units = parseUnitArguments(await expandArguments(context, options))
+    names = units.map(({ name }) => name)
+    observed = await observe(context, units, options)
+  } catch (error) {
+    yield { kind: 'lookup-failed', units: names, error }
+    return undefined
+  }
+  const { notices, outcome } = planSubmission({ ...observed, verb, replace })
+  for (const notice of notices) yield { kind: 'notice', notice }
+  if (outcome.ok) return yield* send(context, verb, observed, outcome.value)
+  yield { kind: 'rejected', error: outcome.error }
+  return undefined
+}
+
+/** A pattern matches files first. For load and start, a pattern that matches no file matches stored units. */
+async function expandArguments(context: OpsContext, { verb, args, files }: SubmitOptions): Promise<readonly string[]> {
+  const expanded = await expandPatterns(args, files)
+  if (verb === 'submit' || !expanded.some(isPattern)) return expanded
+  const names = await Promise.all(
+    expanded.map(async (arg) => {
+      if (!isPattern(arg) || arg.includes('/') || (await files.exists(arg))) return [arg]
+      const { units } = await resolveUnits(context, [arg])
+      return units.length === 0 ? [arg] : units.map(({ name }) => name)
+    }),
+  )
+  return names.flat()
+}
+
+async function observe(
+  { fleet, signal }: OpsContext,
+  units: readonly UnitArgument[],
+  { verb, files: reader, replace = false }: SubmitOptions,
+): Promise<Observed> {
+  const names = units.map(({ name }) => name)
+  const [files, found, states] = await Promise.all([
+    readUnitFiles(reader, units),
+    findUnits(fleet, names, signal),
+    verb === 'submit' ? [] : findStates(fleet, names, signal),
+  ])
+  const remote = new Map(found)
+  const templates = templatesNeeded({ units, remote, files, replace }).filter((name) => !remote.has(name))
+  for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
+  return { units, remote, files, states }
+}
+
+const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.unit.name : step.unit)
+
+async function* send(
+  { fleet, signal }: OpsContext,
+  verb: SubmittingVerb,
+  { units, files, states }: Observed,
+  steps: readonly SubmissionStep[],
+): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
+  const targetState: TargetState = targetStateOf[verb]
+  const submitted: SubmittedUnit[] = []
+  const describe = (name: string, options: readonly UnitOption[]): StartingUnit => ({
+    name,
+    options,
+    isGlobal: isGlobal(name, options),
+    source: sourceOf({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
+    statesBefore: states.filter((state) => state.name === name),
+  })
+  for (const [index, step] of steps.entries()) {
+    const unit = nameOf(step)
+    try {
+      if (step.kind === 'keep') {
+        const { unit: kept, isRefused = false } = step
+        const isRetargeted = needsRetarget(kept, verb)
+        if (isRetargeted) await fleet.putUnit(unit, { targetState }, signal)
+        submitted.push({ ...describe(unit, kept.options), isRetargeted, isRefused, kept })
+        yield { kind: 'kept', unit, before: kept, targetState: isRetargeted ? targetState : undefined }
+        continue
+      }
+      const { options } = step
+      // fleetd refuses to "replace" a unit by the same text only if the request has no target state.
+      const { warnings } = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
+      for (const text of newWarnings(unit, options, warnings)) yield { kind: 'daemon-warning', unit, text }
+      const expectedHash = hashOptions(options)
+      submitted.push({ ...describe(unit, options), expectedHash, isRetargeted: verb !== 'submit', isRefused: false })
+      yield { kind: 'sent', unit, action: step.kind === 'create' ? 'created' : 'replaced', targetState }
+    } catch (error) {
+      const done = submitted.flatMap(({ name, kept, isRetargeted }) => (kept && !isRetargeted ? [] : [name]))
+      const remaining = steps.slice(index + 1).map(nameOf)
+      yield {
+        kind: 'send-failed',
+        unit,
+        sending: step.kind === 'keep' ? 'target-state' : 'text',
+        error,
+        done,
+        remaining,
+      }
+      return undefined
+    }
+  }
+  return submitted
+}
+
+/** `load` does not stop a unit that is launched, and `submit` never changes a target state. */
+const needsRetarget = ({ targetState }: FleetUnit, verb: SubmittingVerb): boolean =>
+  verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateOf[verb]
+
+/** fleetd runs the same check as `planSubmission`, so drop the warnings that were already yielded as notices. */
+function newWarnings(name: string, options: readonly UnitOption[], warnings: readonly string[]): readonly string[] {
+  if (warnings.length === 0) return []
+  const checked = checkUnit(name, [{ path: name, text: renderOptions(options) }])
+  const known = checked.ok ? checked.value.warnings.map(problemText) : []
+  return warnings.filter((warning) => !known.includes(warning))
+}

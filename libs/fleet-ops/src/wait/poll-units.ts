@@ -1,0 +1,116 @@
+/** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
+import type { UnitExplanation } from '@cluster/fleet-api/browser'
+import { isClusterError } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { poll } from './poll.ts'
+import type { UnitStatus } from './unit-status.ts'
+
+/** The condition that a wait is for. */
+export type WaitGoal = 'loaded' | 'started' | 'stopped' | 'gone' | 'adopted' | 'condition'
+
+/** Progress of a wait, yielded before each pause. */
+export type WaitingEvent = {
+  readonly kind: 'waiting'
+  readonly goal: WaitGoal
+  /** Whether this is the first event of this wait. */
+  readonly isFirst: boolean
+  /** The units that have no result yet, with their latest status. */
+  readonly pending: readonly PendingUnit[]
+}
+
+export type PendingUnit = { readonly name: string; readonly status: UnitStatus }
+
+export type PollUnitsOptions<Event> = {
+  readonly names: readonly string[]
+  readonly goal: WaitGoal
+  /** Called with each new status of a unit until it returns the unit's final events. */
+  readonly check: (name: string, status: UnitStatus, elapsedMs: number) => Promise<UnitCheck<Event>> | UnitCheck<Event>
+  /** Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The result of looking at a unit once. */
+export type UnitCheck<Event> = { readonly isDone: boolean; readonly events?: readonly Event[] }
+
+/** With more units than this, listing all units is cheaper than requesting each one. */
+const singleRequestsMax = 4
+
+const retryableCodes = ['unreachable', 'timeout', 'unavailable', 'server-failed'].map((code) => `fleet-api/${code}`)
+
+/**
+ * Polls until `check` is done with every unit.
+ *
+ * @returns the units that timed out, in the order given
+ * @throws FleetApiError, after 30 s if the error may be temporary; the signal's reason on abort
+ */
+export async function* pollUnits<Event = never>(
+  context: OpsContext,
+  { names, goal, check, timeoutMs }: PollUnitsOptions<Event>,
+): AsyncGenerator<Event | WaitingEvent, readonly PendingUnit[]> {
+  const latest = new Map<string, UnitStatus>(names.map((name) => [name, { states: [] }]))
+  const pending = (): readonly PendingUnit[] => [...latest].map(([name, status]) => ({ name, status }))
+  if (names.length === 0) return []
+  yield* poll<Event | WaitingEvent>(context, {
+    async *attempt(readElapsedMs) {
+      const found = await readStatuses(context, [...latest.keys()])
+      const elapsedMs = readElapsedMs()
+      for (const { name, status } of found) {
+        latest.set(name, status)
+        const { isDone, events = [] } = await check(name, status, elapsedMs)
+        if (isDone) latest.delete(name)
+        yield* events
+      }
+      return latest.size === 0
+    },
+    progress: (isFirst) => [{ kind: 'waiting', goal, isFirst, pending: pending() }],
+    isRetryable: (error) => isClusterError(error) && retryableCodes.includes(error.code),
+    firstPauseMs: names.length > singleRequestsMax ? 50 : 15,
+    pauseMsMax: 250,
+    timeoutMs,
+  })
+  return pending()
+}
+
+async function readStatuses({ fleet, signal }: OpsContext, names: readonly string[]): Promise<readonly PendingUnit[]> {
+  if (names.length > singleRequestsMax) {
+    const [units, states] = await Promise.all([fleet.listUnits(signal), fleet.listStates({}, signal)])
+    return names.map((name) => ({
+      name,
+      status: { unit: units.find((unit) => unit.name === name), states: states.filter((state) => state.name === name) },
+    }))
+  }
+  return await Promise.all(
+    names.map(async (name) => {
+      const [unit, states] = await Promise.all([fleet.getUnit(name, signal), fleet.listStates({ unit: name }, signal)])
+      return { name, status: { unit, states } }
+    }),
+  )
+}
+
+const whyPauseMsMax = 2000
+
+/**
+ * Rate-limits `fleet.why` for one unit during a wait.
+ *
+ * @param firstMs time of the first request; the engine needs a moment to place a new unit
+ * @returns a function of the elapsed time, which returns `undefined` unless a new request is due
+ */
+export function throttledWhy(
+  { fleet, signal }: OpsContext,
+  unit: string,
+  firstMs: number,
+): (elapsedMs: number) => Promise<UnitExplanation | 'unsupported' | undefined> {
+  let pauseMs = 200
+  let nextMs = firstMs
+  return async (elapsedMs) => {
+    if (elapsedMs < nextMs) return undefined
+    const explanation = await fleet.why(unit, signal)
+    pauseMs = Math.min(whyPauseMsMax, pauseMs * 2)
+    nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + pauseMs
+    return explanation === 'no-such-unit' ? undefined : explanation
+  }
+}
+
+/** Whether no live machine has the unit, and none can take it until the cluster changes. */
+export const isUnschedulable = (answer: UnitExplanation | 'unsupported' | undefined): answer is UnitExplanation =>
+  typeof answer === 'object' && answer.situation === 'waiting'

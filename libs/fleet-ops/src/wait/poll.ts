@@ -1,0 +1,61 @@
+/** The one polling loop: back-off, a timeout, and tolerance of a fleetd that restarts. */
+import { systemClock } from '@cluster/prelude/system'
+import { isAborted, type OpsContext } from '../context.ts'
+
+export type PollOptions<Event> = {
+  /** Runs one round and returns whether the wait is over. `elapsedMs` reads the time since the wait began. */
+  readonly attempt: (elapsedMs: () => number) => AsyncGenerator<Event, boolean>
+  /** The progress events to yield before each pause. */
+  readonly progress?: (isFirst: boolean) => readonly Event[]
+  /** Whether a failed round is retried. */
+  readonly isRetryable: (error: unknown) => boolean
+  readonly firstPauseMs: number
+  readonly pauseMsMax: number
+  /** Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Retry failed rounds for this long: fleetd may be restarting, or the store may be electing a leader. */
+const outageMsMax = 30_000
+
+/**
+ * Repeats `attempt` until it returns true.
+ *
+ * @returns false on timeout
+ * @throws the last error after 30 s of failed rounds; the signal's reason on abort
+ */
+export async function* poll<Event>(
+  { clock = systemClock, signal }: OpsContext,
+  { attempt, progress, isRetryable, firstPauseMs, pauseMsMax, timeoutMs = Infinity }: PollOptions<Event>,
+): AsyncGenerator<Event, boolean> {
+  const startedMs = clock.monotonicMs()
+  const elapsedMs = (): number => clock.monotonicMs() - startedMs
+  let failingSinceMs: number | undefined
+  for (let round = 0; ; round++) {
+    try {
+      if (yield* attempt(elapsedMs)) return true
+      failingSinceMs = undefined
+    } catch (error) {
+      if (isAborted(error) || !isRetryable(error)) throw error
+      failingSinceMs ??= clock.monotonicMs()
+      if (clock.monotonicMs() - failingSinceMs > outageMsMax) throw error
+    }
+    const leftMs = timeoutMs - elapsedMs()
+    if (leftMs <= 0) return false
+    yield* progress?.(round === 0) ?? []
+    await clock.sleep(Math.min(firstPauseMs * 1.5 ** round, pauseMsMax, leftMs), signal)
+    signal?.throwIfAborted()
+  }
+}
+
+/** Runs an operation to its end, passes each event to `onEvent`, and returns the operation's result. */
+export async function runOperation<Event, Value>(
+  operation: AsyncGenerator<Event, Value>,
+  onEvent: (event: Event) => void | Promise<void> = () => {},
+): Promise<Value> {
+  for (;;) {
+    const step = await operation.next()
+    if (step.done === true) return step.value
+    await onEvent(step.value)
+  }
+}

@@ -1,0 +1,41 @@
+/** Waits until no machine has a destroyed unit any more (docs/rules/fleet.md trap 24). */
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
+import { checkStop } from './outcome.ts'
+import { pollUnits, type WaitingEvent } from './poll-units.ts'
+
+export type RemovalOptions = {
+  /** The states of the units before they were destroyed. */
+  readonly statesBefore: readonly FleetUnitState[]
+  /** Absent: no limit while a machine is stopping the unit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** A dead machine's states stay published until their TTL expires. Give up on a unit that shows no progress this long. */
+const idleMsMax = 20_000
+
+/** @returns the units that machines still report, with those states, in the order given */
+export async function* waitForRemoval(
+  context: OpsContext,
+  names: readonly string[],
+  { statesBefore, timeoutMs = Infinity }: RemovalOptions,
+): AsyncGenerator<WaitingEvent, readonly { readonly name: string; readonly states: readonly FleetUnitState[] }[]> {
+  const leftovers = new Map<string, readonly FleetUnitState[]>()
+  yield* pollUnits(context, {
+    names,
+    goal: 'gone',
+    check: (name, { unit, states }, elapsedMs) => {
+      if (unit === undefined && states.length === 0) return { isDone: true }
+      const before = statesBefore.filter((state) => state.name === name)
+      const stop = checkStop({ targetState: 'inactive', isGlobal: true, before }, { states }, elapsedMs)
+      const isStopping = states.some(({ report }) => report?.job?.kind === 'stop' && report.job.result === 'running')
+      if (stop?.kind === 'failed') leftovers.set(name, stop.states)
+      else if (elapsedMs >= timeoutMs || (!isStopping && elapsedMs >= idleMsMax)) leftovers.set(name, states)
+      return { isDone: leftovers.has(name) }
+    },
+  })
+  return names.flatMap((name) => {
+    const states = leftovers.get(name)
+    return states === undefined ? [] : [{ name, states }]
+  })
+}

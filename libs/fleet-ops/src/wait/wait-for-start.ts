@@ -1,0 +1,186 @@
+/** Waits for the result of a start or load: on the unit's machine, or on every machine that a global unit fits. */
+import type { FleetUnitState, UnitExplanation } from '@cluster/fleet-api/browser'
+import type { UnitOption } from '@cluster/unit-file'
+import { readSnapshot } from '../cluster/read-snapshot.ts'
+import type { OpsContext } from '../context.ts'
+import type { MachineStartResult, Operation, StartEvent } from '../events.ts'
+import { explainStoredUnit } from '../explain/why.ts'
+import type { UnitSource } from '../files/unit-source.ts'
+import { createStartChecker, hasReached, type StartOutcome } from './outcome.ts'
+import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
+import type { UnitStatus } from './unit-status.ts'
+
+/** A unit whose start has been requested. */
+export type StartingUnit = {
+  readonly name: string
+  readonly options: readonly UnitOption[]
+  readonly source: UnitSource
+  readonly isGlobal: boolean
+  /** Hash of the text that must run. States with another hash belong to an older text and are ignored. */
+  readonly expectedHash?: string | undefined
+  /** The unit's states before the request. */
+  readonly statesBefore: readonly FleetUnitState[]
+  /** ID of the order that starts the unit; absent if a change of its target state does. */
+  readonly order?: string | undefined
+  /** For a global unit: wait for this machine only. */
+  readonly onlyOn?: string | undefined
+}
+
+export type StartWaitOptions = {
+  /** `loaded`: wait only until systemd has loaded the units. */
+  readonly targetState: 'loaded' | 'launched'
+  /** Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+type CheckOptions = StartWaitOptions & {
+  /** Names of all units in this wait. */
+  readonly together: readonly string[]
+}
+
+type Checker = (status: UnitStatus, elapsedMs: number) => Promise<UnitCheck<StartEvent>>
+
+/** Yields each unit's result as soon as it is known. */
+export async function* waitForStart(
+  context: OpsContext,
+  units: readonly StartingUnit[],
+  options: StartWaitOptions,
+): Operation<StartEvent> {
+  const together = units.map(({ name }) => name)
+  const checkers = new Map(
+    units.map((unit) => [
+      unit.name,
+      (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together }),
+    ]),
+  )
+  let hasFailed = false
+  const timedOut = yield* pollUnits<StartEvent>(context, {
+    names: together,
+    goal: options.targetState === 'loaded' ? 'loaded' : 'started',
+    timeoutMs: options.timeoutMs,
+    check: async (name, status, elapsedMs) => {
+      const checked = (await checkers.get(name)?.(status, elapsedMs)) ?? notYet
+      hasFailed ||= checked.events?.some(isFailure) === true
+      return checked
+    },
+  })
+  yield { kind: 'start-wait-ended', timedOut }
+  return !hasFailed && timedOut.length === 0
+}
+
+const notYet: UnitCheck<never> = { isDone: false }
+
+const isFailure = (event: StartEvent): boolean =>
+  event.kind === 'withdrawn' ||
+  (event.kind === 'unschedulable' && !event.isGlobal) ||
+  (event.kind === 'start-finished' && event.results.some(({ outcome }) => outcome.kind === 'failed'))
+
+/** Give the engine this long to place a unit before asking why it has not. */
+const placementMs = 200
+
+function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
+  const { name, source, order } = unit
+  const { targetState } = options
+  const why = throttledWhy(context, name, placementMs)
+  let hasTarget = false
+  let reachedMs: number | undefined
+  let current: { readonly machineId: string; readonly check: ReturnType<typeof createStartChecker> } | undefined
+  return async (status, elapsedMs) => {
+    const { unit: stored, states } = status
+    // A read right after the request may still show the old target state.
+    const hadTarget = hasTarget
+    hasTarget = stored?.targetState === targetState
+    if (stored === undefined || !hasTarget)
+      return hadTarget ? { isDone: true, events: [{ kind: 'withdrawn', unit: name }] } : notYet
+    const { machineId } = stored
+    const state = states.find((each) => each.machineId === machineId)
+    if (state === undefined) {
+      // Ask even if the unit has a machine: it stays assigned to a lost machine if it fits nowhere else.
+      const explanation = await why(elapsedMs)
+      if (isUnschedulable(explanation)) return await unschedulable(context, unit, explanation)
+    }
+    if (machineId === undefined) return notYet
+    // The unit may be rescheduled during the wait.
+    if (current?.machineId !== machineId) current = { machineId, check: checkerOn(machineId, unit, options) }
+    const reached: StartEvent = { kind: 'reached', unit: name, currentState: targetState, machineId }
+    const events: StartEvent[] = []
+    if (reachedMs === undefined && hasReached(targetState, status, unit.expectedHash)) {
+      reachedMs = elapsedMs
+      // A unit that an order restarts was launched all along, so its `reached` event waits until it is up.
+      if (order === undefined) events.push(reached)
+    }
+    if (state === undefined || (reachedMs === undefined && state.report === undefined)) return { isDone: false, events }
+    const outcome = current.check(state, elapsedMs - (reachedMs ?? 0))
+    if (outcome === undefined) return { isDone: false, events }
+    // The agent may publish the result before the heartbeat that makes fleet report the unit as launched.
+    if (outcome.kind !== 'failed' && (reachedMs === undefined || order !== undefined)) events.push(reached)
+    events.push({ kind: 'start-finished', unit: name, results: [resultOf(state, outcome)], source })
+    return { isDone: true, events }
+  }
+}
+
+function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
+  const { name, source, onlyOn } = unit
+  const why = throttledWhy(context, name, 0)
+  const checkers = new Map<string, ReturnType<typeof createStartChecker>>()
+  const results = new Map<string, MachineStartResult>()
+  let explanation: UnitExplanation | undefined
+  return async ({ states }, elapsedMs) => {
+    const latest = await why(elapsedMs)
+    // An original fleetd cannot say which machines a global unit fits, so there is nothing to wait for.
+    if (latest === 'unsupported') return { isDone: true }
+    explanation = latest ?? explanation
+    if (explanation?.situation !== 'global') return notYet
+    const machineIds = explanation.machines.flatMap(({ fits, machineId }) =>
+      fits && (onlyOn ?? machineId) === machineId ? [machineId] : [],
+    )
+    if (machineIds.length === 0) return await unschedulable(context, unit, explanation)
+    for (const state of states) {
+      const { machineId } = state
+      if (!machineIds.includes(machineId) || results.has(machineId)) continue
+      const check = checkers.get(machineId) ?? checkerOn(machineId, unit, options)
+      checkers.set(machineId, check)
+      const outcome = check(state, elapsedMs)
+      if (outcome !== undefined) results.set(machineId, resultOf(state, outcome))
+    }
+    if (!machineIds.every((machineId) => results.has(machineId))) return notYet
+    return { isDone: true, events: [{ kind: 'start-finished', unit: name, results: [...results.values()], source }] }
+  }
+}
+
+/** Puts a reason that the checker found into the state, where the agent's own reasons are. */
+function resultOf(state: FleetUnitState, outcome: StartOutcome): MachineStartResult {
+  const reason = outcome.kind === 'failed' ? outcome.reason : undefined
+  return { outcome, state: reason === undefined ? state : { ...state, report: { ...state.report, reason } } }
+}
+
+async function unschedulable(
+  { fleet, signal }: OpsContext,
+  { name, options, isGlobal, source }: StartingUnit,
+  explanation: UnitExplanation,
+): Promise<UnitCheck<StartEvent>> {
+  const snapshot = await readSnapshot(fleet, signal)
+  const answer = explainStoredUnit(explanation, snapshot.units.get(name) ?? { name, options }, snapshot, source)
+  return { isDone: true, events: [{ kind: 'unschedulable', unit: name, isGlobal, answer, snapshot }] }
+}
+
+/** Without a timeout, an original agent has this long to bring a launched unit up, as with the original fleetctl. */
+export const originalStartTimeoutMs = 2000
+
+function checkerOn(
+  machineId: string,
+  { options, expectedHash, statesBefore, order }: StartingUnit,
+  { targetState, timeoutMs = originalStartTimeoutMs, together }: CheckOptions,
+): ReturnType<typeof createStartChecker> {
+  const before = statesBefore.find((state) => state.machineId === machineId)
+  return createStartChecker({
+    targetState,
+    options,
+    expectedHash,
+    before,
+    // A machine that receives the unit only now starts it for its target state, and never takes the order.
+    order: before === undefined ? undefined : order,
+    together,
+    originalTimeoutMs: timeoutMs,
+  })
+}
