@@ -1,8 +1,8 @@
 /** From global flags to a client of the daemon. Source: docs/rules/fleet.md §10.1. */
 import type { FlagValues } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { ClientTls } from '@cluster/http'
 import { withMachineLabels } from '@cluster/fleet-ops'
+import type { ClientTls } from '@cluster/http'
 import type { Context } from './context.ts'
 import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'

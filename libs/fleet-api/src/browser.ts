@@ -32,8 +32,8 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
-export type { FleetEvent, WatchOptions } from './watch.ts'
 export { hasTakenOrder } from './schema.ts'
+export type { FleetEvent, WatchOptions } from './watch.ts'
 
 export type FetchFleetOptions = FleetClientOptions & {
   /** Where fleetd listens: `http://10.0.0.1:49153`. Default: where the page comes from. */

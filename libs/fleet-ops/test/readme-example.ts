@@ -1,18 +1,20 @@
-import { consequencesOf, createSnapshot, fileLineText } from '@cluster/fleet-ops'
-import { createPlanner, drainMachines } from '@cluster/scheduler'
+import { createFleetOps, FleetOpsError } from '@cluster/fleet-ops'
+import { createTestCluster } from '@cluster/testing'
 
-// Units and machines as `GET /fleet/v1/units` and `/machines` list them.
-const onSsd = [{ section: 'X-Fleet', name: 'MachineMetadata', value: 'disk=ssd' }]
-const units = [
-  { name: 'db.service', options: onSsd, targetState: 'launched', machineId: 'm1' },
-  { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' },
-]
-const machines = ['ssd', 'hdd'].map((disk, index) => ({ id: `m${index + 1}`, metadata: { disk } }))
+// With a real cluster: createFleetOps(connectFleet({ endpoint })), or fetchFleet() in a web page.
+await using cluster = await createTestCluster({ machines: 3 })
+const fleet = createFleetOps(cluster.client, { clock: cluster.clock })
 
-const snapshot = createSnapshot(units, machines)
-const drain = { changes: drainMachines(['m1']), drained: ['m1'] }
-const { moves, unplaced } = consequencesOf(createPlanner(snapshot.state), drain, snapshot)
-for (const { unit, to } of moves) console.log(`${unit} moves to ${to}`)
-for (const { unit, reasons } of unplaced)
-  for (const { machineId, text, line } of reasons.flatMap((group) => group.reasons))
-    console.log(`${unit} stays, as on ${machineId} ${text} (${line && fileLineText(line)})`)
+async function deploy(program: string): Promise<void> {
+  try {
+    const [state] = await fleet.start('web.service', `[Service]\nExecStart=${program}\n`)
+    console.log(`${program} is ${state?.subState}`)
+  } catch (error) {
+    if (!(error instanceof FleetOpsError)) throw error
+    console.log(`${error.code}: ${error.reason?.text}`)
+  }
+}
+
+// `wait` advances the virtual time of the test cluster.
+await cluster.wait(deploy('/usr/bin/web'))
+await cluster.wait(deploy('/nonexistent/web'))

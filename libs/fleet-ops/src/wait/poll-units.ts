@@ -1,6 +1,6 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
 import type { UnitExplanation } from '@cluster/fleet-api/browser'
-import { isClusterError } from '@cluster/prelude'
+import { backoffMs, isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
 import type { UnitStatus } from './unit-status.ts'
@@ -87,7 +87,7 @@ async function readStatuses({ fleet, signal }: OpsContext, names: readonly strin
   )
 }
 
-const whyPauseMsMax = 2000
+const whyBackoff = { initialMs: 400, maxMs: 2000 }
 
 /**
  * Rate-limits `fleet.why` for one unit during a wait.
@@ -100,13 +100,12 @@ export function throttledWhy(
   unit: string,
   firstMs: number,
 ): (elapsedMs: number) => Promise<UnitExplanation | 'unsupported' | undefined> {
-  let pauseMs = 200
+  let retry = 0
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
     const explanation = await fleet.why(unit, signal)
-    pauseMs = Math.min(whyPauseMsMax, pauseMs * 2)
-    nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + pauseMs
+    nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + backoffMs(whyBackoff, retry++)
     return explanation === 'no-such-unit' ? undefined : explanation
   }
 }
