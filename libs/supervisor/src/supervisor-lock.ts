@@ -62,9 +62,9 @@ export function takeLock(directory: string): { readonly release: () => void } | 
 
 function readHolder(path: string): LockHolder | undefined {
   try {
-    // the first version did not say which it was
-    const [pid, startTicks, version = 1] = readFileSync(path, 'utf8').trim().split(' ').map(Number)
-    return pid === undefined || startTicks === undefined ? undefined : { pid, startTicks, version }
+    const [pid, startTicks, version] = readFileSync(path, 'utf8').trim().split(' ').map(Number)
+    if (pid === undefined || startTicks === undefined || version === undefined) return undefined
+    return { pid, startTicks, version }
   } catch {
     return undefined
   }

@@ -238,9 +238,9 @@ it('an upgrade replaces the supervisor, and leaves the processes', async () => {
   const before = await startAnd(machine.units, 'a.service')
   const supervisor = await supervisorOf(machine)
   await machine.units[Symbol.asyncDispose]()
-  // as the first version wrote it
+  // Pretend that the running supervisor has an older protocol version.
   const lock = join(machine.directory, 'supervisor.lock')
-  await writeFile(lock, (await readFile(lock, 'utf8')).replace(/ \d+\n$/, '\n'))
+  await writeFile(lock, (await readFile(lock, 'utf8')).replace(/ \d+\n$/, ' 1\n'))
   const units = await world.open(machine.directory)
   expect((await look(units, 'a.service')).mainPid).toBe(before.mainPid)
   expect(await supervisorOf(machine)).not.toBe(supervisor)

@@ -88,12 +88,11 @@ export async function openDbusUnitManager({
       void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
   })
   const { call, connection } = systemd
-  const { ownerOf, ownerOfRun, requireFree } = createNameConflicts(await realpath(unitsDirectory), systemd)
+  const { ownerOf, requireFree } = createNameConflicts(await realpath(unitsDirectory), systemd)
   const { enable, disable } = createUnitLinks(systemd)
   const watch = createUnitWatch({
     connection,
     ownerOf,
-    ownerOfRun,
     // While disconnected, skip this: all units are announced after the reconnect.
     announce: (name) => {
       if (systemd.isUp()) hub.announce([name])

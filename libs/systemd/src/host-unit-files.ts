@@ -38,18 +38,6 @@ export async function findHostUnitFile(
 export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
 
-/** When our file got its link in systemd's folders, in milliseconds since 1970; 0 for a file without one. */
-export async function linkTime(
-  name: string,
-  { folders, ownPath }: { readonly folders: readonly string[]; readonly ownPath: string },
-): Promise<number> {
-  for (const folder of folders) {
-    const path = join(folder, name)
-    if ((await targetOf(path)) === ownPath) return (await lstat(path)).ctimeMs
-  }
-  return 0
-}
-
 /** Resolves symlinks. Returns undefined for a missing file or a dangling link. */
 export async function targetOf(path: string): Promise<string | undefined> {
   try {

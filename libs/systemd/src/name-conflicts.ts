@@ -2,15 +2,13 @@
 import { join } from 'node:path'
 import { nameTaken } from '@cluster/unit-manager'
 import { maskedError } from './bus-errors.ts'
-import { findHostUnitFile, isImplicitSlice, linkTime, targetOf } from './host-unit-files.ts'
+import { findHostUnitFile, isImplicitSlice, targetOf } from './host-unit-files.ts'
 import { isUpWithoutFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
 export type NameConflicts = {
   /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
-  /** The machine's own file that was in force when a unit was started, if ours came later. */
-  readonly ownerOfRun: (name: string, startedAtMs: number) => Promise<string | undefined>
   /**
    * Asserts that the host has no unit called `name`.
    *
@@ -32,13 +30,6 @@ export function createNameConflicts(
     return target === undefined || target === realPathOf(name) ? undefined : fragmentPath
   }
 
-  /** Earlier versions put their files over those of the machine, whose process went on. */
-  async function ownerOfRun(name: string, startedAtMs: number): Promise<string | undefined> {
-    const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(name) })
-    if (owner === undefined) return undefined
-    const linkedAtMs = await linkTime(name, { folders: folders(), ownPath: realPathOf(name) })
-    return startedAtMs < linkedAtMs ? owner.path : undefined
-  }
 
   async function requireFree(name: string, unitName: string): Promise<void> {
     const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
@@ -47,5 +38,5 @@ export function createNameConflicts(
     if (!isImplicitSlice(name) && (await isUpWithoutFile(connection(), name))) throw nameTaken(name, undefined)
   }
 
-  return { ownerOf, ownerOfRun, requireFree }
+  return { ownerOf, requireFree }
 }

@@ -52,7 +52,6 @@ function watchOn({ connection }: ReturnType<typeof createBus>) {
   const watch = createUnitWatch({
     connection: () => connection,
     ownerOf: async () => undefined,
-    ownerOfRun: async () => undefined,
     announce: (unit) => void announced.push(unit),
     onFailure: (_unit, error) => {
       throw error

@@ -68,8 +68,6 @@ export type UnitWatchOptions = {
   readonly connection: () => BusConnection
   /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
-  /** The machine's own file that was in force when a unit was started, if ours came later. */
-  readonly ownerOfRun: (name: string, startedAtMs: number) => Promise<string | undefined>
   readonly announce: (name: string) => void
   readonly onFailure: (name: string, error: unknown) => void
 }
@@ -128,7 +126,7 @@ const trackedProperties: ReadonlySet<string> = new Set([
 /** How many `JobRemoved` signals are buffered that arrived before the reply that names their job. */
 const earlyEndsMax = 256
 
-export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onFailure }: UnitWatchOptions): UnitWatch {
+export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions): UnitWatch {
   const units = new Map<string, WatchedUnit>()
   const busy = new Map<WatchedUnit, Promise<void>>()
   const earlyEnds = new Map<string, string>()
@@ -382,7 +380,6 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
 
   /** Reads the complete state of a unit that is new to this watch or to this connection. */
   async function read(unit: WatchedUnit, listed: ListedState): Promise<void> {
-    const isFirst = unit.run.invocationId === undefined
     const [id, job] = await Promise.all([ofUnit(unit, 'InvocationID'), ofUnit(unit, 'Job'), readFile(unit, listed)])
     // If systemd garbage-collected the unit while we were disconnected, keep what we know of its last invocation.
     const hasForgotten = normalizeProperty('InvocationID', id) === undefined && unit.run.invocationId !== undefined
@@ -390,10 +387,6 @@ export function createUnitWatch({ connection, ownerOf, ownerOfRun, announce, onF
     // A signal that arrived during the read is newer than the result.
     if (unit.signalCount === listed.signalCount) {
       assign(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
-    }
-    if (isFirst && !hasEnded(listed.activeState) && unit.run.from === undefined) {
-      const startedAt = numberOf(await ofUnit(unit, 'InactiveExitTimestamp'))
-      unit.run = { ...unit.run, from: await ownerOfRun(unit.name, startedAt / 1000) }
     }
     if (unit.job === listed.job) await findJob(unit, job)
   }

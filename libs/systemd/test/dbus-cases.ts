@@ -387,30 +387,6 @@ export const dbusCases: readonly DbusCase[] = [
     },
   },
   {
-    name: 'what an earlier version put over a running unit of the machine goes without stopping that',
-    run: async (unitsDirectory) => {
-      const [name, path] = ['contract-former.service', '/lib/systemd/system/contract-former.service']
-      await writeFile(path, '[Service]\nExecStart=/bin/sleep 4243\n')
-      try {
-        await run('systemctl', ['start', name])
-        await writeFile(join(unitsDirectory, name), sleeper.text)
-        await run('systemctl', ['link', '--runtime', '--force', join(unitsDirectory, name)])
-        await run('systemctl', ['daemon-reload'])
-        await using units = await openManager({ unitsDirectory })
-        const seen = (await units.list()).get(name)
-        deepStrictEqual([seen?.loadState, seen?.activeState, seen?.takenBy], ['error', 'inactive', path])
-        await units.unload(name)
-        await units.reload()
-        strictEqual(await systemctl('is-active', name), 'active')
-        strictEqual(await systemctl('show', '--value', '--property=FragmentPath', name), path)
-      } finally {
-        await run('systemctl', ['stop', name])
-        await rm(path)
-        await run('systemctl', ['daemon-reload'])
-      }
-    },
-  },
-  {
     name: 'a text loaded over a unit changes what it is enabled for; one that is refused changes nothing',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
