@@ -1,44 +1,31 @@
 /**
  * All units of one directory. It lives in the supervisor process, so units keep running while the program that loaded
  * them is away. The job queue decides which units start, stop and wait for others; a run (`service-run`, `timer-run`,
- * `plain-run`) does the work for one unit. This file connects them.
+ * `plain-run`) does the work for one unit. unit-table.ts connects the two; this file serves the
+ * requests of managers.
  */
-import { execFile } from 'node:child_process'
+
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
 import { atMostOneOfText } from '@cluster/unit-file'
 import {
-  createFencer,
-  createJobQueue,
   type FencingDeadline,
   hasEnded,
   type JobKind,
   type LoadableUnit,
   openUnitDirectory,
   requireManageableName,
-  type StateChange,
   SystemdError,
-  triggerNotLoaded,
-  type UnitDefinition,
-  type UnitGraph,
   type UnitRuntime,
-  unitTypeOf,
 } from '@cluster/unit-manager'
 import { readBaseEnvironment } from './base-environment.ts'
 import { checkLoad, refused } from './check-load.ts'
-import { unmetCondition } from './conditions.ts'
 import { readSpecifiers } from './host-specifiers.ts'
-import { createPlainRun } from './plain-run.ts'
 import { tidyJournals } from './process-journal.ts'
-import { type ReadUnit, readUnits } from './read-units.ts'
-import { createServiceRun, type ServiceRun } from './service-run.ts'
-import { createTimerRun, type TimerRun } from './timer-run.ts'
-import { graphOf } from './unit-graph.ts'
-import { createUnitLog, type UnitLog } from './unit-log.ts'
-import { emptyMemory, forgetOtherEpoch, forgetUnit, readMemory, writeMemory } from './unit-memory.ts'
-import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
+import { readUnits } from './read-units.ts'
+import { forgetOtherEpoch, forgetUnit, readMemory } from './unit-memory.ts'
+import { createUnitTable, requireStartable, runtimeOf, type Unit } from './unit-table.ts'
 import { createWaitingRoom } from './waiting-room.ts'
 import type { SupervisorSettings } from './wire.ts'
 
@@ -71,22 +58,6 @@ export type Supervisor = {
   readonly close: () => void
 }
 
-type Unit = {
-  readonly name: string
-  /** The hash of the file on disk, which may be newer than `read`. */
-  fileHash: string | undefined
-  fileProblem: string | undefined
-  /** The result of the last reload; undefined before the first one. */
-  read: ReadUnit | undefined
-  readHash: string | undefined
-  /** The condition or assertion that prevented the last start. */
-  unmetCondition: string | undefined
-  leftInactiveMs: number | undefined
-  enteredInactiveMs: number | undefined
-  readonly log: UnitLog
-  readonly run: UnitRun | ServiceRun | TimerRun
-}
-
 /**
  * Loads the directory's units and adopts the processes of an earlier supervisor.
  *
@@ -96,203 +67,17 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   const { directory, log, random } = options
   let settings = options.settings
   let baseEnvironment = readBaseEnvironment(settings)
-  const startupMs = bootMs()
-  const units = new Map<string, Unit>()
-  let graph: UnitGraph = new Map()
   const waitingRoom = createWaitingRoom()
-  const jobs = createJobQueue({
-    graph: () => graph,
-    activeStateOf,
-    problemOf,
-    begin: (name, phase) => {
-      const unit = units.get(name)
-      if (unit === undefined) return void jobs.finish(name, 'failed')
-      if (phase === 'stop') unit.run.stop()
-      else start(unit)
-    },
-    onFinished: (name, _result, why) => {
-      if (why !== undefined) units.get(name)?.log.say(why, 4)
-      announce([name])
-    },
-  })
-  const fencer = createFencer({
-    clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
-    hasEnded: (name) => hasEnded(activeStateOf(name)),
-    stop: (name) => {
-      unitOf(name).log.say('Stopping: it has AtMostOne=true, and its permit to run here has ended.', 4)
-      jobs.ask(name, 'stop')
-    },
-    kill: (name, { containers }) => {
-      const { run } = unitOf(name)
-      // Stop it directly, because its stop job may still be waiting for other units.
-      run.stop()
-      if ('killAll' in run) run.killAll()
-      for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
-    },
-  })
+  const table = createUnitTable({ directory, log, random, baseEnvironment: () => baseEnvironment, announce })
+  const { units, jobs, fencer, unitOf, activeStateOf, updateGraph } = table
   forgetOtherEpoch(directory)
   // Unit files may contain secrets, and only the supervisor needs to read them.
   ensureDirectory(join(directory, 'units'), 0o700)
   const files = await openUnitDirectory(join(directory, 'units'), log)
 
-  function unitOf(name: string): Unit {
-    const known = units.get(name)
-    if (known !== undefined) return known
-    const unitLog = createUnitLog(directory, name, () => unit.run.details().invocationId, log)
-    const context: RunContext = {
-      name,
-      log: unitLog,
-      onChange: (change, isWholeRun) => changed(unit, change, isWholeRun),
-      onDetail: () => {
-        remember(unit)
-        announce([name])
-      },
-    }
-    const unit: Unit = {
-      name,
-      fileHash: undefined,
-      fileProblem: undefined,
-      read: undefined,
-      readHash: undefined,
-      unmetCondition: undefined,
-      leftInactiveMs: undefined,
-      enteredInactiveMs: undefined,
-      log: unitLog,
-      run: createRun(context),
-    }
-    units.set(name, unit)
-    return unit
-  }
-
-  function createRun(context: RunContext): Unit['run'] {
-    const { name } = context
-    switch (unitTypeOf(name)) {
-      case 'service':
-        return createServiceRun({
-          ...context,
-          directory,
-          baseEnvironment: () => baseEnvironment,
-          onRestart: () => jobs.autoRestart(name),
-          managerLog: log,
-        })
-      case 'timer':
-        return createTimerRun({
-          ...context,
-          startupMs,
-          random,
-          momentsOf: (unit) => units.get(unit) ?? {},
-          isIdle: (unit) => hasEnded(activeStateOf(unit)) && jobs.of(unit) === undefined,
-          startUnit: (unit) => pull(unit, name),
-        })
-      default:
-        return createPlainRun(context)
-    }
-  }
-
-  const definitionOf = (name: string): UnitDefinition | undefined => units.get(name)?.read?.definition
-
-  function activeStateOf(name: string): string {
-    return units.get(name)?.run.states().activeState ?? 'inactive'
-  }
-
-  function problemOf(name: string): string | undefined {
-    const read = units.get(name)?.read
-    if (read === undefined) return `Unit ${name} was not read yet.`
-    return read.definition === undefined ? read.problem : undefined
-  }
-
-  function runtimeOf({ name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: Unit): UnitRuntime {
-    return {
-      loadState: read?.loadState ?? 'loaded',
-      ...run.states(),
-      ...run.details(),
-      hash: readHash ?? fileHash,
-      problem:
-        (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.failureReasonOf(name),
-      job: jobs.lastRequested(name),
-      unmetCondition: unmet,
-      atMostOne: fencer.stateOf(name),
-    }
-  }
-
-  function remember({ name, run, leftInactiveMs, enteredInactiveMs }: Unit): void {
-    try {
-      writeMemory(directory, name, { ...emptyMemory, ...run.memory(), leftInactiveMs, enteredInactiveMs })
-    } catch (error) {
-      // The unit keeps running. The state file matters only if this supervisor is killed.
-      log.error('state of a unit cannot be written', { unit: name, error })
-    }
-  }
-
   function announce(names: readonly string[]): void {
     options.onChange(names)
     waitingRoom.wake()
-  }
-
-  /**
-   * Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies the managers, and completes jobs.
-   */
-  function changed(unit: Unit, change: StateChange, isWholeRun = false): void {
-    const { name } = unit
-    const { was, is, hasFailed } = change
-    if (isWholeRun || (hasEnded(was) && !hasEnded(is))) unit.leftInactiveMs = bootMs()
-    if (isWholeRun || (!hasEnded(was) && hasEnded(is))) unit.enteredInactiveMs = bootMs()
-    remember(unit)
-    if (hasEnded(is) && !hasEnded(was)) {
-      const definition = definitionOf(name)
-      for (const next of (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []) pullQuietly(next, name)
-      for (const { run } of units.values()) if ('unitEnded' in run) run.unitEnded(name)
-    }
-    announce([name])
-    jobs.changed(name, change)
-  }
-
-  /** Executes a start job. */
-  function start(unit: Unit): void {
-    const { name } = unit
-    const definition = unit.read?.definition
-    if (definition === undefined) return void jobs.finish(name, 'invalid')
-    if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
-    const unmet = unmetCondition(definition.conditions)
-    const broken = unmetCondition(definition.asserts)
-    unit.unmetCondition = unmet ?? broken
-    if (unit.unmetCondition !== undefined) {
-      unit.log.say(unmet === undefined ? `Assertion failed: ${broken}.` : `Skipped: ${unmet} is not met.`, 5)
-      return void jobs.finish(name, unmet === undefined ? 'assert' : 'skipped')
-    }
-    const trigger = definition.kind === 'timer' ? definition.timer.unit : undefined
-    if (trigger !== undefined && definitionOf(trigger) === undefined) {
-      return void jobs.finish(name, 'failed', triggerNotLoaded(trigger))
-    }
-    const job = jobs.of(name)
-    // The unit may be stopped or unloaded while the start is being prepared.
-    unit.run.start(() => jobs.of(name) === job && units.get(name) === unit)
-  }
-
-  function requireStartable(name: string): Unit {
-    const unit = units.get(name)
-    if (unit === undefined) throw refused(`Unit ${name} not found.`, 'load the unit first')
-    if (unit.read === undefined) throw refused(`start of ${name}: its file was not read yet`, 'reload first')
-    return unit
-  }
-
-  /** Enqueues a start that another unit triggered. */
-  function pull(name: string, because: string): void {
-    try {
-      requireStartable(name)
-      jobs.pull(name)
-    } catch (error) {
-      log.warn('unit that another one starts was refused', { unit: name, because, error })
-      throw error
-    }
-  }
-
-  function pullQuietly(name: string, because: string): void {
-    try {
-      pull(name, because)
-    } catch {
-      // `pull` has logged the error, and no caller waits for this start.
-    }
   }
 
   async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
@@ -321,7 +106,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     if (units.get(name) !== unit) return
     await files.remove(name)
     forget(unit)
-    graph = graphNow()
+    updateGraph()
     jobs.forget(name)
     try {
       tidyJournals(directory, (other) => units.has(other))
@@ -352,11 +137,9 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
         forget(unit)
       }
     }
-    graph = graphNow()
+    updateGraph()
     announce([...units.keys()])
   }
-
-  const graphNow = (): UnitGraph => graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
 
   function close({ name, run, log: unitLog }: Unit): void {
     fencer.define(name, undefined)
@@ -386,14 +169,14 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   await adopt()
   return {
-    list: () => new Map([...units.values()].map((unit) => [unit.name, runtimeOf(unit)])),
+    list: () => new Map([...units.values()].map((unit) => [unit.name, runtimeOf(unit, table)])),
     load,
     unload,
     reload,
     ask: (name, kind) => {
       requireManageableName(name)
       if (kind !== 'stop') {
-        const { run } = requireStartable(name)
+        const { run } = requireStartable(units, name)
         if ('resetFailed' in run) run.resetFailed()
       }
       if (units.has(name)) jobs.ask(name, kind)
@@ -401,7 +184,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     setFencingDeadline: fencer.setDeadline,
     reloadUnit: (name) => {
       requireManageableName(name)
-      const { read, run } = requireStartable(name)
+      const { read, run } = requireStartable(units, name)
       const definition = read?.definition
       if (definition?.kind !== 'service' || definition.service.commands.ExecReload.length === 0) {
         throw refused(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')

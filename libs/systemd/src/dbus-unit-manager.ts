@@ -4,16 +4,15 @@
  *
  * @see org.freedesktop.systemd1(5); docs/rules/fleet.md §6.3 (Load, Start, Stop, Unload), traps 11, 15 and 47
  */
+
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { atMostOneOfText } from '@cluster/unit-file'
 import {
   createChangeHub,
   type JobKind,
   type JournalEntry,
-  type LoadableUnit,
   logTailOf,
   nameTaken,
   openUnitDirectory,
@@ -22,15 +21,13 @@ import {
   type UnitRuntime,
 } from '@cluster/unit-manager'
 import { noSuchUnit } from './bus-errors.ts'
-import { createFencingGuards, withFencingGuard } from './fencing.ts'
+import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
-import { installAliases, installSection } from './install-section.ts'
 import { readJournal } from './journal.ts'
 import { createNameConflicts } from './name-conflicts.ts'
-import { createImagePuller } from './pull-images.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { createSystemdClient } from './systemd-client.ts'
-import { createUnitLinks } from './unit-links.ts'
+import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
 
 export type DbusUnitManagerOptions = {
@@ -65,14 +62,6 @@ export async function openDbusUnitManager({
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock)
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
   const hub = createChangeHub()
-  const pullImages = createImagePuller(log)
-  /** Units that were written by `load` and have not been through a `reload` yet. */
-  const unread = new Set<string>()
-  /**
-   * Whether a daemon-reload is needed. systemd reads a unit that it does not know yet on first use, so new units skip
-   * the reload, which rereads all units, runs all generators and dominates the time of a start.
-   */
-  let isStale = true
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
   const systemd = createSystemdClient({
     address: busAddress,
@@ -89,7 +78,6 @@ export async function openDbusUnitManager({
   })
   const { call, connection } = systemd
   const { ownerOf, requireFree } = createNameConflicts(await realpath(unitsDirectory), systemd)
-  const { enable, disable } = createUnitLinks(systemd)
   const watch = createUnitWatch({
     connection,
     ownerOf,
@@ -99,11 +87,13 @@ export async function openDbusUnitManager({
     },
     onFailure: (unit, error) => log.debug('state of a unit cannot be read', { unit, error }),
   })
+  const installer = createUnitInstaller({ directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log })
+  const { load, reload, forget, isUnread } = installer
 
   async function list(): Promise<ReadonlyMap<string, UnitRuntime>> {
     connection()
     const files = await directory.list()
-    await watch.add(files.flatMap(({ name }) => (unread.has(name) ? [] : [name])))
+    await watch.add(files.flatMap(({ name }) => (isUnread(name) ? [] : [name])))
     await watch.settled()
     connection()
     return new Map(
@@ -115,85 +105,11 @@ export async function openDbusUnitManager({
     )
   }
 
-  async function load(name: string, unit: LoadableUnit): Promise<void> {
-    const path = directory.pathOf(name)
-    connection()
-    const before = await directory.read(name)
-    const seen = watch.runtimeOf(name)
-    if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
-    const isNew = before === undefined && seen === undefined
-    // The symlinks of an [Install] section change the dependencies of units that systemd has already loaded.
-    if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
-    if (isNew) await requireFree(name, name)
-    for (const alias of installAliases(name, unit.text)) if (alias !== name) await requireFree(alias, name)
-    await write(name, unit.text)
-    if (seen === undefined) unread.add(name)
-    try {
-      // Remove the symlinks of the old [Install] section; `enable` recreates those that are still wanted.
-      if (before !== undefined && installSection(before) !== installSection(unit.text)) await disable(name)
-      await enable(name, path, unit.text)
-    } catch (error) {
-      // Rolling back needs a connection. Without one, the agent's next reconciliation loads or unloads the file.
-      if (systemd.isUp()) await rollBack(name, path, before)
-      throw error
-    }
-    pullImages(unit.text)
-    hub.announce([name])
-  }
-
-  /** Writes a unit file, bound to a fencing guard if it has `AtMostOne=true`. */
-  async function write(name: string, text: string): Promise<void> {
-    const rules = atMostOneOfText(name, text)
-    if (rules !== undefined) {
-      const template = guards.install()
-      await enable(template.name, template.path, '')
-      isStale = true
-    }
-    await directory.write(name, rules === undefined ? text : withFencingGuard(name, text))
-    guards.define(name, rules)
-  }
-
-  /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
-  const isKnown = async (name: string): Promise<boolean> => {
-    const found = await call({
-      what: `looking for ${name}`,
-      member: 'GetUnit',
-      signature: 's',
-      body: [name],
-      ignoredErrors: [noSuchUnit],
-    })
-    return found !== undefined
-  }
-
-  /** Restores the previous file and symlinks after a failed load. */
-  async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {
-    if (before === undefined) return forget(name)
-    await disable(name)
-    await write(name, before)
-    await enable(name, path, before)
-  }
-
-  /**
-   * Disables the unit and removes its file. If systemd refuses to disable it, the file is still removed before the
-   * error is thrown.
-   */
-  async function forget(name: string): Promise<void> {
-    isStale = true
-    const disabled = await attempt(() => disable(name))
-    if (disabled instanceof SystemdError && disabled.code !== 'systemd/refused') throw disabled
-    await directory.remove(name)
-    guards.define(name, undefined)
-    unread.delete(name)
-    await watch.remove(name)
-    hub.announce([name])
-    if (disabled instanceof Error) throw disabled
-  }
-
   async function unload(name: string): Promise<void> {
     directory.pathOf(name)
     connection()
     if (!(await directory.has(name))) return
-    if (!unread.has(name)) {
+    if (!isUnread(name)) {
       await watch.add([name])
       // A slice is not stopped, because that would stop the unrelated units in it. They continue without its settings.
       if (watch.conflictingFileOf(name) === undefined && !isImplicitSlice(name)) {
@@ -255,31 +171,9 @@ export async function openDbusUnitManager({
   async function stop(name: string): Promise<void> {
     directory.pathOf(name)
     connection()
-    if (!(await directory.has(name)) || unread.has(name)) return
+    if (!(await directory.has(name)) || isUnread(name)) return
     await watch.add([name])
     if (watch.conflictingFileOf(name) === undefined) await queue(name, 'stop')
-  }
-
-  async function reload(): Promise<void> {
-    const read = [...unread]
-    const wasStale = isStale
-    if (wasStale) {
-      // Cleared before the call, so that a `load` during the reload marks it stale again.
-      isStale = false
-      try {
-        await call({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })
-      } catch (error) {
-        isStale = true
-        throw error
-      }
-    }
-    for (const name of read) unread.delete(name)
-    await watch.add(read)
-    await watch.settled()
-    // Older systemd versions find new unit files only after a daemon-reload.
-    if (wasStale || !read.some((name) => watch.runtimeOf(name)?.loadState === 'not-found')) return
-    isStale = true
-    await reload()
   }
 
   await systemd.open()
@@ -293,23 +187,14 @@ export async function openDbusUnitManager({
     stop,
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     lastLines: async (name, invocationId) => {
-      const said: JournalEntry[] = []
-      for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) said.push(entry)
-      return logTailOf(said)
+      const entries: JournalEntry[] = []
+      for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
+      return logTailOf(entries)
     },
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
       systemd.close()
       hub.close()
     },
-  }
-}
-
-async function attempt(act: () => Promise<unknown>): Promise<Error | undefined> {
-  try {
-    await act()
-    return undefined
-  } catch (error) {
-    return error instanceof Error ? error : new Error(String(error))
   }
 }

@@ -30,7 +30,6 @@ export function createNameConflicts(
     return target === undefined || target === realPathOf(name) ? undefined : fragmentPath
   }
 
-
   async function requireFree(name: string, unitName: string): Promise<void> {
     const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
     if (owner?.isMask === true) throw maskedError(`load of ${unitName}`, name, owner.path)

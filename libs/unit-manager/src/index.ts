@@ -50,8 +50,8 @@ export {
   type UnitDefinition,
 } from './rules/definition.ts'
 export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
-export { createFencer } from './rules/fencer.ts'
-export { createJobQueue, type StateChange } from './rules/job-queue.ts'
+export { createFencer, type Fencer } from './rules/fencer.ts'
+export { createJobQueue, type JobQueue, type StateChange } from './rules/job-queue.ts'
 export { type ExecKey, type ExitSet, execKeys, restartPolicies, type ServiceRules } from './rules/service-rules.ts'
 export { noRelations, type UnitGraph } from './rules/transaction.ts'
-export { openUnitDirectory } from './unit-directory.ts'
+export { openUnitDirectory, type UnitDirectory } from './unit-directory.ts'

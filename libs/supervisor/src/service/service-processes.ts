@@ -90,7 +90,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     const step = stepService(definition.rules, state, event, nowMs())
     state = step.state
     if (state.invocationId !== before.invocationId) leaders = []
-    report(event, before)
+    report(say, event, before, state)
     for (const effect of step.effects) carryOut(effect, before)
   }
 
@@ -143,25 +143,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     })
   }
 
-  /** Signals the processes, and tells whether there were any. */
-  function kill({ signal: number, hangUp, everyone }: Extract<ServiceEffect, { type: 'kill' }>): boolean {
-    const own = [state.mainPid, state.controlPid].filter((pid) => pid !== undefined)
-    const others = everyone ? members().map(({ pid }) => pid) : []
-    const isOurChild = (pid: number): boolean =>
-      own.includes(pid) && ![...adopted.values()].some((identity) => identity.pid === pid)
-    let reached = false
-    for (const pid of new Set([...own, ...others])) {
-      const exists = signal(pid, number)
-      // A child always produces an exit event, even as a zombie. Any other process counts only if it is still alive.
-      reached ||= exists && (isOurChild(pid) || readProcess(pid) !== undefined)
-      if (hangUp) signal(pid, 1)
-      // Send SIGCONT, because a stopped process cannot handle the signal.
-      if (number !== 9) signal(pid, 18)
-    }
-    return reached
-  }
-
-  const members = () => membersOf(listProcesses(), { leaders, invocationId: state.invocationId })
+  const kill = (effect: KillEffect): boolean => signalService({ state, leaders }, adopted, effect)
 
   function armDeadline(): void {
     clearTimeout(deadline)
@@ -187,34 +169,8 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       send({ type: 'exited', role, exit: { kind: 'unknown' } })
     }
     const isAlone = state.mainPid === undefined && state.controlPid === undefined
-    if (isAlone && waitsForProcesses(state.subState) && members().length === 0) send({ type: 'gone' })
+    if (isAlone && waitsForProcesses(state.subState) && members({ state, leaders }).length === 0) send({ type: 'gone' })
     armPoll(state)
-  }
-
-  function report(event: ServiceEvent, before: ServiceState): void {
-    if (event.type === 'exited') {
-      const place = event.role === 'main' ? before.mainCommand : before.controlCommand
-      if (place === undefined) return
-      const what = event.role === 'main' ? 'Main process' : `Process of ${place.key}=`
-      const { exit } = event
-      const how = match(exit)
-        .with({ kind: 'exited' }, ({ status }) => `exited with status ${status}`)
-        .with({ kind: 'killed' }, ({ signal: number }) => `was killed by signal ${number}`)
-        .with({ kind: 'unstarted' }, () => 'was not started')
-        .with({ kind: 'unknown' }, () => 'ended while nobody watched')
-        .exhaustive()
-      const isBad = exit.kind !== 'exited' || exit.status !== 0
-      if (isBad) say(`${what} ${how}.`, 5)
-    }
-    if (before.subState === state.subState) return
-    if (state.subState === 'failed') say(`Failed with result '${state.result}'.`, 4)
-    else if (state.subState === 'dead') say('Stopped.', 6)
-    else if (state.subState === 'running' && before.subState !== 'reload') say('Started.', 6)
-    else if (state.subState === 'exited') say('Finished.', 6)
-    else if (state.subState === 'auto-restart') say('Scheduled a restart.', 6)
-    else if (state.subState === 'stop-sigkill' || state.subState === 'final-sigkill') {
-      if (state.result === 'timeout') say('Did not stop in time. Killing.', 4)
-    }
   }
 
   return {
@@ -246,6 +202,66 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       clearTimeout(poll)
       definition = undefined
     },
+  }
+}
+
+type KillEffect = Extract<ServiceEffect, { type: 'kill' }>
+type Tracked = Pick<KeptService, 'state' | 'leaders'>
+
+const members = ({ state, leaders }: Tracked) =>
+  membersOf(listProcesses(), { leaders, invocationId: state.invocationId })
+
+/** Signals the processes, and tells whether there were any. */
+function signalService(
+  service: Tracked,
+  adopted: ReadonlyMap<ProcessRole, ProcessIdentity>,
+  { signal: number, hangUp, everyone }: KillEffect,
+): boolean {
+  const own = [service.state.mainPid, service.state.controlPid].filter((pid) => pid !== undefined)
+  const others = everyone ? members(service).map(({ pid }) => pid) : []
+  const isOurChild = (pid: number): boolean =>
+    own.includes(pid) && ![...adopted.values()].some((identity) => identity.pid === pid)
+  let reached = false
+  for (const pid of new Set([...own, ...others])) {
+    const exists = signal(pid, number)
+    // A child always produces an exit event, even as a zombie. Any other process counts only if it is still alive.
+    reached ||= exists && (isOurChild(pid) || readProcess(pid) !== undefined)
+    if (hangUp) signal(pid, 1)
+    // Send SIGCONT, because a stopped process cannot handle the signal.
+    if (number !== 9) signal(pid, 18)
+  }
+  return reached
+}
+
+/** Logs process exits and state changes with systemd's wording. */
+function report(
+  say: ServiceProcessesOptions['say'],
+  event: ServiceEvent,
+  before: ServiceState,
+  state: ServiceState,
+): void {
+  if (event.type === 'exited') {
+    const place = event.role === 'main' ? before.mainCommand : before.controlCommand
+    if (place === undefined) return
+    const what = event.role === 'main' ? 'Main process' : `Process of ${place.key}=`
+    const { exit } = event
+    const how = match(exit)
+      .with({ kind: 'exited' }, ({ status }) => `exited with status ${status}`)
+      .with({ kind: 'killed' }, ({ signal: number }) => `was killed by signal ${number}`)
+      .with({ kind: 'unstarted' }, () => 'was not started')
+      .with({ kind: 'unknown' }, () => 'ended while nobody watched')
+      .exhaustive()
+    const isBad = exit.kind !== 'exited' || exit.status !== 0
+    if (isBad) say(`${what} ${how}.`, 5)
+  }
+  if (before.subState === state.subState) return
+  if (state.subState === 'failed') say(`Failed with result '${state.result}'.`, 4)
+  else if (state.subState === 'dead') say('Stopped.', 6)
+  else if (state.subState === 'running' && before.subState !== 'reload') say('Started.', 6)
+  else if (state.subState === 'exited') say('Finished.', 6)
+  else if (state.subState === 'auto-restart') say('Scheduled a restart.', 6)
+  else if (state.subState === 'stop-sigkill' || state.subState === 'final-sigkill') {
+    if (state.result === 'timeout') say('Did not stop in time. Killing.', 4)
   }
 }
 

@@ -1,0 +1,274 @@
+/**
+ * The supervisor's units in memory, connected to the job queue: jobs start and stop units, and the state changes of
+ * units complete jobs and trigger other units.
+ */
+import { execFile } from 'node:child_process'
+import type { Logger, Random } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import type { Environment } from '@cluster/unit-file'
+import type { Fencer, JobQueue } from '@cluster/unit-manager'
+import {
+  createFencer,
+  createJobQueue,
+  hasEnded,
+  type StateChange,
+  triggerNotLoaded,
+  type UnitDefinition,
+  type UnitGraph,
+  type UnitRuntime,
+  unitTypeOf,
+} from '@cluster/unit-manager'
+import { refused } from './check-load.ts'
+import { unmetCondition } from './conditions.ts'
+import { createPlainRun } from './plain-run.ts'
+import type { ReadUnit } from './read-units.ts'
+import { createServiceRun, type ServiceRun } from './service-run.ts'
+import { createTimerRun, type TimerRun } from './timer-run.ts'
+import { graphOf } from './unit-graph.ts'
+import { createUnitLog, type UnitLog } from './unit-log.ts'
+import { emptyMemory, writeMemory } from './unit-memory.ts'
+import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
+
+export type Unit = {
+  readonly name: string
+  /** The hash of the file on disk, which may be newer than `read`. */
+  fileHash: string | undefined
+  fileProblem: string | undefined
+  /** The result of the last reload; undefined before the first one. */
+  read: ReadUnit | undefined
+  readHash: string | undefined
+  /** The condition or assertion that prevented the last start. */
+  unmetCondition: string | undefined
+  leftInactiveMs: number | undefined
+  enteredInactiveMs: number | undefined
+  readonly log: UnitLog
+  readonly run: UnitRun | ServiceRun | TimerRun
+}
+
+type Units = ReadonlyMap<string, Unit>
+
+export type UnitTable = {
+  readonly units: Map<string, Unit>
+  readonly jobs: JobQueue
+  readonly fencer: Fencer
+  /** Returns the unit of that name, adding it if it is new. */
+  readonly unitOf: (name: string) => Unit
+  readonly activeStateOf: (name: string) => string
+  /** Rebuilds the dependency graph after units were read or removed. */
+  readonly updateGraph: () => void
+}
+
+export type UnitTableOptions = {
+  readonly directory: string
+  readonly log: Logger
+  readonly random: Random
+  readonly baseEnvironment: () => Environment
+  /** Called with the names of units that have changed. */
+  readonly announce: (names: readonly string[]) => void
+}
+
+const unloadedUnit = {
+  fileHash: undefined,
+  fileProblem: undefined,
+  read: undefined,
+  readHash: undefined,
+  unmetCondition: undefined,
+  leftInactiveMs: undefined,
+  enteredInactiveMs: undefined,
+} as const
+
+export function createUnitTable(options: UnitTableOptions): UnitTable {
+  const { directory, log, random, baseEnvironment, announce } = options
+  const startupMs = bootMs()
+  const units = new Map<string, Unit>()
+  let graph: UnitGraph = new Map()
+  const jobs = createJobQueue({
+    graph: () => graph,
+    activeStateOf,
+    problemOf: (name) => problemOf(units, name),
+    begin: (name, phase) => {
+      const unit = units.get(name)
+      if (unit === undefined) return void jobs.finish(name, 'failed')
+      if (phase === 'stop') unit.run.stop()
+      else start(unit)
+    },
+    onFinished: (name, _result, why) => {
+      if (why !== undefined) units.get(name)?.log.say(why, 4)
+      announce([name])
+    },
+  })
+  const fencer = createUnitFencer({ jobs, unitOf, activeStateOf })
+
+  function unitOf(name: string): Unit {
+    const known = units.get(name)
+    if (known !== undefined) return known
+    const unitLog = createUnitLog(directory, name, () => unit.run.details().invocationId, log)
+    const context: RunContext = {
+      name,
+      log: unitLog,
+      onChange: (change, isWholeRun) => changed(unit, change, isWholeRun),
+      onDetail: () => {
+        saveState(unit, options)
+        announce([name])
+      },
+    }
+    const unit: Unit = { name, ...unloadedUnit, log: unitLog, run: createRun(context) }
+    units.set(name, unit)
+    return unit
+  }
+
+  function createRun(context: RunContext): Unit['run'] {
+    const { name } = context
+    switch (unitTypeOf(name)) {
+      case 'service':
+        return createServiceRun({
+          ...context,
+          directory,
+          baseEnvironment,
+          onRestart: () => jobs.autoRestart(name),
+          managerLog: log,
+        })
+      case 'timer':
+        return createTimerRun({
+          ...context,
+          startupMs,
+          random,
+          momentsOf: (unit) => units.get(unit) ?? {},
+          isIdle: (unit) => hasEnded(activeStateOf(unit)) && jobs.of(unit) === undefined,
+          startUnit: (unit) => pull(unit, name),
+        })
+      default:
+        return createPlainRun(context)
+    }
+  }
+
+  const definitionOf = (name: string): UnitDefinition | undefined => units.get(name)?.read?.definition
+
+  function activeStateOf(name: string): string {
+    return units.get(name)?.run.states().activeState ?? 'inactive'
+  }
+
+  /**
+   * Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies the managers, and completes jobs.
+   */
+  function changed(unit: Unit, change: StateChange, isWholeRun = false): void {
+    const { name } = unit
+    const { was, is, hasFailed } = change
+    if (isWholeRun || (hasEnded(was) && !hasEnded(is))) unit.leftInactiveMs = bootMs()
+    if (isWholeRun || (!hasEnded(was) && hasEnded(is))) unit.enteredInactiveMs = bootMs()
+    saveState(unit, options)
+    if (hasEnded(is) && !hasEnded(was)) {
+      const definition = definitionOf(name)
+      for (const next of (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []) pullQuietly(next, name)
+      for (const { run } of units.values()) if ('unitEnded' in run) run.unitEnded(name)
+    }
+    announce([name])
+    jobs.changed(name, change)
+  }
+
+  /** Executes a start job. */
+  function start(unit: Unit): void {
+    const { name } = unit
+    const definition = unit.read?.definition
+    if (definition === undefined) return void jobs.finish(name, 'invalid')
+    if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
+    const unmet = unmetCondition(definition.conditions)
+    const broken = unmetCondition(definition.asserts)
+    unit.unmetCondition = unmet ?? broken
+    if (unit.unmetCondition !== undefined) {
+      unit.log.say(unmet === undefined ? `Assertion failed: ${broken}.` : `Skipped: ${unmet} is not met.`, 5)
+      return void jobs.finish(name, unmet === undefined ? 'assert' : 'skipped')
+    }
+    const trigger = definition.kind === 'timer' ? definition.timer.unit : undefined
+    if (trigger !== undefined && definitionOf(trigger) === undefined) {
+      return void jobs.finish(name, 'failed', triggerNotLoaded(trigger))
+    }
+    const job = jobs.of(name)
+    // The unit may be stopped or unloaded while the start is being prepared.
+    unit.run.start(() => jobs.of(name) === job && units.get(name) === unit)
+  }
+
+  /** Enqueues a start that another unit triggered. */
+  function pull(name: string, because: string): void {
+    try {
+      requireStartable(units, name)
+      jobs.pull(name)
+    } catch (error) {
+      log.warn('unit that another one starts was refused', { unit: name, because, error })
+      throw error
+    }
+  }
+
+  function pullQuietly(name: string, because: string): void {
+    try {
+      pull(name, because)
+    } catch {
+      // `pull` has logged the error, and no caller waits for this start.
+    }
+  }
+
+  function updateGraph(): void {
+    graph = graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
+  }
+
+  return { units, jobs, fencer, unitOf, activeStateOf, updateGraph }
+}
+
+const createUnitFencer = ({
+  jobs,
+  unitOf,
+  activeStateOf,
+}: Pick<UnitTable, 'jobs' | 'unitOf' | 'activeStateOf'>): Fencer =>
+  createFencer({
+    clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
+    hasEnded: (name) => hasEnded(activeStateOf(name)),
+    stop: (name) => {
+      unitOf(name).log.say('Stopping: it has AtMostOne=true, and its permit to run here has ended.', 4)
+      jobs.ask(name, 'stop')
+    },
+    kill: (name, { containers }) => {
+      const { run } = unitOf(name)
+      // Stop it directly, because its stop job may still be waiting for other units.
+      run.stop()
+      if ('killAll' in run) run.killAll()
+      for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
+    },
+  })
+
+function problemOf(units: Units, name: string): string | undefined {
+  const read = units.get(name)?.read
+  if (read === undefined) return `Unit ${name} was not read yet.`
+  return read.definition === undefined ? read.problem : undefined
+}
+
+export function requireStartable(units: Units, name: string): Unit {
+  const unit = units.get(name)
+  if (unit === undefined) throw refused(`Unit ${name} not found.`, 'load the unit first')
+  if (unit.read === undefined) throw refused(`start of ${name}: its file was not read yet`, 'reload first')
+  return unit
+}
+
+function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { directory, log }: UnitTableOptions): void {
+  try {
+    writeMemory(directory, name, { ...emptyMemory, ...run.memory(), leftInactiveMs, enteredInactiveMs })
+  } catch (error) {
+    // The unit keeps running. The state file matters only if this supervisor is killed.
+    log.error('state of a unit cannot be written', { unit: name, error })
+  }
+}
+
+export function runtimeOf(
+  { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: Unit,
+  { jobs, fencer }: UnitTable,
+): UnitRuntime {
+  return {
+    loadState: read?.loadState ?? 'loaded',
+    ...run.states(),
+    ...run.details(),
+    hash: readHash ?? fileHash,
+    problem: (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.failureReasonOf(name),
+    job: jobs.lastRequested(name),
+    unmetCondition: unmet,
+    atMostOne: fencer.stateOf(name),
+  }
+}

@@ -1,0 +1,121 @@
+import type { UnitExit } from '@cluster/unit-manager'
+import {
+  activityOf,
+  dependencyFailed,
+  hasEnded,
+  serviceAlreadyActive,
+  triggerNotLoaded,
+  unitTypeOf,
+} from '@cluster/unit-manager'
+import type { BusConnection } from './bus.ts'
+import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
+import { listUnits, readProperty, unitInterface } from './systemd-bus.ts'
+import {
+  commandKeys,
+  failedCommandOf,
+  hasMainProcessFailed,
+  interfaceOfType,
+  isPulling,
+  numberOf,
+  textOf,
+  unmetConditionOf,
+} from './unit-properties.ts'
+import type { WatchedUnit } from './watched-unit.ts'
+
+/** Reads single properties: of any object, of a unit's Unit interface, or of the interface of its type. */
+export function createPropertyReader(connection: () => BusConnection) {
+  const property = (path: string, from: string, key: string): Promise<unknown> =>
+    readProperty(connection(), { what: `${key} of ${unitOfObjectPath(path) ?? path}`, path, from, key })
+  const ofUnit = (unit: WatchedUnit, key: string): Promise<unknown> =>
+    property(unitObjectPath(unit.name), unitInterface, key)
+  const ofType = (unit: WatchedUnit, key: string): Promise<unknown> =>
+    property(unitObjectPath(unit.name), interfaceOfType.get(unitTypeOf(unit.name)) ?? unitInterface, key)
+  return { property, ofUnit, ofType }
+}
+
+/** Returns a function that updates a unit's unmet condition, failed command, image pull flag and job result. */
+export function createDetailReader(connection: () => BusConnection): (unit: WatchedUnit) => Promise<void> {
+  const { ofUnit, ofType } = createPropertyReader(connection)
+
+  async function readDetails(unit: WatchedUnit): Promise<void> {
+    const { properties } = unit
+    const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
+    if (unit.unmet.asOf !== testedAsOf) unit.unmet = { condition: await unmetCondition(unit), asOf: testedAsOf }
+    unit.run.failedCommand = await failedCommand(unit)
+    const runs = { 'start-pre': 'ExecStartPre', start: 'ExecStart' }[textOf(properties['SubState']) ?? '']
+    unit.isPulling = runs !== undefined && isPulling(await ofType(unit, runs))
+    const { job, jobEnd } = unit
+    if (job === undefined || jobEnd === undefined) return
+    unit.jobEnd = undefined
+    const end = job.kind === 'stop' ? { result: jobEnd } : await endOfStart(unit, jobEnd)
+    if (unit.job === job) unit.job = { ...job, ...end }
+  }
+
+  async function unmetCondition(unit: WatchedUnit): Promise<string | undefined> {
+    const { properties } = unit
+    const [testedAt, assertedAt] = [
+      numberOf(properties['ConditionTimestampMonotonic']),
+      numberOf(properties['AssertTimestampMonotonic']),
+    ]
+    if (testedAt > 0 && properties['ConditionResult'] === false)
+      return unmetConditionOf(await ofUnit(unit, 'Conditions'))
+    // systemd checks conditions before assertions, so an older assertion result belongs to an earlier start.
+    if (assertedAt > 0 && assertedAt >= testedAt && properties['AssertResult'] === false) {
+      return unmetConditionOf(await ofUnit(unit, 'Asserts'))
+    }
+    return undefined
+  }
+
+  /** The failed command, unless it is the first `ExecStart=`. */
+  async function failedCommand(unit: WatchedUnit): Promise<UnitExit | undefined> {
+    const { properties, run } = unit
+    const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(textOf(properties['Result']) ?? '')
+    if (unitTypeOf(unit.name) !== 'service' || !hasFailed) return undefined
+    if (run.failedCommand !== undefined) return run.failedCommand
+    if (hasMainProcessFailed(properties)) {
+      const exit = failedCommandOf('ExecStart', await ofType(unit, 'ExecStart'))
+      return exit?.command?.index === 0 ? undefined : exit
+    }
+    for (const key of commandKeys) {
+      const exit = failedCommandOf(key, await ofType(unit, key))
+      if (exit !== undefined) return exit
+    }
+    return undefined
+  }
+
+  /** The result of a start job, with an explanation if the unit's state does not show why it failed. */
+  async function endOfStart(unit: WatchedUnit, result: string): Promise<{ result: string; why?: string | undefined }> {
+    const activity = activityOf(textOf(unit.properties['ActiveState']) ?? '')
+    if (activity !== 'ended') return { result }
+    if (result === 'done' && unit.unmet.condition !== undefined) return { result: 'skipped' }
+    if (result === 'dependency') return { result, why: await whyDependency(unit) }
+    if (result === 'failed') return { result, why: await whyTrigger(unit) }
+    return { result }
+  }
+
+  async function whyDependency(unit: WatchedUnit): Promise<string | undefined> {
+    const keys = ['Requires', 'BindsTo', 'Requisite']
+    const names = (await Promise.all(keys.map((key) => ofUnit(unit, key)))).flat()
+    const others = await listUnits(
+      connection(),
+      names.filter((name) => typeof name === 'string'),
+    )
+    const blamed =
+      others.find(({ activeState }) => activeState === 'failed') ??
+      others.find(({ loadState }) => loadState !== 'loaded') ??
+      others.find(({ activeState }) => hasEnded(activeState))
+    return blamed === undefined ? undefined : dependencyFailed(blamed.name)
+  }
+
+  async function whyTrigger(unit: WatchedUnit): Promise<string | undefined> {
+    const triggers = await ofUnit(unit, 'Triggers')
+    const [name]: readonly unknown[] = Array.isArray(triggers) ? triggers : []
+    if (typeof name !== 'string') return undefined
+    const [other] = await listUnits(connection(), [name])
+    if (other?.loadState !== 'loaded') return triggerNotLoaded(name)
+    // The service's state is not checked, because it may have stopped since the job failed.
+    return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActive(name) : undefined
+  }
+
+  return readDetails
+}

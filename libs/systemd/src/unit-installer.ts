@@ -1,0 +1,152 @@
+import type { Logger } from '@cluster/prelude'
+import { atMostOneOfText } from '@cluster/unit-file'
+import type { ChangeHub, UnitDirectory } from '@cluster/unit-manager'
+import { type LoadableUnit, nameTaken, SystemdError, type UnitManager } from '@cluster/unit-manager'
+import { noSuchUnit } from './bus-errors.ts'
+import type { FencingGuards } from './fencing.ts'
+import { withFencingGuard } from './fencing.ts'
+import { installAliases, installSection } from './install-section.ts'
+import type { NameConflicts } from './name-conflicts.ts'
+import { createImagePuller } from './pull-images.ts'
+import type { SystemdClient } from './systemd-client.ts'
+import { createUnitLinks } from './unit-links.ts'
+import type { UnitWatch } from './unit-watch.ts'
+
+export type UnitInstaller = Pick<UnitManager, 'load' | 'reload'> & {
+  /** Disables a unit and removes its file, without stopping it. */
+  readonly forget: (name: string) => Promise<void>
+  /** Whether the unit was loaded but has not been through a `reload` yet. */
+  readonly isUnread: (name: string) => boolean
+}
+
+export type UnitInstallerOptions = {
+  readonly directory: UnitDirectory
+  readonly systemd: SystemdClient
+  readonly watch: UnitWatch
+  readonly guards: FencingGuards
+  readonly hub: ChangeHub
+  readonly requireFree: NameConflicts['requireFree']
+  readonly callTimeoutMs: number
+  readonly log: Logger
+}
+
+export function createUnitInstaller(options: UnitInstallerOptions): UnitInstaller {
+  const { directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log } = options
+  const { call, connection } = systemd
+  const pullImages = createImagePuller(log)
+  const { enable, disable } = createUnitLinks(systemd)
+  /** Units that were written by `load` and have not been through a `reload` yet. */
+  const unread = new Set<string>()
+  /**
+   * Whether a daemon-reload is needed. systemd reads a unit that it does not know yet on first use, so new units skip
+   * the reload, which rereads all units, runs all generators and dominates the time of a start.
+   */
+  let isStale = true
+
+  async function load(name: string, unit: LoadableUnit): Promise<void> {
+    const path = directory.pathOf(name)
+    connection()
+    const before = await directory.read(name)
+    const seen = watch.runtimeOf(name)
+    if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
+    const isNew = before === undefined && seen === undefined
+    // The symlinks of an [Install] section change the dependencies of units that systemd has already loaded.
+    if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
+    if (isNew) await requireFree(name, name)
+    for (const alias of installAliases(name, unit.text)) if (alias !== name) await requireFree(alias, name)
+    await write(name, unit.text)
+    if (seen === undefined) unread.add(name)
+    try {
+      // Remove the symlinks of the old [Install] section; `enable` recreates those that are still wanted.
+      if (before !== undefined && installSection(before) !== installSection(unit.text)) await disable(name)
+      await enable(name, path, unit.text)
+    } catch (error) {
+      // Rolling back needs a connection. Without one, the agent's next reconciliation loads or unloads the file.
+      if (systemd.isUp()) await rollBack(name, path, before)
+      throw error
+    }
+    pullImages(unit.text)
+    hub.announce([name])
+  }
+
+  /** Writes a unit file, bound to a fencing guard if it has `AtMostOne=true`. */
+  async function write(name: string, text: string): Promise<void> {
+    const rules = atMostOneOfText(name, text)
+    if (rules !== undefined) {
+      const template = guards.install()
+      await enable(template.name, template.path, '')
+      isStale = true
+    }
+    await directory.write(name, rules === undefined ? text : withFencingGuard(name, text))
+    guards.define(name, rules)
+  }
+
+  /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
+  const isKnown = async (name: string): Promise<boolean> => {
+    const found = await call({
+      what: `looking for ${name}`,
+      member: 'GetUnit',
+      signature: 's',
+      body: [name],
+      ignoredErrors: [noSuchUnit],
+    })
+    return found !== undefined
+  }
+
+  /** Restores the previous file and symlinks after a failed load. */
+  async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {
+    if (before === undefined) return forget(name)
+    await disable(name)
+    await write(name, before)
+    await enable(name, path, before)
+  }
+
+  /**
+   * Disables the unit and removes its file. If systemd refuses to disable it, the file is still removed before the
+   * error is thrown.
+   */
+  async function forget(name: string): Promise<void> {
+    isStale = true
+    const disabled = await attempt(() => disable(name))
+    if (disabled instanceof SystemdError && disabled.code !== 'systemd/refused') throw disabled
+    await directory.remove(name)
+    guards.define(name, undefined)
+    unread.delete(name)
+    await watch.remove(name)
+    hub.announce([name])
+    if (disabled instanceof Error) throw disabled
+  }
+
+  async function reload(): Promise<void> {
+    const read = [...unread]
+    const wasStale = isStale
+    if (wasStale) {
+      // Cleared before the call, so that a `load` during the reload marks it stale again.
+      isStale = false
+      try {
+        await call({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })
+      } catch (error) {
+        isStale = true
+        throw error
+      }
+    }
+    for (const name of read) unread.delete(name)
+    await watch.add(read)
+    await watch.settled()
+    // Older systemd versions find new unit files only after a daemon-reload.
+    if (wasStale || !read.some((name) => watch.runtimeOf(name)?.loadState === 'not-found')) return
+    isStale = true
+    await reload()
+  }
+
+  return { load, reload, forget, isUnread: (name) => unread.has(name) }
+}
+
+async function attempt(act: () => Promise<unknown>): Promise<Error | undefined> {
+  try {
+    await act()
+    return undefined
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error))
+  }
+}

@@ -1,0 +1,119 @@
+import type { UnitExit, UnitJob, UnitRuntime } from '@cluster/unit-manager'
+import { hasEnded, nameTaken } from '@cluster/unit-manager'
+import type { BusConnection } from './bus.ts'
+import { unitInterface, variantValue } from './systemd-bus.ts'
+import {
+  normalizeProperty,
+  type Properties,
+  runtimeOfProperties,
+  serviceProperties,
+  textOf,
+  unitProperties,
+} from './unit-properties.ts'
+
+/** The state of a unit without the hash of its file, which systemd does not know. */
+export type WatchedRuntime = Omit<UnitRuntime, 'hash'>
+
+type Job = UnitJob & { readonly path: string; readonly why?: string | undefined }
+
+export type WatchedUnit = {
+  readonly name: string
+  /** The connection that holds the `Ref` on the unit. After a reconnect the unit must be referenced again. */
+  heldBy: BusConnection | undefined
+  loadState: string
+  loadError: string | undefined
+  properties: Record<string, unknown>
+  /**
+   * Changes to the type's interface. They are buffered until the signal for the Unit interface follows, then applied
+   * together.
+   */
+  pendingChanges: Record<string, unknown>
+  /** Counts applied `PropertiesChanged` signals, to detect that a signal overtook a read. */
+  signalCount: number
+  /** The path of a host unit file with the same name. */
+  takenBy: string | undefined
+  run: {
+    readonly invocationId: string | undefined
+    /** The host unit file that this invocation was started from, if it was not started from ours. */
+    readonly from: string | undefined
+    failedCommand: UnitExit | undefined
+  }
+  unmet: { condition: string | undefined; asOf: string }
+  job: Job | undefined
+  /** The result from `JobRemoved`, until it is processed. */
+  jobEnd: string | undefined
+  isDirty: boolean
+  /** systemd rejected the `Ref` call. */
+  isRefused: boolean
+  isPulling: boolean
+  published: WatchedRuntime
+}
+
+const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+
+const trackedProperties: ReadonlySet<string> = new Set([
+  'ActiveState',
+  'SubState',
+  'Result',
+  ...unitProperties,
+  ...serviceProperties,
+])
+
+export const createWatchedUnit = (name: string): WatchedUnit => ({
+  name,
+  heldBy: undefined,
+  loadState: 'loaded',
+  loadError: undefined,
+  properties: {},
+  pendingChanges: {},
+  signalCount: 0,
+  takenBy: undefined,
+  run: { invocationId: undefined, from: undefined, failedCommand: undefined },
+  unmet: { condition: undefined, asOf: '' },
+  job: undefined,
+  jobEnd: undefined,
+  isDirty: false,
+  isRefused: false,
+  isPulling: false,
+  published: inactiveRuntime,
+})
+
+/** Applies the body of a `PropertiesChanged` signal. Returns whether a tracked property has changed. */
+export function applyPropertiesChanged(unit: WatchedUnit, [about, changes]: readonly unknown[]): boolean {
+  const changed = Object.entries(changes ?? {}).filter(([key]) => trackedProperties.has(key))
+  for (const [key, value] of changed) unit.pendingChanges[key] = normalizeProperty(key, variantValue(value))
+  if (about !== unitInterface) return false
+  const isNew = Object.entries(unit.pendingChanges).some(([key, value]) => unit.properties[key] !== value)
+  assign(unit, unit.pendingChanges)
+  unit.pendingChanges = {}
+  unit.signalCount += 1
+  return isNew
+}
+
+export function assign(unit: WatchedUnit, changed: Properties): void {
+  Object.assign(unit.properties, changed)
+  const invocationId = textOf(unit.properties['InvocationID'])
+  if (invocationId === undefined || invocationId === unit.run.invocationId) return
+  unit.run = { invocationId, from: unit.takenBy, failedCommand: undefined }
+}
+
+/** The path of the host's unit file, if a stop would hit the host's unit instead of ours. */
+export const conflictingFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
+  hasEnded(textOf(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
+
+export function runtimeOf(unit: WatchedUnit): WatchedRuntime {
+  const { name, loadState, loadError, takenBy, run, unmet, job } = unit
+  const owner = takenBy ?? run.from
+  const isHostUnit = conflictingFile(unit) !== undefined
+  const problem = owner !== undefined ? nameTaken(name, owner).message : (loadError ?? job?.why)
+  return {
+    ...(isHostUnit ? inactiveRuntime : runtimeOfProperties(name, unit.properties, run.failedCommand)),
+    ...(unit.isPulling && !isHostUnit && { subState: 'pulling' }),
+    loadState: owner === undefined ? loadState : 'error',
+    ...(problem !== undefined && { problem }),
+    ...(owner !== undefined && { takenBy: owner }),
+    ...(run.invocationId !== undefined && !isHostUnit && { invocationId: run.invocationId }),
+    ...(job !== undefined && { job: { kind: job.kind, result: job.result } }),
+    ...(unmet.condition !== undefined && { unmetCondition: unmet.condition }),
+  }
+}
