@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { JournalEntry } from '@cluster/unit-manager'
 import { requireManageableName, SystemdError } from '@cluster/unit-manager'
+import * as v from 'valibot'
 
 /** Size at which `current` becomes `previous`: a unit keeps at least this much of its log and at most twice as much. */
 export const journalBytesMax = 1024 * 1024
@@ -206,23 +207,22 @@ async function openIfThere(path: string): Promise<FileHandle | undefined> {
   }
 }
 
+const entrySchema = v.object({
+  timeMs: v.number(),
+  message: v.string(),
+  unit: v.string(),
+  pid: v.optional(v.number()),
+  priority: v.optional(v.number()),
+  program: v.optional(v.string()),
+  invocationId: v.optional(v.string()),
+})
+
 function parseEntry(line: string): JournalEntry | undefined {
   if (line === '') return undefined
   try {
-    const value: unknown = JSON.parse(line)
-    return isEntry(value) ? value : undefined
+    return v.parse(entrySchema, JSON.parse(line))
   } catch {
     // A full disk or a killed writer can leave a truncated line.
     return undefined
   }
 }
-
-const isEntry = (value: unknown): value is JournalEntry =>
-  typeof value === 'object' &&
-  value !== null &&
-  'timeMs' in value &&
-  typeof value.timeMs === 'number' &&
-  'message' in value &&
-  typeof value.message === 'string' &&
-  'unit' in value &&
-  typeof value.unit === 'string'

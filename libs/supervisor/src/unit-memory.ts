@@ -7,15 +7,9 @@ import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { execKeys } from '@cluster/unit-manager'
+import * as v from 'valibot'
 import { type ProcessIdentity, readProcess } from './service/process-table.ts'
-import {
-  type CommandPlace,
-  initialServiceState,
-  type ProcessExit,
-  type ServiceState,
-  serviceResults,
-  serviceSubStates,
-} from './service/service-machine.ts'
+import { initialServiceState, type ServiceState, serviceResults, serviceSubStates } from './service/service-machine.ts'
 
 export type TimerState = {
   readonly subState: 'dead' | 'waiting' | 'running' | 'elapsed' | 'failed'
@@ -98,81 +92,53 @@ export function readMemory(directory: string, unit: string): UnitMemory | undefi
   }
 }
 
-type Fields = Readonly<Record<string, unknown>>
+const optionalNumber = v.optional(v.number())
+const commandSchema = v.object({ key: v.picklist(execKeys), index: v.number() })
+const exitSchema = v.variant('kind', [
+  v.object({ kind: v.literal('exited'), status: v.number() }),
+  // Node has no number for a real-time signal.
+  v.object({ kind: v.literal('killed'), signal: v.optional(v.number(), 0) }),
+  v.object({ kind: v.literal('unstarted') }),
+  v.object({ kind: v.literal('unknown') }),
+])
 
-const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null
-const numberIn = (value: unknown): number | undefined => (typeof value === 'number' ? value : undefined)
-const textIn = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
+const memorySchema = v.object({
+  service: v.object({
+    subState: v.picklist(serviceSubStates),
+    result: v.picklist(serviceResults),
+    mainPid: optionalNumber,
+    controlPid: optionalNumber,
+    mainCommand: v.optional(commandSchema),
+    controlCommand: v.optional(commandSchema),
+    mainExit: v.optional(exitSchema),
+    failedCommand: v.optional(v.object({ place: commandSchema, exit: exitSchema })),
+    deadlineMs: optionalNumber,
+    upSinceMs: optionalNumber,
+    stopAsked: v.boolean(),
+    invocationId: v.optional(v.string()),
+    startsSince: v.optional(v.object({ sinceMs: v.number(), count: v.number() })),
+    restarts: v.number(),
+  }),
+  isUp: v.boolean(),
+  timer: v.object({
+    subState: v.picklist(['dead', 'waiting', 'running', 'elapsed', 'failed']),
+    activeMs: v.number(),
+    lastTriggerMs: optionalNumber,
+  }),
+  invocationId: v.optional(v.string()),
+  leaders: v.array(v.object({ pid: v.number(), startTicks: v.number() })),
+  program: v.string(),
+  leftInactiveMs: optionalNumber,
+  enteredInactiveMs: optionalNumber,
+})
 
-function parseMemory(value: unknown): UnitMemory | undefined {
-  if (!isFields(value) || !isFields(value['service']) || !isFields(value['timer'])) return undefined
-  const service = parseService(value['service'])
-  if (service === undefined) return undefined
-  const timer = value['timer']
-  const timerState = (['dead', 'waiting', 'running', 'elapsed', 'failed'] as const).find(
-    (state) => state === timer['subState'],
-  )
-  const leaders: readonly unknown[] = Array.isArray(value['leaders']) ? value['leaders'] : []
+function parseMemory(value: unknown): UnitMemory {
+  const { service, timer, ...rest } = v.parse(memorySchema, value)
+  // JSON omits undefined fields; the defaults put them back.
   return {
-    service,
-    isUp: value['isUp'] === true,
-    timer: {
-      subState: timerState ?? 'dead',
-      activeMs: numberIn(timer['activeMs']) ?? 0,
-      lastTriggerMs: numberIn(timer['lastTriggerMs']),
-    },
-    invocationId: textIn(value['invocationId']),
-    leaders: leaders.filter(isIdentity),
-    program: textIn(value['program']) ?? '',
-    leftInactiveMs: numberIn(value['leftInactiveMs']),
-    enteredInactiveMs: numberIn(value['enteredInactiveMs']),
+    ...emptyMemory,
+    ...rest,
+    service: { ...initialServiceState, ...service },
+    timer: { ...emptyMemory.timer, ...timer },
   }
-}
-
-const isIdentity = (value: unknown): value is ProcessIdentity =>
-  isFields(value) && typeof value['pid'] === 'number' && typeof value['startTicks'] === 'number'
-
-function parseService(value: Fields): ServiceState | undefined {
-  const subState = serviceSubStates.find((known) => known === value['subState'])
-  const result = serviceResults.find((known) => known === value['result'])
-  if (subState === undefined || result === undefined) return undefined
-  const since = value['startsSince']
-  return {
-    subState,
-    result,
-    mainPid: numberIn(value['mainPid']),
-    controlPid: numberIn(value['controlPid']),
-    mainCommand: parsePlace(value['mainCommand']),
-    controlCommand: parsePlace(value['controlCommand']),
-    mainExit: parseExit(value['mainExit']),
-    failedCommand: parseFailedCommand(value['failedCommand']),
-    deadlineMs: numberIn(value['deadlineMs']),
-    upSinceMs: numberIn(value['upSinceMs']),
-    stopAsked: value['stopAsked'] === true,
-    invocationId: textIn(value['invocationId']),
-    startsSince: isFields(since)
-      ? { sinceMs: numberIn(since['sinceMs']) ?? 0, count: numberIn(since['count']) ?? 0 }
-      : undefined,
-    restarts: numberIn(value['restarts']) ?? 0,
-  }
-}
-
-function parsePlace(value: unknown): CommandPlace | undefined {
-  if (!isFields(value)) return undefined
-  const key = execKeys.find((known) => known === value['key'])
-  return key === undefined ? undefined : { key, index: numberIn(value['index']) ?? 0 }
-}
-
-function parseFailedCommand(value: unknown): ServiceState['failedCommand'] {
-  if (!isFields(value)) return undefined
-  const [place, exit] = [parsePlace(value['place']), parseExit(value['exit'])]
-  return place === undefined || exit === undefined ? undefined : { place, exit }
-}
-
-function parseExit(value: unknown): ProcessExit | undefined {
-  if (!isFields(value)) return undefined
-  if (value['kind'] === 'exited') return { kind: 'exited', status: numberIn(value['status']) ?? 0 }
-  if (value['kind'] === 'killed') return { kind: 'killed', signal: numberIn(value['signal']) ?? 0 }
-  if (value['kind'] === 'unstarted') return { kind: 'unstarted' }
-  return value['kind'] === 'unknown' ? { kind: 'unknown' } : undefined
 }

@@ -1,6 +1,7 @@
 /** The messages between a manager and its supervisor: one JSON object per line over a Unix socket. */
+
 import type { FencingDeadline, JobKind, LoadableUnit, UnitRuntime } from '@cluster/unit-manager'
-import { match, P } from 'ts-pattern'
+import * as v from 'valibot'
 import type { HostIdentity } from './host-specifiers.ts'
 
 /** Manager and supervisor must have the same version. Increment it whenever the messages or their meaning change. */
@@ -42,86 +43,60 @@ export type Reply = {
 /** The supervisor's unsolicited message that units have changed. */
 export type Notice = { readonly changed: readonly string[] }
 
-type Fields = Readonly<Record<string, unknown>>
-const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-const isText = (value: unknown): value is string => typeof value === 'string'
-const isTexts = (value: unknown): value is readonly string[] => Array.isArray(value) && value.every(isText)
+const settingsSchema = v.fallback(
+  v.object({
+    environment: v.record(v.string(), v.string()),
+    machineId: v.optional(v.string()),
+    hostName: v.optional(v.string()),
+  }),
+  defaultSettings,
+)
+
+const requestSchema = v.object({
+  id: v.number(),
+  body: v.variant('method', [
+    v.object({ method: v.literal('hello'), version: v.number(), settings: settingsSchema }),
+    v.object({ method: v.picklist(['list', 'reload']) }),
+    v.object({ method: v.literal('load'), name: v.string(), unit: v.object({ text: v.string(), hash: v.string() }) }),
+    v.object({ method: v.literal('unload'), name: v.string(), timeoutMs: v.number() }),
+    v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit']), name: v.string() }),
+    v.object({
+      method: v.literal('permit'),
+      name: v.string(),
+      permit: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
+    }),
+    v.object({ method: v.literal('end'), timeoutMs: v.number() }),
+  ]),
+})
+
+/** Only the states are checked: the supervisor has the same protocol version, so the other fields are trusted. */
+const statesSchema = v.object({ loadState: v.string(), activeState: v.string(), subState: v.string() })
+const runtimeSchema = v.custom<UnitRuntime>((value) => v.is(statesSchema, value))
+
+const answerSchema = v.union([
+  v.object({ changed: v.array(v.string()) }),
+  v.object({
+    id: v.number(),
+    units: v.optional(v.array(v.tuple([v.string(), runtimeSchema]))),
+    warnings: v.optional(v.array(v.string())),
+    error: v.optional(v.object({ code: v.string(), message: v.string(), hint: v.optional(v.string()) })),
+  }),
+])
 
 /** Parses a line from a manager. Returns undefined if it is not a valid request. */
-export function parseRequest(line: string): Request | undefined {
-  const value = parseObject(line)
-  const body = value === undefined ? undefined : parseBody(value['body'])
-  const id = value?.['id']
-  return typeof id === 'number' && body !== undefined ? { id, body } : undefined
-}
-
-const parseBody = (body: unknown): RequestBody | undefined =>
-  match(body)
-    .with({ method: 'hello', version: P.number, settings: P.optional(P.any) }, ({ method, version, settings }) => ({
-      method,
-      version,
-      settings: parseSettings(settings),
-    }))
-    .with(
-      { method: P.union('list', 'reload') },
-      { method: 'load', name: P.string, unit: { text: P.string, hash: P.string } },
-      { method: 'unload', name: P.string, timeoutMs: P.number },
-      { method: P.union('start', 'stop', 'restart', 'reload-unit'), name: P.string },
-      { method: 'permit', name: P.string, permit: { stopAtMs: P.number, killAtMs: P.number } },
-      { method: 'end', timeoutMs: P.number },
-      (request) => request,
-    )
-    .otherwise(() => undefined)
-
-/** Parses settings from a request or from the settings file. Invalid parts fall back to the defaults. */
-export function parseSettings(value: unknown): SupervisorSettings {
-  if (!isFields(value)) return defaultSettings
-  const environment = value['environment']
-  const machineId = value['machineId']
-  const hostName = value['hostName']
-  const variables = isFields(environment) ? Object.entries(environment) : []
-  return {
-    environment: Object.fromEntries(variables.flatMap(([name, text]) => (isText(text) ? [[name, text] as const] : []))),
-    ...(isText(machineId) && { machineId }),
-    ...(isText(hostName) && { hostName }),
-  }
-}
+export const parseRequest = (line: string): Request | undefined => parseLine(requestSchema, line)
 
 /** Parses a line from the supervisor. Returns undefined if it is invalid. */
-export function parseAnswer(line: string): Reply | Notice | undefined {
-  const value = parseObject(line)
-  if (value === undefined) return undefined
-  const changed = value['changed']
-  if (isTexts(changed)) return { changed }
-  const id = value['id']
-  const units: unknown = value['units']
-  const warnings = value['warnings']
-  const error = value['error']
-  if (typeof id !== 'number') return undefined
-  return {
-    id,
-    ...(Array.isArray(units) && { units: units.filter(isEntry) }),
-    ...(isTexts(warnings) && { warnings }),
-    ...(isWireError(error) && { error }),
-  }
-}
+export const parseAnswer = (line: string): Reply | Notice | undefined => parseLine(answerSchema, line)
 
-const isEntry = (value: unknown): value is readonly [string, UnitRuntime] =>
-  Array.isArray(value) && isText(value[0]) && isRuntime(value[1])
+/** Parses the settings file. Invalid settings are replaced by the defaults. */
+export const parseSettings = (value: unknown): SupervisorSettings => v.parse(settingsSchema, value)
 
-const isRuntime = (value: unknown): value is UnitRuntime =>
-  isFields(value) && isText(value['loadState']) && isText(value['activeState']) && isText(value['subState'])
-
-const isWireError = (value: unknown): value is WireError =>
-  isFields(value) && isText(value['code']) && isText(value['message'])
-
-function parseObject(line: string): Fields | undefined {
+function parseLine<Output>(schema: v.GenericSchema<unknown, Output>, line: string): Output | undefined {
   try {
-    const value: unknown = JSON.parse(line)
-    return isFields(value) ? value : undefined
+    return v.parse(schema, JSON.parse(line))
   } catch {
-    // The peer was disconnected in the middle of a line.
+    // The peer was disconnected in the middle of a line, or speaks another protocol.
     return undefined
   }
 }

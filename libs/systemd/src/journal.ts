@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { JournalEntry } from '@cluster/unit-manager'
 import { requireManageableName, SystemdError } from '@cluster/unit-manager'
+import * as v from 'valibot'
 
 export type JournalQuery = {
   readonly unit: string
@@ -132,13 +133,9 @@ function numberOf(field: unknown): number | undefined {
 
 function parseObject(line: string): Readonly<Record<string, unknown>> | undefined {
   try {
-    const value: unknown = JSON.parse(line)
-    return isRecord(value) ? value : undefined
+    return v.parse(v.record(v.string(), v.unknown()), JSON.parse(line))
   } catch {
     // The last line may be truncated when we kill journalctl.
     return undefined
   }
 }
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
