@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createRestore, createStore, type Store } from '../src/v2.ts'
@@ -68,26 +67,10 @@ describe('a snapshot', () => {
     expect(before.length).toBeGreaterThan(4)
   })
 
-  it('of format 1 is read, whatever the format of today', async () => {
-    // One part a line, in hex; written once and never again.
-    const lines = await readFile(new URL('snapshot-version-1.txt', import.meta.url), 'utf8')
-    const parts = lines
-      .trim()
-      .split('\n')
-      .map((line) => Uint8Array.from(Buffer.from(line, 'hex')))
-    const store = restore(parts)
-    expect(listingOf(store)).toMatchObject([
-      { depth: 0, value: undefined },
-      { depth: 1, name: 'd', value: undefined, createdIndex: 2, modifiedIndex: 2 },
-      { depth: 2, name: 'e', value: '\u00c3\u00bc"', deadlineMs: 7000, createdIndex: 2, modifiedIndex: 4 },
-    ])
-    expect(store.valueOf('/1/d/_h')).toBe('v'.repeat(400))
-    expect([store.index, store.nextDeadlineMs]).toEqual([5, 7000])
-    expect(store.stats).toMatchObject({ getsFail: 1, setsSuccess: 3, updateSuccess: 1, deleteSuccess: 1 })
-    const watching = store.watch('/1/a', { isRecursive: false, isStream: false, fromIndex: 2 }, () => undefined)
-    expect(watching.kind === 'watching' && watching.watcher.take()).toMatchObject([
-      { action: 'delete', index: 5, path: '/1/a', node: undefined },
-    ])
+  it('of the unreleased format 1 is refused', () => {
+    const older = Uint8Array.from(snapshotOf(filled())[0] ?? [])
+    older[0] = 1
+    expect(codeOf(() => createRestore().add(older))).toBe('kv-store/invalid-snapshot')
   })
 
   it('of a newer format is named as such', () => {

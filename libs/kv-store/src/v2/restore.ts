@@ -2,7 +2,6 @@
 import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { StoreNode } from './event.ts'
-import { eventOfBody } from './event-version-1.ts'
 import type { Slot } from './slot-table.ts'
 import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, tag } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
@@ -62,14 +61,14 @@ class PartReader implements Restore {
         },
       )
     }
-    if (version === undefined || version < 1 || part.length < partHeaderBytes)
+    if (version !== formatVersion || part.length < partHeaderBytes)
       throw this.#invalid('this is no part of a snapshot')
     const number = new DataView(part.buffer, part.byteOffset, part.byteLength).getUint32(1, true)
     if (number !== this.#partCount) throw this.#invalid(`part ${number} stands where ${this.#partCount} belongs`)
     if (this.#isComplete) throw this.#invalid('there is a part after the last one')
     const reader = new ByteReader(part, partHeaderBytes)
     while (reader.left > 0) {
-      this.#readRecord(reader, version)
+      this.#readRecord(reader)
       if (reader.isBroken) throw this.#invalid('a record ends too early')
     }
     this.#partCount++
@@ -83,7 +82,7 @@ class PartReader implements Restore {
     return new TreeStore(this.#state)
   }
 
-  #readRecord(reader: ByteReader, version: number): void {
+  #readRecord(reader: ByteReader): void {
     const kind = reader.byte()
     if (this.#isComplete) throw this.#invalid('there is something after its end')
     if ((kind === tag.header) === this.#hasHeader) throw this.#invalid('its header is missing or comes twice')
@@ -96,8 +95,7 @@ class PartReader implements Restore {
         this.#readNode(reader)
         return
       case tag.event:
-        if (version === 1) this.#readEventOfVersion1(reader)
-        else this.#readEvent(reader)
+        this.#readEvent(reader)
         return
       case tag.more:
         this.#readMore(reader)
@@ -182,18 +180,6 @@ class PartReader implements Restore {
         timeMs,
         isRefresh: (flags & eventFlag.isRefresh) !== 0,
       })
-    })
-  }
-
-  #readEventOfVersion1(reader: ByteReader): void {
-    const isRefresh = (reader.byte() & eventFlag.isRefresh) !== 0
-    const index = this.#eventIndex(reader)
-    const pathLength = reader.varint()
-    const bodyLength = reader.varint()
-    this.#readPayload(reader, pathLength + bodyLength, (text) => {
-      const event = eventOfBody(text.slice(0, pathLength), text.slice(pathLength), isRefresh)
-      if (event === undefined) throw this.#invalid('an event is invalid')
-      this.#state.history.add({ ...event, index })
     })
   }
 
