@@ -1,6 +1,6 @@
 /**
- * What the store costs: nanoseconds per operation, bytes per key at a million keys, the longest time that nothing else
- * could run. By hand, after `npm run build` of this package: `node --expose-gc bench/store.bench.mjs [keys] [pure]`.
+ * Measures the store: nanoseconds per operation, bytes per key at a million keys, and the longest event loop stall. Run
+ * it after `npm run build` of this package: `node --expose-gc bench/store.bench.mjs [keys] [pure]`.
  */
 import { Buffer } from 'node:buffer'
 import { PerformanceObserver, performance } from 'node:perf_hooks'
@@ -28,8 +28,8 @@ let index = 0
 const at = { index: 0, timeMs: 1_700_000_000_000 }
 
 /**
- * Runs `act` for 0 to count - 1 in turns of at most 1,000. Prints the time of one in the best and in the middle turn
- * (what else runs on the machine spoils the others), the longest single one, and the longest collection.
+ * Runs `act` for 0 to count - 1 in batches of at most 1,000. Prints the time per call of the best and the median batch
+ * (other load on the machine distorts the rest), the longest batch, and the longest GC pause.
  */
 async function measure(name, count, act) {
   let longest = 0

@@ -1,6 +1,7 @@
 /**
- * The tree of the etcd v2 API as a state machine: commands in, events, readings and snapshots out, all of them plain values.
- * Pure. How they look in JSON is known by whoever speaks the protocol.
+ * The key tree of the etcd v2 API as a pure state machine. It takes commands and returns events, read results and
+ * snapshots as plain values. Rendering them as JSON is left to the server.
+ *
  * @packageDocumentation
  */
 export type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './v2/command.ts'

@@ -65,7 +65,7 @@ describe('many keys and large values', () => {
     }
   })
 
-  it('take the room of the removed when they are written again', () => {
+  it('reuse the memory of removed keys', () => {
     const store = createStore()
     const fill = (): void => {
       for (let i = 0; i < 3000; i++) set(store, `/1/d/${i}`, 'v'.repeat(300))
@@ -133,7 +133,7 @@ describe('many keys and large values', () => {
     expect([store.nodeCount, store.childrenOf('/1')]).toEqual([2, []])
   })
 
-  it('can be removed while versions of them wait to be given back', () => {
+  it('can be removed while their saved versions wait to be reclaimed', () => {
     const store = createStore({ sliceNodesMax: 10 })
     const names = Array.from({ length: 300 }, (_, i) => `/1/d/k${i}`)
     for (let round = 0; round < 3; round++) {

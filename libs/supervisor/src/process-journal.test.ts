@@ -28,7 +28,7 @@ function write(numbers: readonly number[], sizeBytesMax?: number): void {
   writer.close()
 }
 
-it('a unit that never said anything has an empty log', async () => {
+it('a unit without output has an empty log', async () => {
   expect(await read()).toEqual([])
 })
 
@@ -64,12 +64,12 @@ it('follows through rotations without losing or repeating a line', async () => {
   expect(times).toEqual(Array.from({ length: 61 }, (_, index) => index))
 })
 
-it('passes over half a line', async () => {
+it('skips a truncated line', async () => {
   write([1])
   await appendFile(join(journalDirectory(directory, unit), 'current'), '{"timeMs":2,"mess')
   expect(await read()).toEqual([1])
 })
 
-it('refuses a name that leads elsewhere', async () => {
+it('refuses a name that escapes the directory', async () => {
   await expect(read({ unit: '../a.service' })).rejects.toMatchObject({ code: 'systemd/invalid-name' })
 })

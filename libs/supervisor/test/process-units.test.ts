@@ -451,7 +451,7 @@ it('a drop-in counts', async () => {
   await units[Symbol.asyncDispose]()
 })
 
-it('what cannot be kept without systemd is refused at load, by name and line', async () => {
+it('options that need systemd are refused at load, by name and line', async () => {
   const { units } = await machineWith({})
   const load = (text: string, name = 'a.service'): Promise<string> => refusal(units.load(name, loadableUnit(text)))
   expect(await load('[Service]\nExecStart=/bin/true\nMemoryMax=1G\n')).toContain('MemoryMax= in line 3')

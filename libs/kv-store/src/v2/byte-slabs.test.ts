@@ -6,7 +6,7 @@ import { ByteSlabs } from './byte-slabs.ts'
 
 const bytes = (...values: number[]): string => String.fromCharCode(...values)
 
-it('never calls a value plain that is not, whatever stood there before', () => {
+it('never reports a value as plain that needs escaping, whatever the cell held before', () => {
   const slabs = new ByteSlabs(pureLatin1)
   const mostlyPlain = fc.array(
     fc.oneof(

@@ -1,11 +1,11 @@
 /**
- * Names and values as bytes in slabs of 64 MiB, cut into pages of 64 KiB. A page holds cells of one size; a page whose
- * last cell is given back returns to the pool and may serve another size. Larger values take a chain of whole pages.
+ * A slab allocator for key names and values. Slabs of 64 MiB are divided into pages of 64 KiB. Each page holds cells of
+ * one size class; an empty page returns to the pool and can serve another class. Large values use a chain of pages.
  */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 
-/** Where bytes are, in units of 16 bytes from the start of the first slab: 20 bits of page, 12 within it. 0: no bytes. */
+/** The address of an allocation in 16-byte units: 20 bits of page number, 12 bits of offset. 0 means empty. */
 export type ByteRef = number
 
 const pageBytes = 65_536
@@ -14,15 +14,15 @@ const firstSlabPages = 16
 const pagesMax = 2 ** 20
 const cellBytesMax = 32_768
 
-/** Words of a page: its cells are named by the units at which they begin. */
+/** The word offsets of a page's header. Cells are identified by their offset in 16-byte units. */
 const page = { cellUnits: 0, used: 1, freeCell: 2, untouched: 3, next: 4, previous: 5 } as const
 const wordsPerPage = 8
 const unitsPerPage = pageBytes / 16
 const noCell = 0xffff
-/** Shorter texts are written faster than a native function is called. */
+/** Up to this length, a JavaScript loop is faster than the call to the native codec. */
 const copiedByHandMax = 20
 
-/** Steps of 16 bytes up to 512, then four steps to each doubling: less than a fifth is lost. */
+/** Size classes: steps of 16 bytes up to 512, then four per doubling, which wastes less than 20%. */
 const cellSizes: readonly number[] = (() => {
   const sizes: number[] = []
   for (let size = 16; size <= 512; size += 16) sizes.push(size)
@@ -32,7 +32,7 @@ const cellSizes: readonly number[] = (() => {
   return sizes
 })()
 
-/** Class of a length, by its count of 16-byte units. */
+/** Maps a length in 16-byte units to its size class. */
 const classOfUnits = (() => {
   const classes = new Uint8Array(cellBytesMax / 16 + 1)
   let current = 0
@@ -52,7 +52,7 @@ export class ByteSlabs {
   readonly #slabs: Uint8Array[] = [new Uint8Array(firstSlabPages * pageBytes)]
   readonly #slabWords: Uint32Array[] = []
   readonly #pages: Uint32Array[] = [new Uint32Array(pagesPerSlab * wordsPerPage)]
-  /** First page of each class that has a free cell; 0: none. Page 0 is never used, so that no reference is 0. */
+  /** For each size class, the first page with a free cell, or 0. Page 0 is never used, so no valid reference is 0. */
   readonly #open = new Uint32Array(cellSizes.length)
   #capacity = firstSlabPages
   #untouched = 1
@@ -63,7 +63,7 @@ export class ByteSlabs {
     this.#mapWords(0)
   }
 
-  /** Room for so many bytes; 0 for none. */
+  /** Allocates `length` bytes. Returns 0 for length 0. */
   allocate(length: number): ByteRef {
     if (length === 0) return 0
     if (length > cellBytesMax) return this.#allocatePages(length)
@@ -87,7 +87,7 @@ export class ByteSlabs {
     return ((number << 12) | cell) >>> 0
   }
 
-  /** Gives back what `allocate` gave for the same length. */
+  /** Frees an allocation. `length` must be the length that was allocated. */
   free(ref: ByteRef, length: number): void {
     if (length === 0) return
     if (length > cellBytesMax) {
@@ -108,14 +108,14 @@ export class ByteSlabs {
     const used = (words[at + page.used] ?? 0) - 1
     words[at + page.used] = used
     if (used === cellsOf(words[at + page.cellUnits] ?? 1) - 1) this.#link(number, sizeClass)
-    // The only open page of its class stays: a store that sets and deletes one key must not go to the pool each time.
+    // Keep the last open page of a class, so that repeatedly setting and deleting one key does not churn the pool.
     if (used === 0 && (this.#open[sizeClass] !== number || words[at + page.next] !== 0)) {
       this.#unlink(number, sizeClass)
       this.#returnPage(number)
     }
   }
 
-  /** Whether bytes of one length may be written where those of the other were. */
+  /** Whether both lengths have the same size class, so that a cell can be overwritten in place. */
   isSameCell(lengthA: number, lengthB: number): boolean {
     if (lengthA === 0 || lengthB === 0 || lengthA > cellBytesMax || lengthB > cellBytesMax) return false
     return classOf(lengthA) === classOf(lengthB)
@@ -180,8 +180,8 @@ export class ByteSlabs {
   }
 
   /**
-   * Whether bytes stand in JSON as they are, four at a time: twice as fast as a regular expression. May say no of
-   * those of which it is true, never yes of others.
+   * Whether the bytes need no escaping in JSON. Checks four bytes at a time, twice as fast as a regular expression. May
+   * return false for plain bytes, but never true for bytes that need escaping.
    */
   isPlain(ref: ByteRef, length: number): boolean {
     if (length > cellBytesMax) return false
@@ -190,14 +190,14 @@ export class ByteSlabs {
     const whole = length >>> 2
     let found = 0
     for (let at = start; at < start + whole; at++) found |= unplainBytes(words[at] ?? 0)
-    // What follows in the last word is of another time: spaces instead.
+    // The rest of the last word holds stale bytes, so check the tail bytewise, padded with spaces.
     const bytes = this.#slabs[ref >>> 22] ?? noBytes
     const address = addressOf(ref)
     for (let at = whole * 4; at < length; at++) found |= unplainBytes(0x20202000 | (bytes[address + at] ?? 0))
     return (found & 0x80808080) === 0
   }
 
-  /** Whether these bytes are `text[start]` to `text[end - 1]`. Their length is known to be the same. */
+  /** Whether the stored bytes equal `text.slice(start, end)`. The caller has already compared the lengths. */
   equals(ref: ByteRef, text: ByteString, start: number, end: number): boolean {
     if (end - start > cellBytesMax) return this.read(ref, end - start) === text.slice(start, end)
     const bytes = this.#slabs[ref >>> 22] ?? noBytes
@@ -295,7 +295,7 @@ export class ByteSlabs {
   #grow(): void {
     const first = this.#slabs[0]
     if (first !== undefined && this.#capacity < pagesPerSlab) {
-      // Small stores stay small: only the first slab grows, at most 16 MiB are copied.
+      // The first slab starts small and grows by copying (at most 16 MiB), so that small stores use little memory.
       const larger = new Uint8Array(first.length * 4)
       larger.set(first)
       this.#slabs[0] = larger
@@ -321,8 +321,8 @@ export class ByteSlabs {
 }
 
 /**
- * Sets the top bit of a byte that is beyond ASCII, below space, or one of `" & < > \\` (of each pair that differs in one
- * bit, that bit is set first). A borrow may set that of the byte above a found one too.
+ * Sets the top bit of each byte that is non-ASCII, below space, or one of `" & < > \`. The pairs `" &` and `< >` differ
+ * in one bit and are tested together. A borrow may also flag the byte above a match.
  */
 function unplainBytes(word: number): number {
   const quoteOrAmpersand = (word | 0x04040404) ^ 0x26262626
@@ -337,7 +337,7 @@ function unplainBytes(word: number): number {
   )
 }
 
-/** Where in its slab something is. */
+/** The byte offset of an allocation within its slab. */
 const addressOf = (ref: ByteRef): number => (ref & 0x3f_ffff) << 4
 
 const noBytes = new Uint8Array(0)

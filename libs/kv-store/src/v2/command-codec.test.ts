@@ -22,7 +22,7 @@ const codeOf = (act: () => unknown): unknown => {
 }
 
 describe('a command as bytes', () => {
-  it('comes back as it was, and takes no more room than was said', () => {
+  it('round-trips, and fits in encodedSizeMax', () => {
     fc.assert(
       fc.property(commands, fc.nat(40), (command, at) => {
         expect(decodeCommand(encode(command, at))).toEqual(command)
@@ -52,7 +52,7 @@ describe('a command as bytes', () => {
     expect(Buffer.from(encode(swap, 0)).toString('hex')).toBe('010562042f312f61000178ac02')
   })
 
-  it('that ends early, or goes on, is refused', () => {
+  it('that is truncated or has trailing bytes is refused', () => {
     fc.assert(
       fc.property(commands, fc.nat(), (command, at) => {
         const bytes = encode(command, 0)

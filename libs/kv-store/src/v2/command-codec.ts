@@ -1,11 +1,14 @@
-/** Commands as bytes, as they stand in the log: docs/formats/keyspace.md. Setting a value is the hot path. */
+/** Encodes commands as Raft log entries; see docs/formats/keyspace.md. `set` is the hot path. */
 import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { Command, Compare } from './command.ts'
 import { ByteReader, varintBytesMax, writeVarint } from './varint.ts'
 
 const formatVersion = 1
-/** Other members read it. Raise it one release after `formatVersion`: docs/formats/peer.md. */
+/**
+ * Older members must be able to read what we write, so raise this one release after `formatVersion`
+ * (docs/formats/peer.md).
+ */
 const writtenVersion = 1
 
 const kindBytes = {
@@ -20,7 +23,7 @@ const kindBytes = {
   sync: 9,
 } as const satisfies Record<Command['kind'], number>
 
-/** Bits of the third byte; each kind uses those that it has. */
+/** The flags in the third byte. Each kind of command uses a subset. */
 const bit = {
   isDirectory: 1,
   isRefresh: 2,
@@ -29,7 +32,7 @@ const bit = {
   hasDeadline: 16,
   hasCompareValue: 32,
   hasCompareIndex: 64,
-  /** The index to compare with is above 2⁵³: eight bytes. */
+  /** `prevIndex` is above 2⁵³ and is encoded as eight bytes instead of a varint. */
   isCompareIndexBig: 128,
 } as const
 
@@ -43,9 +46,9 @@ export function encodedSizeMax(command: Command): number {
 }
 
 /**
- * Writes a command; returns the place after it. There must be room for `encodedSizeMax` bytes.
+ * Encodes a command at `at` and returns the end offset. `into` must have room for `encodedSizeMax` bytes.
  *
- * @param codec what `Buffer` does natively, where there is one
+ * @param codec a native Latin-1 codec such as `Buffer`'s, if available
  */
 export function encodeCommand(command: Command, into: Uint8Array, at: number, codec: Latin1Codec = pureLatin1): number {
   into[at] = writtenVersion
@@ -96,7 +99,7 @@ export function encodeCommand(command: Command, into: Uint8Array, at: number, co
 }
 
 /**
- * Reads what `encodeCommand` wrote; the bytes are nothing but one command.
+ * Decodes a command. `bytes` must hold exactly one.
  *
  * @throws KvStoreError `kv-store/unknown-version`, `kv-store/invalid-command`
  */
@@ -168,7 +171,7 @@ function readBytes(reader: ByteReader, codec: Latin1Codec): ByteString {
 
 const floats = new DataView(new ArrayBuffer(8))
 
-/** Byte by byte: a view per command would cost more than the rest of it. */
+/** Copies through a shared DataView, because creating one per command would cost more than the rest of the encoding. */
 function writeFloat(into: Uint8Array, value: number, at: number): number {
   floats.setFloat64(0, value, true)
   for (let i = 0; i < 8; i++) into[at + i] = floats.getUint8(i)

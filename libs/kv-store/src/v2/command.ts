@@ -1,6 +1,6 @@
 /**
- * What can be done to the tree, as it stands in the log: parsed, validated and with all time in it, so that applying
- * it reads nothing but the tree (docs/rules/etcd-v2.md §1.5, §1.6).
+ * The operations on the tree, as stored in the Raft log. They are already validated and carry absolute times, so
+ * applying them is deterministic (docs/rules/etcd-v2.md §1.5, §1.6).
  */
 import type { ByteString } from '@cluster/prelude'
 
@@ -11,14 +11,14 @@ import type { ByteString } from '@cluster/prelude'
 export type StorePath = ByteString
 
 /**
- * When a node ends, in milliseconds since 1970 by the clock of the member that took the request; fractions allowed.
- * `undefined`: never. (Rules of overflow, §1.7, are applied where a request is parsed: `deadlineOf`.)
+ * When a node expires: Unix time in (fractional) milliseconds, by the clock of the member that received the request.
+ * `undefined` means never. `deadlineOf` applies the overflow rules of §1.7 when a request is parsed.
  */
 export type DeadlineMs = number | undefined
 
 /**
- * `prevValue`, `prevIndex`; undefined: no such condition. An empty value and an index of 0 are no conditions either.
- * An index above 2⁵³ (up to 2⁶⁴ − 1) comes as a bigint: nothing has it, but the refusal names it.
+ * The `prevValue` and `prevIndex` conditions. Undefined, an empty value and index 0 all mean "no condition". An index
+ * above 2⁵³ is a bigint: no node can match it, but the error message quotes it.
  */
 export type Compare = { readonly value: ByteString | undefined; readonly index: number | bigint | undefined }
 
@@ -29,7 +29,7 @@ export type Command =
       readonly value: ByteString
       readonly isDirectory: boolean
       readonly deadlineMs: DeadlineMs
-      /** Keep the value, take only the new deadline; no watcher sees it. */
+      /** `refresh=true`: keeps the value, sets only the new deadline, and does not notify watchers. */
       readonly isRefresh: boolean
     }
   | {
@@ -40,7 +40,7 @@ export type Command =
       readonly deadlineMs: DeadlineMs
     }
   | {
-      /** POST: a child named by the index it takes. */
+      /** POST: creates a child whose name is the index of this change. */
       readonly kind: 'create-in-order'
       readonly path: StorePath
       readonly value: ByteString
@@ -69,20 +69,22 @@ export type Command =
       readonly isRecursive: boolean
     }
   | { readonly kind: 'compare-and-delete'; readonly path: StorePath; readonly compare: Compare }
-  /** `quorum=true`: a read in its place in the log. Takes no index. */
+  /** `quorum=true`: a read that goes through the log. It does not advance the store index. */
   | { readonly kind: 'get'; readonly path: StorePath; readonly isRecursive: boolean; readonly isSorted: boolean }
-  /** What has its deadline at or before `timeMs` ends, earliest first, 1,000 nodes at most. One index for each. */
+  /**
+   * Expires the nodes with a deadline up to `timeMs`, earliest first, at most 1,000. Each expiry advances the index.
+   */
   | { readonly kind: 'sync'; readonly timeMs: number }
 
-/** A command or read that the store does not follow. */
+/** An etcd v2 error in response to a command or read, such as "key not found". */
 export type StoreRefusal = {
   readonly kind: 'refused'
   readonly code: StoreErrorCode
-  /** For people; empty: the code says it all. Paths in it are those that clients know. */
+  /** etcd's `cause` field, possibly empty. Paths in it have no `/1` prefix. */
   readonly cause: ByteString
   /** The store's index. */
   readonly index: number
 }
 
-/** Refusals of the store itself (§1.10). */
+/** The etcd v2 error codes that the store produces (§1.10). */
 export type StoreErrorCode = 100 | 101 | 102 | 104 | 105 | 107 | 108 | 401

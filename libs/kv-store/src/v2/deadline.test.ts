@@ -22,7 +22,7 @@ describe('the deadline of a ttl', () => {
     expect(deadlineOf('9223372036', nowMs, 'update')).toBeLessThan(0)
   })
 
-  it('is the same by the short way and by counting in 64-bit nanoseconds', () => {
+  it('is the same on the fast path as in 64-bit nanoseconds', () => {
     fc.assert(
       fc.property(fc.nat(2 ** 31 - 1), fc.integer({ min: 946_684_900_000, max: 4_000_000_000_000 }), (ttl, now) => {
         const endNs = BigInt.asIntN(64, BigInt(now) * 1_000_000n + BigInt(ttl) * 1_000_000_000n)

@@ -1,14 +1,14 @@
-/** What can be said of the tree: nodes as they were at one moment, and what has happened to them. Plain values. */
+/** Nodes and change events as immutable values. */
 import type { ByteString } from '@cluster/prelude'
 import type { DeadlineMs, StorePath } from './command.ts'
 
 /** A file or directory at one moment. */
 export type StoreNode = {
-  /** Undefined: a directory. */
+  /** Undefined for a directory. */
   readonly value: ByteString | undefined
   /**
-   * The value is known to be printable ASCII without any of `"`, `\`, `<`, `>` and `&`: no text format escapes anything in it.
-   * False: nobody looked, or there is one.
+   * True if the value is known to need no JSON escaping: printable ASCII without `"`, `\`, `<`, `>` and `&`. False if
+   * it needs escaping or was not checked.
    */
   readonly isPlain: boolean
   readonly createdIndex: number
@@ -16,22 +16,22 @@ export type StoreNode = {
   readonly deadlineMs: DeadlineMs
 }
 
-/** How a change came about, by etcd's names. */
+/** The `action` field of an etcd v2 response. */
 export type StoreAction = 'set' | 'create' | 'update' | 'compareAndSwap' | 'delete' | 'compareAndDelete' | 'expire'
 
-/** A change of one node: the answer to whoever made it, and what watchers and the history are told. */
+/** A change of one node. It is the response to the writer, and is also sent to watchers and kept in the history. */
 export type StoreEvent = {
   readonly action: StoreAction
-  /** The store's index since then; each has one event. */
+  /** The store index after this change. Every index has exactly one event. */
   readonly index: number
   readonly path: StorePath
-  /** The node since then; undefined: it was removed, with all that was below it. */
+  /** The node after the change; undefined if it was removed, together with its descendants. */
   readonly node: StoreNode | undefined
-  /** The node before; undefined: there was none. */
+  /** The node before the change; undefined if it did not exist. */
   readonly previous: StoreNode | undefined
-  /** When it happened, by the store's time: what is left of a time to live counts from here. */
+  /** The time of the change. The remaining TTL in a response is computed from it. */
   readonly timeMs: number
-  /** Only the deadline is new: no watcher is told. */
+  /** Only the deadline changed, so watchers are not notified. */
   readonly isRefresh: boolean
 }
 
@@ -39,6 +39,6 @@ export type StoreEvent = {
 export const isDirectoryRemoval = ({ node, previous }: StoreEvent): boolean =>
   node === undefined && previous?.value === undefined
 
-/** What an event holds in memory, near enough for limits. */
+/** An estimate of an event's size in memory, for enforcing limits. */
 export const eventSizeBytes = ({ path, node, previous }: StoreEvent): number =>
   path.length + (node?.value?.length ?? 0) + (previous?.value?.length ?? 0)

@@ -1,12 +1,12 @@
-/** What a store keeps for watchers, and does in one step. docs/operating.md shows these numbers. */
+/** Limits on watch buffers, the event history and expiry batches. docs/operating.md lists them. */
 export const storeLimits = {
-  /** What a watcher may be behind; beyond either it is over. */
+  /** A watcher whose queue exceeds either limit is closed as overrun. */
   eventsBehindMax: 100,
   bytesBehindMax: 32 * 2 ** 20,
-  /** What `waitIndex` may ask for. */
+  /** How many past events `waitIndex` can reach. */
   historyEventsMax: 1000,
-  /** It is on the heap, which grows to several times what it holds, and in every snapshot. */
+  /** The history lives on the JavaScript heap, which needs several times its size, and is part of every snapshot. */
   historyBytesMax: 64 * 2 ** 20,
-  /** Nodes that a sync ends, a few milliseconds of work; the next one goes on. The same on all members. */
+  /** How many nodes one `sync` command expires (a few milliseconds of work). Must be the same on all members. */
   expiriesPerSync: 1000,
 } as const

@@ -1,6 +1,6 @@
 /**
- * Directories and long values in slices: a listing of a million nodes and a value of ten megabytes take their turns between
- * other work.
+ * Reads directories and large values incrementally, so that listing a million nodes or a 10 MB value does not block the
+ * event loop.
  */
 import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
@@ -8,20 +8,20 @@ import type { Slot } from './slot-table.ts'
 import type { ListedNode, ListedPart, Listing, ReadOptions } from './store-port.ts'
 import { nodeAt, now, type Tree } from './tree.ts'
 
-/** The epoch that a listing shows: the present one, until it is spread over turns. */
+/** The epoch that a listing reads at: the live tree at first, then a view once it needs more than one slice. */
 type Moment = { epoch: number }
 
 type Slice = readonly (ListedNode | ListedPart)[]
 
-/** A slice also ends after so many bytes of values and paths: whoever shows a node shows its whole path. */
+/** A slice also ends after this many bytes of values and paths. Full paths count, because responses contain them. */
 const bytesPerSlice = 262_144
 const comparisonsPerSlice = 8192
-/** And a value beyond so many bytes is handed out in pieces of that size: some four milliseconds for whoever escapes much. */
+/** Larger values are returned in pieces of this size, which take about 4 ms to escape in the worst case. */
 export const bytesPerPiece = 131_072
 
 const nothing: readonly never[] = []
 
-/** The listing of a node as it is now. Costs nothing before it is asked for. */
+/** Starts a listing of a node. No work is done until `next` is called. */
 export function listNode(
   tree: Tree,
   slot: Slot,
@@ -48,7 +48,7 @@ export function listNode(
       if (isComplete) return nothing
       const slice = slices.next()
       if (slice.done === true) close()
-      // The rest comes in later turns and must show the tree of this one.
+      // Later slices are read in later event loop turns, so open a view to keep the listing consistent.
       else if (moment.epoch === now) moment.epoch = tree.openView()
       return slice.value
     },
@@ -59,13 +59,13 @@ export function listNode(
 /** A directory that is being listed. */
 type Frame = {
   readonly pathLength: number
-  /** Sorted: the children that are left, from `position` on. */
+  /** For a sorted listing: the children in order; `position` is the next one. */
   readonly sorted: readonly Slot[] | undefined
   position: number
   next: Slot
 }
 
-/** Yields what there is slice by slice, and returns the last one. */
+/** Walks the subtree depth-first. Yields each full slice and returns the last one. */
 function* walk(
   tree: Tree,
   top: Slot,
@@ -105,10 +105,10 @@ function* walk(
       return
     }
     slice.push({ ...nodeAt(tree, version, ''), name, isNamePlain, depth, bytesLeft: length })
-    // The node by itself: readers that have gone meanwhile cost no more than this.
+    // Yield the node before its value, so that little work is wasted if the client has disconnected.
     for (let at = 0; at < length; at += bytesPerPiece) {
       yield take()
-      // The value may have been written since: each piece comes from the version of the moment.
+      // The value may have been overwritten since the last slice, so look up the view's version for each piece.
       const more = tree.valuePart(tree.versionAt(slot, moment.epoch), at, at + bytesPerPiece)
       slice.push({ more, bytesLeft: length - at - more.length })
       bytes += more.length
@@ -139,7 +139,7 @@ function* walk(
   return slice
 }
 
-/** Children in byte order of their names. Yields nothing, many times, while it collects and sorts many. */
+/** Returns the children in byte order of their names. Yields empty slices to pause while it collects and sorts. */
 function* sortedChildren(
   tree: Tree,
   directory: Slot,
@@ -161,7 +161,7 @@ function* sortedChildren(
 const byName = (a: { readonly name: ByteString }, b: { readonly name: ByteString }): number =>
   a.name < b.name ? -1 : a.name > b.name ? 1 : 0
 
-/** A merge sort that pauses: runs that sort at once, then merges of neighbours. */
+/** A merge sort that yields between steps: it sorts short runs, then merges neighbouring runs. */
 function* sortSliced<T extends { readonly name: ByteString }>(
   items: readonly T[],
   nodesPerSlice: number,

@@ -1,6 +1,6 @@
 /**
- * Finds a node by its directory and name: a hash table of chains through the nodes' own words, which grows by linear
- * hashing. Each insertion splits two buckets at most, so that nothing ever stops to rehash.
+ * A hash table from (parent, name) to node, with chains stored in the nodes' slots. It grows by linear hashing: an
+ * insertion splits at most two buckets, so there is never a pause for rehashing.
  */
 import type { ByteString } from '@cluster/prelude'
 import type { ByteSlabs } from './byte-slabs.ts'
@@ -8,13 +8,13 @@ import { field, nameLengthMask, type Slot, type SlotTable } from './slot-table.t
 
 const bucketsPerChunk = 65_536
 const firstBuckets = 256
-/** 16 MiB of them, whatever number somebody expects. */
+/** Caps pre-sizing at 16 MiB of buckets, whatever node count a snapshot header claims. */
 const expectedBucketsMax = 2 ** 22
 
-/** Takes the next character into a hash. */
+/** One FNV-1a step. */
 export const hashCharacter = (hash: number, character: number): number => Math.imul(hash ^ character, 0x01000193)
 
-/** Spreads what the characters have made over all bits. */
+/** MurmurHash3's finalizer, which spreads the entropy over all bits. */
 export function endHash(hash: number): number {
   let mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
@@ -27,11 +27,11 @@ export class NameIndex {
   readonly #seed: number
   readonly #chunks: Uint32Array[] = [new Uint32Array(firstBuckets)]
   #bucketCount = firstBuckets
-  /** Half of what the buckets will be when this round of splits is over. */
+  /** The bucket count at the start of this round of splits; the round doubles it. */
   #half = firstBuckets
   #count = 0
 
-  /** @param seed unknown to clients, so that they cannot choose names that all meet in one bucket */
+  /** @param seed kept secret from clients, to prevent hash flooding */
   constructor(slots: SlotTable, slabs: ByteSlabs, seed: number) {
     this.#slots = slots
     this.#slabs = slabs
@@ -39,15 +39,14 @@ export class NameIndex {
   }
 
   /**
-   * Makes the buckets for so many nodes beforehand: splitting those that are empty costs next to nothing, full ones a
-   * cache miss for each node.
+   * Pre-sizes the table for `nodeCount` nodes. Splitting empty buckets is cheap; full ones cost a cache miss per node.
    */
   expect(nodeCount: number): void {
     const wanted = Math.min(nodeCount * 2, expectedBucketsMax)
     while (this.#bucketCount < wanted) this.#split()
   }
 
-  /** What a hash of a name in a directory begins with. */
+  /** The initial hash state for names in a directory. */
   startHash(parent: Slot): number {
     return Math.imul(parent, 0x9e3779b1) ^ this.#seed
   }
@@ -81,13 +80,13 @@ export class NameIndex {
     return 0
   }
 
-  /** Takes up a node whose parent, name and hash are set. */
+  /** Inserts a node whose parent, name and hash are already set. */
   add(slot: Slot): void {
     const bucket = this.#bucketOf(this.#slots.get(slot, field.hash))
     this.#slots.set(slot, field.hashNext, this.#head(bucket))
     this.#setHead(bucket, slot)
     this.#count++
-    // Twice as many buckets as nodes: each node passed on the way to another is a cache miss.
+    // Keep the load factor at 0.5, because each step along a chain is a cache miss.
     if (this.#count * 2 > this.#bucketCount) {
       this.#split()
       this.#split()
@@ -131,7 +130,7 @@ export class NameIndex {
     if (chunk !== undefined) chunk[bucket & 0xffff] = slot
   }
 
-  /** The next bucket in turn gives about half of its nodes to a new last one. */
+  /** Splits the next bucket, moving about half of its nodes to a new bucket at the end. */
   #split(): void {
     const added = this.#bucketCount
     const from = added - this.#half

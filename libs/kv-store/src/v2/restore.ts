@@ -1,4 +1,4 @@
-/** A store from the parts of its snapshot, taken one at a time: docs/formats/keyspace.md. */
+/** Rebuilds a store from a snapshot, one part at a time; see docs/formats/keyspace.md. */
 import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { StoreNode } from './event.ts'
@@ -11,7 +11,7 @@ import type { StoreState } from './store-state.ts'
 import { rootSlot } from './tree.ts'
 import { ByteReader } from './varint.ts'
 
-/** A store that is being made from the parts of a snapshot. */
+/** A restore in progress. */
 export interface Restore {
   /**
    * Takes the next part.
@@ -27,16 +27,16 @@ export interface Restore {
   finish(): Store
 }
 
-/** Begins to make a store from the parts of a snapshot, which are to be added in their order. */
+/** Starts a restore. The parts of the snapshot must be added in order. */
 export const createRestore = (options: StoreOptions = {}): Restore => new PartReader(options)
 
-/** A record whose bytes have not all come yet. */
+/** A record whose payload continues in the next part. */
 type Unfinished = { readonly length: number; text: ByteString; readonly complete: (text: ByteString) => void }
 
 class PartReader implements Restore {
   readonly #codec: Latin1Codec
   readonly #state: StoreState
-  /** Directories from the root down to where the last node was put. */
+  /** The stack of directories from the root to the last restored node. */
   readonly #directories: Slot[] = [rootSlot]
   #partCount = 0
   #nodeCount = 0
@@ -148,7 +148,7 @@ class PartReader implements Restore {
     if (name === '' || name.includes('/')) throw this.#invalid('a node has a name that none can have')
     if (node.created > index || node.modified > index) throw this.#invalid('a node is newer than the store')
     let slot = tree.childOf(parent, name)
-    // The store is born with two directories, which no command has made.
+    // A new store already has the directories `/0` and `/1`.
     const isBuiltIn = slot !== 0 && node.created === 0 && tree.createdOf(slot) === 0 && node.isDirectory
     if (slot !== 0 && !isBuiltIn) throw this.#invalid('two nodes have one name')
     if (slot === 0) slot = tree.add(parent, name, 0, nameLength, node.isDirectory, node.created)
@@ -183,7 +183,7 @@ class PartReader implements Restore {
     })
   }
 
-  /** Every index has its event. */
+  /** Reads an event's index and checks that the history has no gap. */
   #eventIndex(reader: ByteReader): number {
     const index = reader.varint()
     if (this.#lastEventIndex !== 0 && index !== this.#lastEventIndex + 1) throw this.#invalid('an event is missing')
@@ -221,7 +221,7 @@ class PartReader implements Restore {
 
 type EventNode = { readonly length: number; readonly withValue: (value: ByteString) => StoreNode }
 
-/** All of a node in an event but its value, which comes with the payload. */
+/** Reads the metadata of a node in an event. Its value follows in the payload. */
 function readEventNode(reader: ByteReader, flags: number): EventNode | undefined {
   if ((flags & eventFlag.hasNode) === 0) return undefined
   const isDirectory = (flags & eventFlag.isDirectory) !== 0

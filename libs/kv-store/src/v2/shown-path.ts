@@ -1,7 +1,7 @@
 import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
 
-/** A path as clients know it: without the `/1` in front; the root is empty. */
+/** Strips the internal `/1` prefix from a path for use in a response. The root becomes `''`. */
 export function shownPath(path: StorePath): ByteString {
   if (path.charCodeAt(1) !== 49 || path.charCodeAt(0) !== 47) return path
   if (path.length === 2) return ''

@@ -1,20 +1,23 @@
 /**
- * The numbers of all nodes: sixteen 32-bit words a node, which is one cache line, in chunks of 65,536 nodes. No object
- * exists per node, so the garbage collector has nothing to look at, and growing never copies more than the first chunk.
+ * Node metadata in typed arrays: sixteen 32-bit words per node (one cache line), in chunks of 65,536 nodes. There is no
+ * object per node, so the garbage collector has nothing to scan, and growth copies at most the first chunk.
  */
 import { KvStoreError } from '../errors.ts'
 
-/** A node by its place in the table; 0 is no node. */
+/** The index of a node in the table; 0 means no node. */
 export type Slot = number
 
-/** Words of a node. Some have another meaning for directories, removed nodes and saved versions. */
+/** The word offsets within a slot. Some words are reused for directories, removed nodes and saved versions. */
 export const field = {
-  /** The directory it is in. Saved version: the node it is a version of. */
+  /** The parent directory. In a saved version: the node that it is a version of. */
   parent: 0,
   /** Siblings, in the order in which they were added. */
   next: 1,
   previous: 2,
-  /** Next node of the same bucket in the name index. Removed node, saved version: next one in the graveyard. Free: next free. */
+  /**
+   * The next node in the name index's bucket. Also links the reclaim queue (removed nodes, saved versions) and the free
+   * list.
+   */
   hashNext: 3,
   /** Hash of (parent, name). Removed node: epoch of its removal. Saved version: words 4 and 5 are its deadline, a float64. */
   hash: 4,
@@ -27,15 +30,15 @@ export const field = {
   lastChild: 8,
   createdLow: 9,
   modifiedLow: 10,
-  /** A directory's modifiedIndex is its createdIndex, always; the word counts what is below it, at any depth. */
+  /** Directories reuse the modifiedIndex word, which always equals their createdIndex, to count their descendants. */
   descendantCount: 10,
   /** 16 high bits each of createdIndex and modifiedIndex. */
   indexHigh: 11,
-  /** Epoch in which it was added. Saved version: the last epoch that it was current in. */
+  /** The epoch in which the node was added. In a saved version: the last epoch in which it was current. */
   born: 12,
-  /** Its newest saved version. Saved version: the next older one. */
+  /** The node's newest saved version. In a saved version: the next older one. */
   version: 13,
-  /** Place in the TTL queue; 0: never ends. */
+  /** The node's position in the TTL heap; 0 if it has no deadline. */
   ttlPlace: 14,
   childCount: 15,
 } as const
@@ -47,7 +50,7 @@ export const flag = {
   isVersion: 1 << 26,
   /** The name begins with `_`. */
   isHidden: 1 << 27,
-  /** The name, the value are printable ASCII that no text format escapes. */
+  /** The name or the value is printable ASCII that needs no JSON escaping. */
   isNamePlain: 1 << 28,
   isValuePlain: 1 << 29,
 } as const
@@ -90,7 +93,7 @@ export class SlotTable {
     if (floats !== undefined) floats[((slot & 0xffff) << 3) | (word >>> 1)] = value
   }
 
-  /** A slot whose words are all 0. */
+  /** Returns a zeroed slot. */
   allocate(): Slot {
     const free = this.#free
     if (free !== 0) {
@@ -116,7 +119,7 @@ export class SlotTable {
   #grow(): void {
     const first = this.chunks[0]
     if (first !== undefined && this.#capacity < slotsPerChunk) {
-      // Small stores stay small: only this chunk grows, and only up to 4 MiB.
+      // Only the first chunk grows by copying (up to 4 MiB), so that small stores use little memory.
       const larger = new Uint32Array(first.length * 8)
       larger.set(first)
       this.chunks[0] = larger

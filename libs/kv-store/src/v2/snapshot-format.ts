@@ -1,18 +1,21 @@
-/** What writing and reading a snapshot share: docs/formats/keyspace.md. */
+/** Constants of the snapshot format; see docs/formats/keyspace.md. */
 import type { StoreAction } from './event.ts'
 
 export const formatVersion = 2
-/** Other members read it. Raise it one release after `formatVersion`: docs/formats/peer.md. */
+/**
+ * Older members must be able to read what we write, so raise this one release after `formatVersion`
+ * (docs/formats/peer.md).
+ */
 export const writtenVersion = 2
-/** Version and number of the part. */
+/** Each part starts with the format version (1 byte) and its sequence number (4 bytes). */
 export const partHeaderBytes = 5
 
 /** First byte of a record. */
 export const tag = { header: 1, node: 2, event: 3, more: 4, end: 5 } as const
 export const nodeFlag = { isDirectory: 1, hasDeadline: 2 } as const
-/** The second byte of flags says what the node was before. */
+/** An event has two flag bytes: one for the node after the change, one for the node before. */
 export const eventFlag = { isRefresh: 1, hasNode: 2, isDirectory: 4, hasDeadline: 8 } as const
-/** By their place in a record. */
+/** An action is encoded as its index in this list. */
 export const eventActions = [
   'set',
   'create',

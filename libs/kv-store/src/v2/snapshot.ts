@@ -1,4 +1,4 @@
-/** A store as bytes, written from a view, a part at a time: docs/formats/keyspace.md. */
+/** Serializes a store from a view, one part at a time; see docs/formats/keyspace.md. */
 import { pureLatin1 } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { field, nameLengthMask, type Slot } from './slot-table.ts'
@@ -8,7 +8,7 @@ import type { StoreState } from './store-state.ts'
 import { rootSlot, type Tree } from './tree.ts'
 import { varintBytesMax, writeVarint } from './varint.ts'
 
-/** No record needs more in front of its bytes: an event has four single ones, three times, eight numbers. */
+/** The largest record header is an event's: four bytes, three floats and eight varints. */
 const recordHeadBytesMax = 4 + 3 * 8 + 8 * varintBytesMax
 
 /** Fills parts with records; a record whose bytes do not fit goes on in the next part. */
@@ -40,7 +40,7 @@ class PartWriter {
     return this.bytes.length - this.at
   }
 
-  /** The part as it is; the next one begins, in the same memory. */
+  /** Returns the finished part and starts the next one in the same buffer. */
   take(): Uint8Array {
     this.bytes[0] = writtenVersion
     this.#view.setUint32(1, this.#number++, true)
@@ -50,21 +50,21 @@ class PartWriter {
   }
 }
 
-/** Copies bytes `from` to `to` of what a record carries to a place. */
+/** Copies bytes `from` to `to` of a record's payload into `target`. */
 type Payload = (from: number, to: number, target: Uint8Array, at: number) => void
 
-/** The parts of a snapshot: the tree as an epoch shows it, and all else as it is at this moment. */
+/** Encodes a snapshot: the tree as of `epoch`, and the index, counters and history as of this call. */
 export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint8Array, void, void> {
-  // Taken now: a generator runs only when it is asked for its first part.
+  // Capture these now, because the generator does not run until its first part is requested.
   const header = [state.index, state.tree.nodeCount, ...counterNames.map((name) => state.counters[name])]
   return encodeParts(state.tree, epoch, header, state.history.toArray(), new PartWriter(state.partBytesMax))
 }
 
-/** The same without counters and history, which differ between members. */
+/** Encodes the tree and index without counters and history, which differ between members. */
 export const encodeContent = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
   encodeParts(state.tree, epoch, [state.index], [], new PartWriter(contentPartBytes))
 
-/** The same everywhere: where a part ends shows in its bytes. */
+/** Fixed for all members, because part boundaries affect the bytes that are hashed. */
 const contentPartBytes = 2 ** 17
 
 function* encodeParts(
@@ -174,7 +174,7 @@ function* writeNode(
   })
 }
 
-/** What fits now, with its length in front; the rest as records of their own in the parts that follow. */
+/** Writes as much of the payload as fits, length-prefixed, and the rest as `more` records in the following parts. */
 function* writePayload(writer: PartWriter, length: number, payload: Payload): Generator<Uint8Array, void, void> {
   let done = 0
   for (;;) {

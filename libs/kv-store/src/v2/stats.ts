@@ -1,10 +1,10 @@
 /** The counters of `/v2/stats/store`, with the quirks of what counts as a success (docs/rules/etcd-v2.md §3.2). */
 import type { StoreStats } from './store-port.ts'
 
-/** The counters without `watchers`, which is not counted but looked up. */
+/** The stored counters. `watchers` is not among them; it is computed on request. */
 export type StoreCounters = { -readonly [Name in Exclude<keyof StoreStats, 'watchers'>]: number }
 
-/** In the order of the snapshot format and of the answer. */
+/** The order in snapshots and in the `/v2/stats/store` response. */
 export const counterNames = [
   'getsSuccess',
   'getsFail',

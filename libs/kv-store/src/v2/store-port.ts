@@ -1,25 +1,25 @@
 /**
- * The store as its users see it. Made by `createStore` (empty) or `restoreStore` (from a snapshot). Synchronous; what
- * could take longer than a few milliseconds is handed out in slices that the caller spreads over turns.
+ * The public interface of the store, created by `createStore` or `createRestore`. All calls are synchronous. Work that
+ * could take more than a few milliseconds is returned in slices, and the caller yields to the event loop between them.
  */
 import type { ByteString } from '@cluster/prelude'
 import type { Command, DeadlineMs, StorePath, StoreRefusal } from './command.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 
-/** Where in the log a command stands, and when it was proposed. */
+/** The log index of a command and the time at which it was proposed. */
 export type AppliedAt = { readonly index: number; readonly timeMs: number }
 
 export type ReadOptions = { readonly isRecursive: boolean; readonly isSorted: boolean }
 
-/** A node of a listing. Siblings come one after the other, what is in a directory right after it. */
+/** A node of a listing. Nodes come in depth-first pre-order. */
 export type ListedNode = StoreNode & {
   /** Empty for the node that was asked for, which comes first. */
   readonly name: ByteString
-  /** As `isPlain` of the value. */
+  /** Like `isPlain`, for the name. */
   readonly isNamePlain: boolean
-  /** 0: the node that was asked for. */
+  /** The depth below the requested node, which has depth 0. */
   readonly depth: number
-  /** Bytes of its value that are still to come, as `ListedPart`: all of a long one. */
+  /** How many bytes of the value follow as `ListedPart`s: 0 for a small value, all of them for a large one. */
   readonly bytesLeft: number
 }
 
@@ -27,30 +27,29 @@ export type ListedNode = StoreNode & {
 export type ListedPart = { readonly more: ByteString; readonly bytesLeft: number }
 
 /**
- * What there is to say of a directory or of a file with a long value, as of the index of the read whatever is applied
- * meanwhile.
+ * An incremental read of a directory or a large value. It shows the tree as of `index`, regardless of later commands.
  */
 export interface Listing {
   readonly kind: 'listing'
   readonly index: number
   readonly isDirectory: boolean
-  /** True: `next` has given everything. */
+  /** True once `next` has returned the last slice. */
   readonly isComplete: boolean
   /**
-   * A few milliseconds of work; may be empty: it was sorting. The first call belongs into the turn of the read. Go on until
-   * `isComplete`, or give it up with `close`.
+   * Returns the next slice after a few milliseconds of work; it is empty while sorting. Make the first call before any
+   * other command is applied. Continue until `isComplete`, or cancel with `close`.
    */
   next(): readonly (ListedNode | ListedPart)[]
   close(): void
 }
 
-/** What was found by a read. */
+/** The result of a read: a small file, an incremental listing, or an error. */
 export type Reading =
   | { readonly kind: 'file'; readonly index: number; readonly node: StoreNode }
   | Listing
   | StoreRefusal
 
-/** What came of a command: `get` gives a reading, `sync` the index after it, everything else its event. */
+/** The result of a command: a read result for `get`, the new index for `sync`, an event or a refusal for the others. */
 export type Outcome =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
   | { readonly kind: 'synced'; readonly index: number }
@@ -58,7 +57,7 @@ export type Outcome =
 
 export type WatchOptions = {
   readonly isRecursive: boolean
-  /** Stay after the first event. */
+  /** `stream=true`: the watch stays open after the first event. */
   readonly isStream: boolean
   /** waitIndex; 0: from now on. */
   readonly fromIndex: number
@@ -73,9 +72,9 @@ export interface Watcher {
   readonly startIndex: number
   /** Events not yet taken, oldest first; the queue is then empty. */
   take(): readonly StoreEvent[]
-  /** True once no further event will come: a single event was delivered, or the reader fell 100 events behind. */
+  /** True once no more events will come: a one-shot watch has fired, or the watcher was overrun. */
   readonly isOver: boolean
-  /** Whether it is over because the reader fell too far behind. */
+  /** Whether the watcher was closed because it missed events. */
   readonly isOverrun: boolean
   close(): void
 }
@@ -91,39 +90,39 @@ export interface Store {
   read(path: StorePath, options: ReadOptions): Reading
   /** For the server's own use (auth, membership): the value of a file, undefined when there is none. Not counted in the stats. */
   valueOf(path: StorePath): ByteString | undefined
-  /** When the node ends; undefined: never, or it is not there. Not counted. */
+  /** When the node expires; undefined if it has no TTL or does not exist. Not counted in the stats. */
   deadlineOf(path: StorePath): DeadlineMs
   /** For the server's own use: names of the children (hidden ones too) in byte order, undefined when it is no directory. Not counted. */
   childrenOf(path: StorePath): readonly ByteString[] | undefined
   /** `wake` may be called before `watch` returns only for a hit in the history. */
   watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): Watching
   /**
-   * The earliest deadline there is; undefined: nothing has one. The owner proposes a `sync` when it has passed, and looks
-   * again after it: one sync ends 1,000 nodes at most.
+   * The earliest deadline of any node, if there is one. Once it has passed, the caller proposes a `sync` and then
+   * checks again, because one sync expires at most 1,000 nodes.
    */
   readonly nextDeadlineMs: number | undefined
   readonly stats: StoreStats
   /** Adds to a counter of the stats for reads that bypass `read` (the auth flag, docs/rules/etcd-v2.md §3.2). */
   countRead(isFound: boolean): void
   /**
-   * Everything there is, as of this moment, in parts that are made while the store goes on: each call does a few
-   * milliseconds of work. Format: docs/formats/keyspace.md.
+   * Starts a point-in-time snapshot. Commands may be applied while its parts are produced, each in a few milliseconds.
+   * Format: docs/formats/keyspace.md.
    */
   snapshot(): SnapshotParts
-  /** As `snapshot`, to be hashed: stores of one `snapshotVersion` that have applied the same commands give the same bytes. */
+  /**
+   * Like `snapshot`, for consistency hashing: stores with the same `snapshotVersion` and commands produce the same
+   * bytes.
+   */
   content(): SnapshotParts
   /**
-   * Goes on as `later`, a state of the same tree that was restored from a snapshot; `later` must not be used any more.
-   * Open watches have missed what is between: they end as overrun.
+   * Replaces this store's state with that of `later`, which was restored from a newer snapshot and must not be used
+   * afterwards. Open watchers have missed events and are closed as overrun.
    */
   skipTo(later: Store): void
 }
 
 export interface SnapshotParts {
-  /**
-   * The next part, at most 256 KiB; `undefined`: that was all. All parts lie in the same memory: one is gone when the
-   * next is asked for.
-   */
+  /** Returns the next part (at most 256 KiB), or undefined at the end. The buffer is reused by the following call. */
   next(): Uint8Array | undefined
   close(): void
 }

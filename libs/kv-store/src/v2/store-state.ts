@@ -1,9 +1,9 @@
-/** What a store consists of; for the parts that work on all of it. */
+/** The internal state shared by the store, the snapshot writer and the restore. */
 import type { StoreCounters } from './stats.ts'
 import type { Tree } from './tree.ts'
 import type { WatchHistory } from './watch-history.ts'
 
-/** All that a store consists of, apart from its watchers. */
+/** The complete state of a store, except its watchers. */
 export type StoreState = {
   readonly tree: Tree
   readonly history: WatchHistory

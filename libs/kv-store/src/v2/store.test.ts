@@ -153,14 +153,14 @@ describe('a watcher', () => {
     expect([live.take().length, inside.take().length]).toEqual([0, 1])
   })
 
-  it('of the past is told of a namesake of a removed directory (watch-dir-delete-history)', () => {
+  it('with waitIndex matches a removed directory by string prefix (watch-dir-delete-history)', () => {
     const { set, remove, watch } = openTestStore()
     set('/1/d/a')
     remove('/1/d', true)
     expect(indexes(watch('/1/dx', false, false, 2).take())).toEqual([2])
   })
 
-  it('is over, not missing single events, when it is a hundred events behind', () => {
+  it('is closed as overrun when it is a hundred events behind', () => {
     const { set, watch, store } = openTestStore()
     const stream = watch('/1/a', false, true)
     for (let i = 0; i < 102; i++) set('/1/a', `${i}`)
@@ -242,7 +242,7 @@ describe('a watcher', () => {
 })
 
 describe('a sync', () => {
-  it('ends a thousand nodes at most, so that nothing stops', () => {
+  it('expires at most a thousand nodes', () => {
     const { store, set, apply } = openTestStore()
     for (let i = 0; i < 1500; i++) set(`/1/k${i}`, '', { deadlineMs: nowMs + i })
     apply({ kind: 'sync', timeMs: nowMs + 5000 })
@@ -251,7 +251,7 @@ describe('a sync', () => {
     expect([store.nodeCount, store.nextDeadlineMs]).toEqual([2, undefined])
   })
 
-  it('ends what has equal deadlines in the order of creation, a directory before what it holds', () => {
+  it('expires equal deadlines in order of creation, a directory before its children', () => {
     const { set, update, apply, watch } = openTestStore()
     const deadlineMs = nowMs + 10
     set('/1/z/y', '', { deadlineMs })
@@ -263,7 +263,7 @@ describe('a sync', () => {
   })
 })
 
-describe('what the server asks for itself', () => {
+describe('internal reads of the server', () => {
   it('is not counted', () => {
     const { store, set } = openTestStore()
     set('/2/users/b', 'B')

@@ -1,6 +1,6 @@
 /**
- * The etcd v2 store: commands in, outcomes, events and snapshots out. Which operation checks what, in which order, and
- * what it counts, is docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
+ * The etcd v2 store: applies commands and produces results, events and snapshots. The order of each operation's checks,
+ * and its effect on the stats, follow docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
  */
 import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './command.ts'
@@ -29,33 +29,33 @@ import { WatchHistory } from './watch-history.ts'
 import { HubWatcher, WatcherHub } from './watcher-hub.ts'
 
 export type StoreOptions = {
-  /** Faster ways between bytes and byte strings than plain JavaScript has: what `Buffer` does natively. */
+  /** A native Latin-1 codec such as `Buffer`'s, which is faster than the pure JavaScript default. */
   readonly codec?: Latin1Codec
-  /** A number that clients do not know, so that they cannot choose names that collide. Seen in no answer. */
+  /** A secret seed for the name hash, to prevent hash flooding. It does not affect any response. */
   readonly hashSeed?: number
   /**
-   * What the values in the history may take together (default 64 MiB). Beyond it the oldest go, as if the history held
-   * fewer than 1,000 events. Must be the same on all members.
+   * The size limit of the event history (default 64 MiB). Beyond it the oldest events are dropped, even if there are
+   * fewer than 1,000. Must be the same on all members.
    */
   readonly historyBytesMax?: number
-  /** Nodes that a read lists in one turn (default 2,000, about three milliseconds); a larger directory takes several. */
+  /** How many nodes one slice of a listing visits (default 2,000, about three milliseconds). */
   readonly sliceNodesMax?: number
   /**
-   * Removed nodes that each command gives back on its way (default 8, a sync 512 times as many): the price of a removal
-   * is paid by those after it.
+   * How many removed nodes each command frees (default 8; a sync frees 512 times as many). This amortizes large
+   * deletes.
    */
   readonly reclaimSteps?: number
-  /** Bytes of a part of a snapshot, from 512 to 262,144, which is the default. */
+  /** The size of a snapshot part: 512 to 262,144 bytes (the default). */
   readonly partBytesMax?: number
 }
 
-/** A store without anything in it: index 0, and the two directories that every store has, `/0` and `/1`. */
+/** Creates an empty store at index 0, with only the built-in directories `/0` and `/1`. */
 export const createStore = (options: StoreOptions = {}): Store => new TreeStore(createState(options))
 
-/** A node as another store of the same protocol has it. */
+/** A node imported from another etcd v2 store. */
 export type GivenNode = {
   readonly path: StorePath
-  /** Undefined: a directory. */
+  /** Undefined for a directory. */
   readonly value: ByteString | undefined
   readonly createdIndex: number
   readonly modifiedIndex: number
@@ -63,9 +63,9 @@ export type GivenNode = {
 }
 
 /**
- * A store that goes on from the tree of another one, at its index; without its history and figures.
+ * Creates a store from the nodes and the index of another etcd v2 store, without its history and stats.
  *
- * @param nodes directories before what is in them
+ * @param nodes each directory must come before its children
  */
 export function continueStore(index: number, nodes: Iterable<GivenNode>, options: StoreOptions = {}): Store {
   const state = createState(options)
@@ -104,7 +104,7 @@ export function createState({
 /** `/`, `/0` and `/1` are the first three nodes and can be neither changed nor removed. */
 const lastReadOnlySlot: Slot = 3
 
-/** A sync comes rarely and may take longer. */
+/** Sync commands are rare, so they can afford to free more nodes. */
 const reclaimFactorOfSync = 512
 
 export class TreeStore implements Store {
@@ -218,7 +218,7 @@ export class TreeStore implements Store {
       return { kind: 'refused', code: 401, cause, index: this.index }
     }
     const watcher = new HubWatcher(this.#hub, path, { ...options, fromIndex }, this.index, wake)
-    // A stream that finds its event in the history is told of no other: watch-stream-index.json.
+    // As in etcd, a streaming watch that is answered from the history gets no further events (watch-stream-index.json).
     if (scan.kind === 'found') watcher.push(scan.event)
     else this.#hub.add(watcher)
     return { kind: 'watching', watcher }
@@ -302,7 +302,7 @@ export class TreeStore implements Store {
     }
     this.#counters.createFail++
     if (slot === 0) {
-      // Counted twice by etcd: stats-store.json.
+      // etcd counts this as both a failed create and a failed set (stats-store.json).
       this.#counters.setsFail++
       return this.#refuseAtStop(path)
     }
@@ -335,7 +335,7 @@ export class TreeStore implements Store {
       this.#counters.updateFail++
       return this.#refuseAtStop(path)
     }
-    // Also the refusals of an existing node count as successes: §3.2.
+    // As in etcd, an update of an existing node counts as a success even if it is refused (§3.2).
     this.#counters.updateSuccess++
     if (slot <= lastReadOnlySlot) return this.#refuse(107, '/')
     const isDirectory = tree.isDirectory(slot)
@@ -365,7 +365,7 @@ export class TreeStore implements Store {
     return this.#change('compareAndSwap', slot, command, timeMs, isRefresh)
   }
 
-  /** What update and compare-and-swap do to a node that they may change. */
+  /** The write step of update and compare-and-swap, after their checks have passed. */
   #change(
     action: 'update' | 'compareAndSwap',
     slot: Slot,
@@ -381,7 +381,8 @@ export class TreeStore implements Store {
     const previous = nodeAt(tree, slot)
     const created = previous.createdIndex
     const index = ++this.#state.index
-    // A directory keeps its modifiedIndex, whatever the answer says: keys-update-dir.json.
+    // As in etcd, a directory's stored modifiedIndex stays, although the response shows the new one
+    // (keys-update-dir.json).
     if (!tree.isDirectory(slot)) {
       if (isRefresh) tree.touch(slot, created, index)
       else tree.write(slot, value, created, index)
@@ -449,7 +450,8 @@ export class TreeStore implements Store {
           if (tree.walk(below) !== 0) this.#hub.notifyRemoved(event, below)
         }
       }
-      // And once more below: a stream of the node itself is told twice (watch-stream-twice.json).
+      // `#publish` notifies again, so a streaming watch on this node gets the event twice, as in etcd
+      // (watch-stream-twice.json).
       this.#hub.notifyRemoved(event, path)
     }
     tree.remove(slot)
@@ -462,7 +464,7 @@ export class TreeStore implements Store {
     return { kind: 'changed', event }
   }
 
-  /** A node that was written just now, with the value that was given: reading it would make another copy. */
+  /** Describes a node that was just written. It reuses the caller's value, because reading it back would copy it. */
   #written(slot: Slot, value: ByteString | undefined, modifiedIndex: number, createdIndex: number): StoreNode {
     const tree = this.#tree
     return {
@@ -478,7 +480,7 @@ export class TreeStore implements Store {
     return { kind: 'refused', code, cause: shownPath(cause), index: this.index }
   }
 
-  /** Why the last walk did not reach its node. */
+  /** The error for a failed `walk`: key not found, or not a directory. */
   #refuseAtStop(path: StorePath): StoreRefusal {
     return this.#refuse(this.#tree.stop.code, path.slice(0, this.#tree.stop.end))
   }

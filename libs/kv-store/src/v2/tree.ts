@@ -1,10 +1,10 @@
 /**
- * The tree of nodes: finding, adding, changing and removing them, and looking at it as it was at an earlier moment.
+ * The key tree: lookup, insertion, update and removal of nodes, with point-in-time views (MVCC).
  *
- * Views: opening one begins a new epoch. While views are open a removed node stays linked among its siblings, and a
- * node that is changed leaves its former version behind, both stamped with the epoch. They and everything below removed
- * directories wait in the graveyard until no view can see them, and are then given back a few at a time: neither a
- * snapshot nor the removal of a million keys stops anything.
+ * Opening a view starts a new epoch. While views are open, a removed node stays linked among its siblings and a changed
+ * node keeps its old version, both stamped with the epoch. Such garbage, and the contents of removed directories, wait
+ * in the reclaim queue until no view can see them, and are then freed incrementally. So neither a snapshot nor deleting
+ * a million keys causes a pause.
  */
 import { isPlainGoJson } from '@cluster/go-text'
 import { assert, type ByteString, type Latin1Codec } from '@cluster/prelude'
@@ -17,15 +17,15 @@ import { TtlQueue } from './ttl-queue.ts'
 /** The node at the top, above `/0`, `/1` and `/2`. */
 export const rootSlot: Slot = 1
 
-/** An epoch for looking at the tree as it is. */
+/** The pseudo-epoch that selects the current tree instead of a view. */
 export const now = Number.POSITIVE_INFINITY
 
 const slash = 47
 const nameBytesMax = nameLengthMask
 
-/** Where a walk ended that did not reach its node. */
+/** Where a failed `walk` stopped. */
 export type WalkStop = {
-  /** 100: something is missing; 104: something is a file that should be a directory. */
+  /** The etcd error code: 100 (key not found) or 104 (not a directory). */
   code: 100 | 104
   /** Last directory that exists. */
   directory: Slot
@@ -36,7 +36,7 @@ export type WalkStop = {
 
 export type TreeOptions = { readonly codec: Latin1Codec; readonly hashSeed: number }
 
-/** A node, or a version of one, as a value. */
+/** Copies a node, or a saved version of one, into a `StoreNode`. */
 export const nodeAt = (
   tree: Tree,
   version: Slot,
@@ -57,12 +57,12 @@ export class Tree {
   readonly stop: WalkStop = { code: 100, directory: 0, start: 0, end: 0 }
   readonly #names: NameIndex
   readonly #openEpochs: number[] = []
-  /** Deadlines of removed nodes that have passed while a view may still show them. */
+  /** Deadlines of removed nodes that have left the TTL heap but may still be visible in an open view. */
   readonly #lateDeadlines = new Map<Slot, number | undefined>()
   #epoch = 0
   #graveyardHead: Slot = 0
   #graveyardTail: Slot = 0
-  /** Where below the head of the graveyard `reclaim` stands; 0: at the head. */
+  /** The descendant of the reclaim queue's head at which `reclaim` resumes; 0 for the head itself. */
   #reclaiming: Slot = 0
 
   constructor({ codec, hashSeed }: TreeOptions) {
@@ -82,7 +82,7 @@ export class Tree {
     return this.slots.sizeBytes + this.slabs.sizeBytes + this.#names.sizeBytes
   }
 
-  /** So many nodes are about to be added. */
+  /** Pre-sizes the name index for a bulk load. */
   expect(nodeCount: number): void {
     this.#names.expect(nodeCount)
   }
@@ -93,7 +93,7 @@ export class Tree {
     let start = 1
     const length = path.length
     while (start < length) {
-      // The end of the name and its hash, in one pass.
+      // Find the end of the path element and hash it in one pass.
       let end = start
       let hash = this.#names.startHash(slot)
       for (; end < length; end++) {
@@ -107,7 +107,7 @@ export class Tree {
         this.stop.code = isDirectory ? 100 : 104
         this.stop.directory = isDirectory ? slot : 0
         this.stop.start = start
-        // A file that should be a directory is the element before this one.
+        // For "not a directory", the error names the previous element, which is the file.
         this.stop.end = isDirectory ? end : start - 1
         return 0
       }
@@ -123,8 +123,8 @@ export class Tree {
   }
 
   /**
-   * Adds the node that the last `walk` of this path did not find, and the directories that are missing on the way to
-   * it. The walk ended with 100.
+   * Adds the node that the last `walk` of this path did not find, and any missing parents. That walk must have stopped
+   * with code 100.
    */
   addAtStop(path: ByteString, isDirectory: boolean, index: number): Slot {
     const existing = this.stop.directory
@@ -140,7 +140,7 @@ export class Tree {
       if (isLast) break
       start = end + 1
     }
-    // Once for all that was added: a path may have hundreds of thousands of elements.
+    // Update the descendant counts once, not per node: a path may have hundreds of thousands of elements.
     let below = 0
     for (let at = this.slots.get(parent, field.parent); at !== existing; at = this.slots.get(at, field.parent)) {
       this.slots.set(at, field.descendantCount, ++below)
@@ -210,10 +210,10 @@ export class Tree {
     this.#setIndexes(slot, created, modified)
   }
 
-  /** New indexes for a file whose value stays. */
+  /** Updates the indexes of a file and keeps its value. */
   touch(slot: Slot, created: number, modified: number): void {
     if (this.#preserve(slot)) {
-      // The version took the bytes with it.
+      // The saved version now owns the value's bytes, so the node needs its own copy.
       const length = this.slots.get(slot, field.valueLength)
       const value = this.slabs.read(this.slots.get(slot, field.valueRef), length)
       const ref = this.slabs.allocate(length)
@@ -223,7 +223,7 @@ export class Tree {
     this.#setIndexes(slot, created, modified)
   }
 
-  /** When a node is to end; undefined: never. */
+  /** Sets or (with undefined) clears the time at which a node expires. */
   setDeadline(slot: Slot, deadlineMs: number | undefined): void {
     if (deadlineMs === undefined && this.slots.get(slot, field.ttlPlace) === 0) return
     if (this.isDirectory(slot)) this.#preserve(slot)
@@ -243,19 +243,19 @@ export class Tree {
       if (slots.get(slot, field.ttlPlace) !== 0) this.ttl.put(slot, undefined)
       this.#unlink(slot)
       const hasNothingBelow = !this.isDirectory(slot) || slots.get(slot, field.firstChild) === 0
-      // Versions that nobody has given back yet know it by its slot.
+      // Saved versions that are not reclaimed yet refer to this slot, so it can be freed only if there are none.
       if (hasNothingBelow && slots.get(slot, field.version) === 0) {
         this.#release(slot)
         return
       }
-      // Its parent may be gone, and the slot in use again, before it is.
+      // Clear the parent, whose slot may be freed and reused before this node is reclaimed.
       slots.set(slot, field.parent, 0)
     }
     slots.set(slot, field.hash, this.#epoch)
     this.#bury(slot)
   }
 
-  /** The node that ends first, 0 when none does. Passes over what is removed already. */
+  /** The node with the earliest deadline, or 0. Drops removed nodes from the TTL heap on the way. */
   firstToEnd(): Slot {
     for (;;) {
       const slot = this.ttl.first
@@ -291,7 +291,7 @@ export class Tree {
     return this.slabs.read(this.slots.get(version, field.valueRef), this.slots.get(version, field.valueLength))
   }
 
-  /** 0 for a directory. */
+  /** The length of a file's value; 0 for a directory. */
   valueLengthOf(version: Slot): number {
     return this.isDirectory(version) ? 0 : this.slots.get(version, field.valueLength)
   }
@@ -330,7 +330,7 @@ export class Tree {
     return path === '' ? '/' : path
   }
 
-  /** The tree as it is at this moment, for as long as the view is open. Returns its epoch. */
+  /** Opens a point-in-time view of the tree and returns its epoch. Release it with `closeView`. */
   openView(): number {
     this.#epoch++
     this.#openEpochs.push(this.#epoch)
@@ -363,12 +363,15 @@ export class Tree {
     return best
   }
 
-  /** Whether anything waits to be given back. */
+  /** Whether the reclaim queue has entries. */
   get hasGarbage(): boolean {
     return this.#graveyardHead !== 0
   }
 
-  /** Gives back nodes that nobody can see any more, in so many steps at most (down to a child, or one node). */
+  /**
+   * Frees nodes and versions that no view can see. Does at most `stepsMax` steps; a step descends one level or frees
+   * one slot.
+   */
   reclaim(stepsMax: number): void {
     const slots = this.slots
     for (let left = stepsMax; left > 0 && this.#graveyardHead !== 0; left--) {
@@ -382,7 +385,7 @@ export class Tree {
         this.#reclaiming = child
         continue
       }
-      // Up again: what is below a removed directory goes before it.
+      // Continue with the parent: a removed directory is freed after its contents.
       this.#reclaiming = slot === head ? 0 : slots.get(slot, field.parent)
       if (slot === head) this.#unbury(head)
       else this.#names.remove(slot)
@@ -409,7 +412,10 @@ export class Tree {
     if (this.#graveyardHead === 0) this.#graveyardTail = 0
   }
 
-  /** Leaves the present version of a node behind for open views, the bytes of its value with it. False: nobody needs it. */
+  /**
+   * Saves the node's current version for open views; the version takes over the value's bytes. Returns false if no view
+   * needs it.
+   */
   #preserve(slot: Slot): boolean {
     if (this.#openEpochs.length === 0) return false
     const slots = this.slots

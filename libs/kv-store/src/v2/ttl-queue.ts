@@ -1,6 +1,6 @@
 /**
- * Nodes in the order in which they end: a heap on typed arrays. Equal deadlines are told apart by createdIndex and
- * depth in the tree, so that every replica, restored or replayed, ends them in the same order.
+ * A min-heap of nodes by deadline, on typed arrays. Ties are broken by createdIndex and then depth, so that every
+ * member expires nodes in the same order, whether it restored a snapshot or replayed the log.
  */
 import { field, type Slot, type SlotTable } from './slot-table.ts'
 
@@ -9,7 +9,7 @@ const firstPlaces = 256
 
 export class TtlQueue {
   readonly #slots: SlotTable
-  /** Place 0 is unused: a node whose place is 0 has no deadline. */
+  /** Position 0 is unused; it marks a node without a deadline. */
   readonly #nodes: Uint32Array[] = [new Uint32Array(firstPlaces)]
   readonly #deadlines: Float64Array[] = [new Float64Array(firstPlaces)]
   readonly #depths: Uint32Array[] = [new Uint32Array(firstPlaces)]
@@ -23,12 +23,12 @@ export class TtlQueue {
     return this.#size
   }
 
-  /** The node that ends first, 0 when none does. */
+  /** The node with the earliest deadline, or 0 if the heap is empty. */
   get first(): Slot {
     return this.#size === 0 ? 0 : this.#nodeAt(1)
   }
 
-  /** When a node ends; undefined: never. */
+  /** When a node expires; undefined if it has no deadline. */
   deadlineOf(slot: Slot): number | undefined {
     const place = this.#slots.get(slot, field.ttlPlace)
     return place === 0 ? undefined : this.#deadlineAt(place)
@@ -85,7 +85,7 @@ export class TtlQueue {
     const createdA = this.#createdOf(nodeA)
     const createdB = this.#createdOf(nodeB)
     if (createdA !== createdB) return createdA < createdB
-    // One command creates nodes of one path only.
+    // Nodes with the same createdIndex come from one command and lie on one path, so their depths differ.
     return this.#depthAt(a) < this.#depthAt(b)
   }
 

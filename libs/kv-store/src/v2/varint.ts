@@ -1,11 +1,11 @@
-/** Whole numbers in as few bytes as they need: seven bits a byte, lowest first, the top bit says that more follow. */
+/** Unsigned LEB128 varints: seven bits per byte, least significant first, with the top bit as continuation flag. */
 
 import { assert } from '@cluster/prelude'
 
-/** Bytes of the longest: 53 bits. */
+/** A 53-bit number needs eight bytes. */
 export const varintBytesMax = 8
 
-/** Writes a number from 0 to 2⁵³ − 1; returns the place after it. */
+/** Writes a number from 0 to 2⁵³ − 1 and returns the end offset. */
 export function writeVarint(bytes: Uint8Array, value: number, at: number): number {
   assert(value >= 0 && value <= Number.MAX_SAFE_INTEGER, 'a number in a command is from 0 to 2^53 - 1')
   let left = value
@@ -22,7 +22,7 @@ export function writeVarint(bytes: Uint8Array, value: number, at: number): numbe
   return end
 }
 
-/** Reads bytes from front to back. Whoever reads past the end, or a number too large, is told by `isBroken`. */
+/** A sequential reader. Reading past the end or an oversized varint sets `isBroken` instead of throwing. */
 export class ByteReader {
   readonly bytes: Uint8Array
   at: number
@@ -71,7 +71,7 @@ export class ByteReader {
     return value
   }
 
-  /** Passes over so many bytes; returns where they begin. */
+  /** Skips `count` bytes and returns the offset at which they start. */
   skip(count: number): number {
     const start = this.at
     if (count > this.left) this.isBroken = true

@@ -1,4 +1,4 @@
-/** The last 1,000 events of the whole store, for watches that ask for the past (docs/rules/etcd-v2.md §2.2, §2.3). */
+/** A ring buffer of the store's last 1,000 events, for watches with `waitIndex` (docs/rules/etcd-v2.md §2.2, §2.3). */
 import type { StorePath } from './command.ts'
 import { eventSizeBytes, isDirectoryRemoval, type StoreEvent } from './event.ts'
 import { storeLimits } from './limits.ts'
@@ -12,15 +12,15 @@ const eventsMax = storeLimits.historyEventsMax
 
 export class WatchHistory {
   readonly #events: (StoreEvent | undefined)[] = new Array<StoreEvent | undefined>(eventsMax)
-  /** Looking into an old event is a cache miss. */
+  /** Sizes are stored separately, because reading them from an old event would be a cache miss. */
   readonly #sizes = new Uint32Array(eventsMax)
   readonly #bytesMax: number
   #bytes = 0
   #count = 0
-  /** Place of the next event. */
+  /** The ring position of the next event. */
   #end = 0
 
-  /** @param bytesMax what the values may take together; older events go first, as if the history were shorter */
+  /** @param bytesMax the size limit of all events together; the oldest are dropped to stay below it */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
@@ -50,18 +50,18 @@ export class WatchHistory {
     return events
   }
 
-  /** The first event from an index on that a watch of a path is told of. */
+  /** Finds the first event at or after `fromIndex` that matches a watch of `path`. */
   scan(path: StorePath, isRecursive: boolean, fromIndex: number): Scan {
     const oldest = this.#at(0)
     if (oldest === undefined) return { kind: 'nothing' }
     if (fromIndex < oldest.index) return { kind: 'cleared', oldestIndex: oldest.index }
     const below = path === '/' ? '/' : `${path}/`
-    // Every index has its event, so the place follows from the index.
+    // Every index has exactly one event, so the position follows from the index.
     for (let i = fromIndex - oldest.index; i < this.#count; i++) {
       const event = this.#at(i)
       if (event === undefined || event.isRefresh) continue
       if (event.path === path || (isRecursive && event.path.startsWith(below))) return { kind: 'found', event }
-      // A string prefix, not a path: watch-dir-delete-history.json.
+      // As in etcd, this is a string prefix test, not a path prefix test (watch-dir-delete-history.json).
       if (isDirectoryRemoval(event) && path.startsWith(event.path)) return { kind: 'found', event }
     }
     return { kind: 'nothing' }

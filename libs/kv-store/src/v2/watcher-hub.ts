@@ -1,4 +1,4 @@
-/** Who is told of an event as it happens (docs/rules/etcd-v2.md §2.3 to §2.6). */
+/** Delivers live events to the registered watchers (docs/rules/etcd-v2.md §2.3 to §2.6). */
 import type { StorePath } from './command.ts'
 import { eventSizeBytes, type StoreEvent } from './event.ts'
 import { storeLimits } from './limits.ts'
@@ -10,7 +10,7 @@ export class HubWatcher implements Watcher {
   readonly startIndex: number
   readonly isRecursive: boolean
   readonly isStream: boolean
-  /** Events before this index are not for it. */
+  /** Events before this index are not delivered. */
   readonly fromIndex: number
   readonly path: StorePath
   isOver = false
@@ -46,7 +46,7 @@ export class HubWatcher implements Watcher {
     this.#hub.remove(this)
   }
 
-  /** Events are missing from now on. */
+  /** Closes the watcher as overrun. */
   end(): void {
     this.isOver = true
     this.isOverrun = true
@@ -75,7 +75,7 @@ export class HubWatcher implements Watcher {
 
 export class WatcherHub {
   readonly #watchers = new Map<StorePath, Set<HubWatcher>>()
-  /** How many watched paths there are of each length: most directories on the way of an event need no look-up. */
+  /** Counts watched paths by length, so that `notify` can skip the lookup for most ancestors of an event's path. */
   readonly #lengths = new Map<number, number>()
   #size = 0
 
@@ -104,7 +104,7 @@ export class WatcherHub {
     this.#countLength(watcher.path.length, -1)
   }
 
-  /** Nobody is told of anything any more. */
+  /** Closes all watchers as overrun. */
   endAll(): void {
     const watchers = [...this.#watchers.values()].flatMap((of) => [...of])
     for (const watcher of watchers) {
@@ -121,7 +121,7 @@ export class WatcherHub {
     return paths
   }
 
-  /** Tells the watchers of the path of an event and of what is above it. */
+  /** Notifies the watchers of the event's path and of its ancestors. */
   notify(event: StoreEvent): void {
     if (this.#size === 0) return
     const path = event.path
@@ -134,7 +134,7 @@ export class WatcherHub {
     if (path !== '/') this.#tell(event, path, false)
   }
 
-  /** Tells the watchers of a node that the event removes: of its path, or of one below it. */
+  /** Notifies the watchers of `path`, which is the removed node or one of its descendants. */
   notifyRemoved(event: StoreEvent, path: StorePath): void {
     if (this.#size > 0) this.#tell(event, path, true)
   }

@@ -174,7 +174,7 @@ describe('a simple service', () => {
     expect(host.now()).toEqual([subState, result])
   })
 
-  it('takes the failures that it was told to take', () => {
+  it('accepts the failures that its unit file declares as success', () => {
     const ignored = createHost(rulesWith({ ExecStart: 'ignored' }))
     ignored.start()
     ignored.mainEnds(exited(1))
@@ -397,7 +397,7 @@ const anyRules: fc.Arbitrary<ServiceRules> = fc
   )
 
 describe('whatever happens', () => {
-  it('a stop brings it down for good within its times, without a word from any process', () => {
+  it('a stop completes within its timeouts, even if no process reports an exit', () => {
     fc.assert(
       fc.property(anyRules, anyStory, (rules, story) => {
         const host = createHost(rules)
@@ -415,7 +415,7 @@ describe('whatever happens', () => {
     )
   })
 
-  it('what waits has something to wait for: a process, a deadline, or somebody who asks', () => {
+  it('every waiting state waits for a process, a deadline or a request', () => {
     fc.assert(
       fc.property(anyRules, anyStory, (rules, story) => {
         const host = createHost(rules)
@@ -430,7 +430,7 @@ describe('whatever happens', () => {
     )
   })
 
-  it('every state is reached by some story', () => {
+  it('every state is reached by some sequence of events', () => {
     const reached = new Set<ServiceSubState>(['dead'])
     for (const killMode of ['control-group', 'process'] as const) {
       const all = Object.fromEntries(execKeys.map((key) => [key, 1]))
