@@ -7,7 +7,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { continueStore, createStore, type GivenNode, type Store } from '@cluster/kv-store/v2'
+import { createStoreFromNodes, createStore, type ImportedNode, type Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { crc32c } from './crc32c.ts'
 import { commandsOf, type EtcdEntry } from './etcd-entry.ts'
@@ -87,11 +87,11 @@ function treeOf(path: string, json: Uint8Array): Store {
   } catch {
     throw damaged(path, 'its content is not JSON')
   }
-  return continueStore(written.CurrentIndex, nodesOf(written.Root))
+  return createStoreFromNodes(written.CurrentIndex, nodesOf(written.Root))
 }
 
 /** Directories before what is in them. No recursion: how deep a tree is was up to etcd's clients. */
-function* nodesOf(root: WrittenNode): Generator<GivenNode> {
+function* nodesOf(root: WrittenNode): Generator<ImportedNode> {
   const open = Object.values(root.Children ?? {}).reverse()
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     yield {

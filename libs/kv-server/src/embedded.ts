@@ -35,7 +35,7 @@ import {
   type StoreNode,
   type StorePath,
   type StoreRefusal,
-  shownPath,
+  clientPath,
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { assert, type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
@@ -400,7 +400,7 @@ function createCollector(top: Key, nowMs: number) {
 
 /** What an event means for those below `prefix`; undefined: nothing. */
 function eventOf({ action, path, node, previous, index, timeMs }: StoreEvent, prefix: Key): KvEvent | undefined {
-  const key = textOf(shownPath(path))
+  const key = textOf(clientPath(path))
   const revision = toRevision(index)
   if (node === undefined) {
     const expired = action === 'expire'

@@ -10,21 +10,21 @@ export { type DeadlineRule, deadlineOf } from './v2/deadline.ts'
 export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } from './v2/event.ts'
 export { storeLimits } from './v2/limits.ts'
 export { createRestore, type Restore } from './v2/restore.ts'
-export { shownPath } from './v2/shown-path.ts'
+export { clientPath } from './v2/client-path.ts'
 export { writtenVersion as snapshotVersion } from './v2/snapshot-format.ts'
-export { continueStore, createStore, type GivenNode, type StoreOptions } from './v2/store.ts'
+export { createStoreFromNodes, createStore, type ImportedNode, type StoreOptions } from './v2/store.ts'
 export type {
   AppliedAt,
   ListedNode,
   ListedPart,
   Listing,
   Outcome,
-  Reading,
+  ReadResult,
   ReadOptions,
   SnapshotParts,
   Store,
   StoreStats,
   Watcher,
-  Watching,
+  WatchResult,
   WatchOptions,
 } from './v2/store-port.ts'

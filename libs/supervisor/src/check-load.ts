@@ -4,9 +4,9 @@
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
 import { accountProblemOf } from './service/accounts.ts'
-import { judgeSupport } from './supported-options.ts'
+import { checkSupport } from './supported-options.ts'
 
-export const refused = (message: string, hint: string): SystemdError =>
+export const refusedError = (message: string, hint: string): SystemdError =>
   new SystemdError('systemd/refused', message, { hint })
 
 /**
@@ -17,17 +17,17 @@ export const refused = (message: string, hint: string): SystemdError =>
 export function checkLoad(name: string, file: LoadableUnit, specifiers: SpecifierContext): readonly string[] {
   const options = readOptions(file.text)
   if (!options.ok) {
-    throw refused(`load of ${name}: line ${options.error.line}: ${options.error.message}`, 'mend the unit file')
+    throw refusedError(`load of ${name}: line ${options.error.line}: ${options.error.message}`, 'mend the unit file')
   }
   const install = options.value.filter(({ section }) => section === 'Install')
   if (install.length > 0 && install.every(({ name: key }) => key.startsWith('X-'))) {
-    throw refused(`enabling ${name}: the unit carries no install information`, 'take out its [Install] section')
+    throw refusedError(`enabling ${name}: the unit carries no install information`, 'take out its [Install] section')
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
-  const { refusals, warnings } = judgeSupport(name, file.text, accountProblemOf(name, specifiers))
+  const { refusals, warnings } = checkSupport(name, file.text, accountProblemOf(name, specifiers))
   // As with systemd, loading an invalid service succeeds, and its load state reports the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
-    throw refused(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')
+    throw refusedError(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')
   }
   return warnings
 }

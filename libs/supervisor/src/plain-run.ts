@@ -19,7 +19,7 @@ export function createPlainRun({ onChange }: Pick<RunContext, 'onChange'>): Unit
       turn(true)
     },
     stop: () => turn(false),
-    memory: () => ({ isUp, invocationId }),
+    savedState: () => ({ isUp, invocationId }),
     adopt: async (memory) => {
       isUp = memory.isUp
       invocationId = memory.invocationId

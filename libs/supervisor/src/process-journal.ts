@@ -59,7 +59,7 @@ const strayJournalsMax = 64
  *
  * @throws any file system error
  */
-export function tidyJournals(directory: string, isLoaded: (unit: string) => boolean): void {
+export function pruneJournals(directory: string, isLoaded: (unit: string) => boolean): void {
   const folder = join(directory, 'journal')
   const strays = readdirSync(folder)
     .filter((name) => !isLoaded(name))
@@ -99,7 +99,7 @@ export async function* readProcessJournal({
   requireManageableName(unit)
   const folder = journalDirectory(directory, unit)
   const isNew = ({ timeMs }: JournalEntry): boolean => sinceMs === undefined || timeMs >= sinceMs
-  const bell = follow ? watchFolder(folder, signal) : undefined
+  const changes = follow ? watchFolder(folder, signal) : undefined
   try {
     const reader = createReader(folder)
     const past = (await reader.readNew()).filter(isNew)
@@ -107,14 +107,14 @@ export async function* readProcessJournal({
       if (signal?.aborted === true) return
       yield entry
     }
-    if (bell === undefined) return
+    if (changes === undefined) return
     for (;;) {
       for (const entry of (await reader.readNew()).filter(isNew)) {
         if (signal?.aborted === true) return
         yield entry
       }
       if (signal?.aborted === true) return
-      await bell.next()
+      await changes.next()
     }
   } catch (cause) {
     throw new SystemdError('systemd/journal', `log of ${unit} in ${folder} cannot be read`, {
@@ -122,33 +122,33 @@ export async function* readProcessJournal({
       cause,
     })
   } finally {
-    bell?.close()
+    changes?.close()
   }
 }
 
 /** `next` resolves once the directory has changed since the previous call, or when the signal aborts. */
 function watchFolder(folder: string, signal: AbortSignal | undefined) {
   ensureDirectory(folder, 0o700)
-  let rung = false
+  let hasChanged = false
   let wake = (): void => undefined
-  const ring = (): void => {
-    rung = true
+  const notify = (): void => {
+    hasChanged = true
     wake()
   }
-  const watcher = watch(folder, ring)
-  watcher.on('error', ring)
-  signal?.addEventListener('abort', ring, { once: true })
+  const watcher = watch(folder, notify)
+  watcher.on('error', notify)
+  signal?.addEventListener('abort', notify, { once: true })
   return {
     next: async (): Promise<void> => {
-      if (!rung) {
+      if (!hasChanged) {
         await new Promise<void>((resolve) => {
           wake = resolve
         })
       }
-      rung = false
+      hasChanged = false
     },
     close: (): void => {
-      signal?.removeEventListener('abort', ring)
+      signal?.removeEventListener('abort', notify)
       watcher.close()
     },
   }

@@ -23,7 +23,7 @@ import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readProcessJournal, supervisorName } from './process-journal.ts'
 import { isAlive } from './service/process-table.ts'
-import { holderOf } from './supervisor-lock.ts'
+import { lockHolderOf } from './supervisor-lock.ts'
 import { bootMs } from './unit-run.ts'
 import {
   parseAnswer,
@@ -205,7 +205,7 @@ export async function endProcessSupervisor({
   stopTimeoutMs = 100_000,
 }: Pick<ProcessUnitManagerOptions, 'directory' | 'clock' | 'stopTimeoutMs'>): Promise<void> {
   const directory = resolvePath(givenDirectory)
-  const supervisor = holderOf(directory)
+  const supervisor = lockHolderOf(directory)
   const connection = await tryToConnect(
     directory,
     () => undefined,
@@ -261,7 +261,7 @@ async function openConnection({
   readonly onChanged: (names: readonly string[]) => void
   readonly onClosed: (connection: Connection) => void
 }): Promise<Connection> {
-  endOlder(directory)
+  killOutdatedSupervisor(directory)
   const deadlineMs = clock.monotonicMs() + supervisorTimeoutMs
   let supervisor: ChildProcess | undefined
   let failure: string | undefined
@@ -288,8 +288,8 @@ async function openConnection({
 }
 
 /** Kills a supervisor with an older protocol version after an upgrade. Its units keep running and lose no output. */
-function endOlder(directory: string): void {
-  const holder = holderOf(directory)
+function killOutdatedSupervisor(directory: string): void {
+  const holder = lockHolderOf(directory)
   if (holder === undefined || holder.version >= protocolVersion || !isAlive(holder)) return
   try {
     process.kill(holder.pid, 'SIGKILL')

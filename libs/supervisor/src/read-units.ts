@@ -12,7 +12,7 @@ import {
 } from '@cluster/unit-file'
 import { readDefinition, type UnitDefinition } from '@cluster/unit-manager'
 import { accountProblemOf } from './service/accounts.ts'
-import { judgeSupport } from './supported-options.ts'
+import { checkSupport } from './supported-options.ts'
 
 /** The result of loading a unit file with its drop-ins. */
 export type ReadUnit =
@@ -56,7 +56,7 @@ export function readUnits(
       return { loadState, problem: [why, ...said.map(({ text }) => text)].join(' ') }
     }
     const texts = [fragment, ...dropIns].filter((path) => path !== undefined).map(textAt)
-    const refusals = texts.flatMap((text) => judgeSupport(name, text, accountProblemOf(name, context)).refusals)
+    const refusals = texts.flatMap((text) => checkSupport(name, text, accountProblemOf(name, context)).refusals)
     if (refusals.length > 0) return { loadState: 'bad-setting', problem: `${name}: ${refusals.join('; ')}` }
     const { description } = evaluation
     const definition = readDefinition(evaluation, texts[0] ?? '', context)

@@ -5,7 +5,7 @@ import type { Environment } from '@cluster/unit-file'
 import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
 import { activeStateOf, initialServiceState, type ServiceState } from './service/service-machine.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
-import { runDirectory } from './unit-memory.ts'
+import { runDirectory } from './saved-state.ts'
 import { openUnitOutput, type UnitOutput } from './unit-output.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
@@ -101,7 +101,7 @@ export function createServiceRun(context: ServiceContext): ServiceRun {
     killAll: processes.killAll,
     resetFailed: () => processes.send({ type: 'reset-failed' }),
     reload: () => processes.send({ type: 'reload' }),
-    memory() {
+    savedState() {
       const { state: kept, leaders, program } = processes.kept()
       return { service: kept, leaders, program }
     },

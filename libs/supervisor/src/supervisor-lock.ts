@@ -11,7 +11,7 @@ const lockPath = (directory: string): string => join(directory, 'supervisor.lock
 export type LockHolder = ProcessIdentity & { readonly version: number }
 
 /** The supervisor named in the lock file, which may be dead; undefined if there is no lock file. */
-export const holderOf = (directory: string): LockHolder | undefined => readHolder(lockPath(directory))
+export const lockHolderOf = (directory: string): LockHolder | undefined => readHolder(lockPath(directory))
 
 /** Acquires the directory's lock. Returns undefined if a running supervisor holds it. */
 export function takeLock(directory: string): { readonly release: () => void } | undefined {

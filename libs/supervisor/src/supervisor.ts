@@ -20,13 +20,13 @@ import {
   type UnitRuntime,
 } from '@cluster/unit-manager'
 import { readBaseEnvironment } from './base-environment.ts'
-import { checkLoad, refused } from './check-load.ts'
+import { checkLoad, refusedError } from './check-load.ts'
 import { readSpecifiers } from './host-specifiers.ts'
-import { tidyJournals } from './process-journal.ts'
+import { pruneJournals } from './process-journal.ts'
 import { readUnits } from './read-units.ts'
-import { forgetOtherEpoch, forgetUnit, readMemory } from './unit-memory.ts'
+import { resetAfterReboot, removeRunDirectory, readSavedState } from './saved-state.ts'
 import { createUnitTable, requireStartable, runtimeOf, type Unit } from './unit-table.ts'
-import { createWaitingRoom } from './waiting-room.ts'
+import { createConditionWaiter } from './condition-waiter.ts'
 import type { SupervisorSettings } from './wire.ts'
 
 export type SupervisorOptions = {
@@ -67,17 +67,17 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   const { directory, log, random } = options
   let settings = options.settings
   let baseEnvironment = readBaseEnvironment(settings)
-  const waitingRoom = createWaitingRoom()
+  const waiter = createConditionWaiter()
   const table = createUnitTable({ directory, log, random, baseEnvironment: () => baseEnvironment, announce })
   const { units, jobs, fencer, unitOf, activeStateOf, updateGraph } = table
-  forgetOtherEpoch(directory)
+  resetAfterReboot(directory)
   // Unit files may contain secrets, and only the supervisor needs to read them.
   ensureDirectory(join(directory, 'units'), 0o700)
   const files = await openUnitDirectory(join(directory, 'units'), log)
 
   function announce(names: readonly string[]): void {
     options.onChange(names)
-    waitingRoom.wake()
+    waiter.wake()
   }
 
   async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
@@ -98,7 +98,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     if (unit === undefined) return
     jobs.ask(name, 'stop')
     const isOver = (): boolean => hasEnded(unit.run.states().activeState) && jobs.of(name) === undefined
-    if (!(await waitingRoom.until(isOver, timeoutMs))) {
+    if (!(await waiter.until(isOver, timeoutMs))) {
       throw new SystemdError('systemd/timeout', `${name} is still stopping after ${timeoutMs} ms`, {
         hint: 'its file stays, so that the stop can finish; unload it again later',
       })
@@ -109,7 +109,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     updateGraph()
     jobs.forget(name)
     try {
-      tidyJournals(directory, (other) => units.has(other))
+      pruneJournals(directory, (other) => units.has(other))
     } catch (error) {
       log.debug('old logs cannot be tidied away', { error })
     }
@@ -150,13 +150,13 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   function forget(unit: Unit): void {
     close(unit)
     units.delete(unit.name)
-    forgetUnit(directory, unit.name)
+    removeRunDirectory(directory, unit.name)
   }
 
   async function adopt(): Promise<void> {
     await reload()
     for (const unit of units.values()) {
-      const memory = readMemory(directory, unit.name)
+      const memory = readSavedState(directory, unit.name)
       if (memory === undefined) continue
       unit.leftInactiveMs = memory.leftInactiveMs
       unit.enteredInactiveMs = memory.enteredInactiveMs
@@ -187,10 +187,10 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       const { read, run } = requireStartable(units, name)
       const definition = read?.definition
       if (definition?.kind !== 'service' || definition.service.commands.ExecReload.length === 0) {
-        throw refused(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')
+        throw refusedError(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')
       }
       if (!/^(?:running|exited|reload)$/.test(run.states().subState)) {
-        throw refused(`reload of ${name}: it does not run`, 'start it first')
+        throw refusedError(`reload of ${name}: it does not run`, 'start it first')
       }
       if ('reload' in run) run.reload()
     },
@@ -200,7 +200,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     },
     async stopAll(timeoutMs) {
       for (const name of units.keys()) jobs.ask(name, 'stop')
-      await waitingRoom.until(() => [...units.keys()].every((name) => hasEnded(activeStateOf(name))), timeoutMs)
+      await waiter.until(() => [...units.keys()].every((name) => hasEnded(activeStateOf(name))), timeoutMs)
     },
     close: () => {
       for (const unit of units.values()) close(unit)

@@ -1,9 +1,9 @@
 import type { TimerBase } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { nextElapse, type TimerMoments } from './timer-machine.ts'
+import { nextElapse, type TimerBaseTimes } from './timer-machine.ts'
 
-const fresh: TimerMoments = {
+const fresh: TimerBaseTimes = {
   activeMs: 1000,
   startupMs: 500,
   lastTriggerMs: undefined,
@@ -11,7 +11,7 @@ const fresh: TimerMoments = {
   unitInactiveMs: undefined,
 }
 
-const next = (base: TimerBase, afterMs: number, moments: Partial<TimerMoments> = {}): number | undefined =>
+const next = (base: TimerBase, afterMs: number, moments: Partial<TimerBaseTimes> = {}): number | undefined =>
   nextElapse({ triggers: [{ base, afterMs }] }, { ...fresh, ...moments })
 
 it.each([

@@ -5,7 +5,7 @@
 import type { TimerRules, TimerTrigger } from '@cluster/unit-manager'
 
 /** The reference times of the `On…Sec=` triggers, in milliseconds since boot; undefined if the event never happened. */
-export type TimerMoments = {
+export type TimerBaseTimes = {
   readonly activeMs: number
   readonly startupMs: number
   readonly lastTriggerMs: number | undefined
@@ -14,7 +14,7 @@ export type TimerMoments = {
 }
 
 /** The earliest time at which a trigger elapses, possibly in the past; undefined if none will. */
-export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: TimerMoments): number | undefined {
+export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: TimerBaseTimes): number | undefined {
   let next: number | undefined
   for (const trigger of triggers) {
     const at = elapseOf(trigger, moments)
@@ -23,7 +23,7 @@ export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: 
   return next
 }
 
-function elapseOf({ base, afterMs }: TimerTrigger, moments: TimerMoments): number | undefined {
+function elapseOf({ base, afterMs }: TimerTrigger, moments: TimerBaseTimes): number | undefined {
   const { lastTriggerMs } = moments
   switch (base) {
     case 'active':

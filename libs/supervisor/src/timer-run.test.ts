@@ -1,7 +1,7 @@
 import { noRelations } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { createTimerRun } from './timer-run.ts'
-import { emptyMemory } from './unit-memory.ts'
+import { initialSavedState } from './saved-state.ts'
 import { bootMs } from './unit-run.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime'] }))
@@ -17,7 +17,7 @@ function startTimer({ isIdle = false, isRefused = false } = {}) {
     onDetail: () => undefined,
     startupMs: 0,
     random: { next: () => 0 },
-    momentsOf: () => ({ enteredInactiveMs: started.length === 0 ? undefined : bootMs() }),
+    timestampsOf: () => ({ enteredInactiveMs: started.length === 0 ? undefined : bootMs() }),
     isIdle: () => isIdle,
     startUnit: (unit) => {
       if (isRefused) throw new Error('no')
@@ -66,7 +66,7 @@ it('has failed when its unit is refused', () => {
 
 it('goes on where a supervisor that was killed had left it', async () => {
   const { run, started } = startTimer()
-  const memory = { ...emptyMemory, ...run.memory() }
+  const memory = { ...initialSavedState, ...run.savedState() }
   run.close()
   const next = startTimer()
   next.run.stop()

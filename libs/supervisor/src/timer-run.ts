@@ -3,7 +3,7 @@ import type { Random } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
 import { nextElapse } from './timer-machine.ts'
-import type { TimerState } from './unit-memory.ts'
+import type { TimerState } from './saved-state.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type TimerRun = UnitRun & {
@@ -18,7 +18,7 @@ export type TimerContext = RunContext & {
   readonly startupMs: number
   readonly random: Random
   /** When the unit last began to start, and when it last ended. */
-  readonly momentsOf: (unit: string) => {
+  readonly timestampsOf: (unit: string) => {
     readonly leftInactiveMs?: number | undefined
     readonly enteredInactiveMs?: number | undefined
   }
@@ -45,7 +45,7 @@ export function createTimerRun(context: TimerContext): TimerRun {
     clearTimeout(alarm)
     if (timer === undefined) return
     const { rules, unit } = timer
-    const { leftInactiveMs: unitActiveMs, enteredInactiveMs: unitInactiveMs } = context.momentsOf(unit)
+    const { leftInactiveMs: unitActiveMs, enteredInactiveMs: unitInactiveMs } = context.timestampsOf(unit)
     const { activeMs, lastTriggerMs } = state
     const moments = { activeMs, startupMs: context.startupMs, lastTriggerMs, unitActiveMs, unitInactiveMs }
     const next = nextElapse(rules, moments)
@@ -101,7 +101,7 @@ export function createTimerRun(context: TimerContext): TimerRun {
     unitEnded(unit) {
       if (state.subState === 'running' && timer?.unit === unit) wait()
     },
-    memory: () => ({ timer: state, invocationId }),
+    savedState: () => ({ timer: state, invocationId }),
     adopt: async (memory) => {
       state = memory.timer
       invocationId = memory.invocationId

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { StateChange, UnitDefinition, UnitRuntime } from '@cluster/unit-manager'
 import type { UnitLog } from './unit-log.ts'
-import type { UnitMemory } from './unit-memory.ts'
+import type { SavedState } from './saved-state.ts'
 
 export type UnitRun = {
   /** systemd's ActiveState and SubState. */
@@ -19,9 +19,9 @@ export type UnitRun = {
   readonly start: (isStillWanted: () => boolean) => void
   readonly stop: () => void
   /** The state to save for the next supervisor. */
-  readonly memory: () => Partial<UnitMemory>
+  readonly savedState: () => Partial<SavedState>
   /** Restores the state that an earlier supervisor saved. */
-  readonly adopt: (memory: UnitMemory) => Promise<void>
+  readonly adopt: (savedState: SavedState) => Promise<void>
   /** Cancels timers and closes files. Processes keep running. */
   readonly close: () => void
 }

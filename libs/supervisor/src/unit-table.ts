@@ -18,7 +18,7 @@ import {
   type UnitRuntime,
   unitTypeOf,
 } from '@cluster/unit-manager'
-import { refused } from './check-load.ts'
+import { refusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import { createPlainRun } from './plain-run.ts'
 import type { ReadUnit } from './read-units.ts'
@@ -26,7 +26,7 @@ import { createServiceRun, type ServiceRun } from './service-run.ts'
 import { createTimerRun, type TimerRun } from './timer-run.ts'
 import { graphOf } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
-import { emptyMemory, writeMemory } from './unit-memory.ts'
+import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type Unit = {
@@ -133,7 +133,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
           ...context,
           startupMs,
           random,
-          momentsOf: (unit) => units.get(unit) ?? {},
+          timestampsOf: (unit) => units.get(unit) ?? {},
           isIdle: (unit) => hasEnded(activeStateOf(unit)) && jobs.of(unit) === undefined,
           startUnit: (unit) => pull(unit, name),
         })
@@ -243,14 +243,14 @@ function problemOf(units: Units, name: string): string | undefined {
 
 export function requireStartable(units: Units, name: string): Unit {
   const unit = units.get(name)
-  if (unit === undefined) throw refused(`Unit ${name} not found.`, 'load the unit first')
-  if (unit.read === undefined) throw refused(`start of ${name}: its file was not read yet`, 'reload first')
+  if (unit === undefined) throw refusedError(`Unit ${name} not found.`, 'load the unit first')
+  if (unit.read === undefined) throw refusedError(`start of ${name}: its file was not read yet`, 'reload first')
   return unit
 }
 
 function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { directory, log }: UnitTableOptions): void {
   try {
-    writeMemory(directory, name, { ...emptyMemory, ...run.memory(), leftInactiveMs, enteredInactiveMs })
+    writeSavedState(directory, name, { ...initialSavedState, ...run.savedState(), leftInactiveMs, enteredInactiveMs })
   } catch (error) {
     // The unit keeps running. The state file matters only if this supervisor is killed.
     log.error('state of a unit cannot be written', { unit: name, error })

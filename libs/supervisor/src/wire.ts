@@ -41,7 +41,7 @@ export type Reply = {
 }
 
 /** The supervisor's unsolicited message that units have changed. */
-export type Notice = { readonly changed: readonly string[] }
+export type ChangeNotification = { readonly changed: readonly string[] }
 
 const settingsSchema = v.fallback(
   v.object({
@@ -87,7 +87,7 @@ const answerSchema = v.union([
 export const parseRequest = (line: string): Request | undefined => parseLine(requestSchema, line)
 
 /** Parses a line from the supervisor. Returns undefined if it is invalid. */
-export const parseAnswer = (line: string): Reply | Notice | undefined => parseLine(answerSchema, line)
+export const parseAnswer = (line: string): Reply | ChangeNotification | undefined => parseLine(answerSchema, line)
 
 /** Parses the settings file. Invalid settings are replaced by the defaults. */
 export const parseSettings = (value: unknown): SupervisorSettings => v.parse(settingsSchema, value)

@@ -2,12 +2,12 @@
  * Nodes of the store as JSON, with the members in etcd's order (docs/rules/etcd-v2.md §1.8). Bodies end with a newline.
  */
 import { escapeGoJson } from '@cluster/go-text'
-import { type StoreEvent, type StoreNode, type StorePath, shownPath } from '@cluster/kv-store/v2'
+import { type StoreEvent, type StoreNode, type StorePath, clientPath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderLifetime } from './lifetime.ts'
 
 /** The key of the node at a path, ready to stand in JSON; the root of the keys and that of the whole store have none. */
-export const shownKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(shownPath(path)))
+export const shownKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(clientPath(path)))
 
 /** The body that tells of a change. */
 export function renderEvent(event: StoreEvent): ByteString {

@@ -6,10 +6,10 @@ import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
 import type { Slot } from './slot-table.ts'
 import type { ListedNode, ListedPart, Listing, ReadOptions } from './store-port.ts'
-import { nodeAt, now, type Tree } from './tree.ts'
+import { nodeAt, liveEpoch, type Tree } from './tree.ts'
 
 /** The epoch that a listing reads at: the live tree at first, then a view once it needs more than one slice. */
-type Moment = { epoch: number }
+type ReadView = { epoch: number }
 
 type Slice = readonly (ListedNode | ListedPart)[]
 
@@ -30,11 +30,11 @@ export function listNode(
   options: ReadOptions,
   nodesPerSlice: number,
 ): Listing {
-  const moment: Moment = { epoch: now }
-  const slices = walk(tree, slot, path.length, options, moment, nodesPerSlice)
+  const view: ReadView = { epoch: liveEpoch }
+  const slices = walk(tree, slot, path.length, options, view, nodesPerSlice)
   let isComplete = false
   const close = (): void => {
-    if (moment.epoch !== now && !isComplete) tree.closeView(moment.epoch)
+    if (view.epoch !== liveEpoch && !isComplete) tree.closeView(view.epoch)
     isComplete = true
   }
   return {
@@ -49,7 +49,7 @@ export function listNode(
       const slice = slices.next()
       if (slice.done === true) close()
       // Later slices are read in later event loop turns, so open a view to keep the listing consistent.
-      else if (moment.epoch === now) moment.epoch = tree.openView()
+      else if (view.epoch === liveEpoch) view.epoch = tree.openView()
       return slice.value
     },
     close,
@@ -71,7 +71,7 @@ function* walk(
   top: Slot,
   topPathLength: number,
   { isRecursive, isSorted }: ReadOptions,
-  moment: Moment,
+  view: ReadView,
   nodesPerSlice: number,
 ): Generator<Slice, Slice, void> {
   let slice: (ListedNode | ListedPart)[] = []
@@ -80,8 +80,8 @@ function* walk(
   const stack: Frame[] = []
 
   const enter = function* (slot: Slot, pathLength: number): Generator<Slice, void, void> {
-    const sorted = isSorted ? yield* sortedChildren(tree, slot, moment, nodesPerSlice) : undefined
-    stack.push({ pathLength, sorted, position: 0, next: isSorted ? 0 : tree.firstChild(slot, moment.epoch) })
+    const sorted = isSorted ? yield* sortedChildren(tree, slot, view, nodesPerSlice) : undefined
+    stack.push({ pathLength, sorted, position: 0, next: isSorted ? 0 : tree.firstChild(slot, view.epoch) })
   }
   const take = (): Slice => {
     const taken = slice
@@ -96,7 +96,7 @@ function* walk(
     pathLength: number,
     depth: number,
   ): Generator<Slice, void, void> {
-    const version = tree.versionAt(slot, moment.epoch)
+    const version = tree.versionAt(slot, view.epoch)
     const length = tree.valueLengthOf(version)
     const isNamePlain = tree.isNamePlain(slot)
     bytes += pathLength + Math.min(length, bytesPerPiece)
@@ -109,7 +109,7 @@ function* walk(
     for (let at = 0; at < length; at += bytesPerPiece) {
       yield take()
       // The value may have been overwritten since the last slice, so look up the view's version for each piece.
-      const more = tree.valuePart(tree.versionAt(slot, moment.epoch), at, at + bytesPerPiece)
+      const more = tree.valuePart(tree.versionAt(slot, view.epoch), at, at + bytesPerPiece)
       slice.push({ more, bytesLeft: length - at - more.length })
       bytes += more.length
     }
@@ -121,7 +121,7 @@ function* walk(
     let child: Slot
     if (frame.sorted === undefined) {
       child = frame.next
-      if (child !== 0) frame.next = tree.nextSibling(child, moment.epoch)
+      if (child !== 0) frame.next = tree.nextSibling(child, view.epoch)
     } else child = frame.sorted[frame.position++] ?? 0
     if (child === 0) {
       stack.pop()
@@ -143,15 +143,15 @@ function* walk(
 function* sortedChildren(
   tree: Tree,
   directory: Slot,
-  moment: Moment,
+  view: ReadView,
   nodesPerSlice: number,
 ): Generator<readonly never[], readonly Slot[], void> {
   const children: { readonly name: ByteString; readonly slot: Slot }[] = []
   let seen = 0
-  let slot = tree.firstChild(directory, moment.epoch)
+  let slot = tree.firstChild(directory, view.epoch)
   while (slot !== 0) {
     if (!tree.isHidden(slot)) children.push({ name: tree.nameOf(slot), slot })
-    slot = tree.nextSibling(slot, moment.epoch)
+    slot = tree.nextSibling(slot, view.epoch)
     if (++seen % nodesPerSlice === 0) yield nothing
   }
   const sorted = yield* sortSliced(children, nodesPerSlice)

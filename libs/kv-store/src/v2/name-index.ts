@@ -15,7 +15,7 @@ const expectedBucketsMax = 2 ** 22
 export const hashCharacter = (hash: number, character: number): number => Math.imul(hash ^ character, 0x01000193)
 
 /** MurmurHash3's finalizer, which spreads the entropy over all bits. */
-export function endHash(hash: number): number {
+export function finalizeHash(hash: number): number {
   let mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
   return (mixed ^ (mixed >>> 16)) >>> 0
@@ -55,7 +55,7 @@ export class NameIndex {
   hash(parent: Slot, path: ByteString, start: number, end: number): number {
     let hash = this.startHash(parent)
     for (let at = start; at < end; at++) hash = hashCharacter(hash, path.charCodeAt(at))
-    return endHash(hash)
+    return finalizeHash(hash)
   }
 
   /** The child of that name, 0 when there is none. */

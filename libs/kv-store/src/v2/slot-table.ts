@@ -35,11 +35,11 @@ export const field = {
   /** 16 high bits each of createdIndex and modifiedIndex. */
   indexHigh: 11,
   /** The epoch in which the node was added. In a saved version: the last epoch in which it was current. */
-  born: 12,
+  createdEpoch: 12,
   /** The node's newest saved version. In a saved version: the next older one. */
   version: 13,
   /** The node's position in the TTL heap; 0 if it has no deadline. */
-  ttlPlace: 14,
+  ttlPosition: 14,
   childCount: 15,
 } as const
 

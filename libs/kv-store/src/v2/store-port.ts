@@ -44,7 +44,7 @@ export interface Listing {
 }
 
 /** The result of a read: a small file, an incremental listing, or an error. */
-export type Reading =
+export type ReadResult =
   | { readonly kind: 'file'; readonly index: number; readonly node: StoreNode }
   | Listing
   | StoreRefusal
@@ -53,7 +53,7 @@ export type Reading =
 export type Outcome =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
   | { readonly kind: 'synced'; readonly index: number }
-  | Reading
+  | ReadResult
 
 export type WatchOptions = {
   readonly isRecursive: boolean
@@ -79,7 +79,7 @@ export interface Watcher {
   close(): void
 }
 
-export type Watching = { readonly kind: 'watching'; readonly watcher: Watcher } | StoreRefusal
+export type WatchResult = { readonly kind: 'watching'; readonly watcher: Watcher } | StoreRefusal
 
 export interface Store {
   /** The store index: X-Etcd-Index. */
@@ -87,7 +87,7 @@ export interface Store {
   /** How many nodes there are, directories included. */
   readonly nodeCount: number
   apply(command: Command, at: AppliedAt): Outcome
-  read(path: StorePath, options: ReadOptions): Reading
+  read(path: StorePath, options: ReadOptions): ReadResult
   /** For the server's own use (auth, membership): the value of a file, undefined when there is none. Not counted in the stats. */
   valueOf(path: StorePath): ByteString | undefined
   /** When the node expires; undefined if it has no TTL or does not exist. Not counted in the stats. */
@@ -95,7 +95,7 @@ export interface Store {
   /** For the server's own use: names of the children (hidden ones too) in byte order, undefined when it is no directory. Not counted. */
   childrenOf(path: StorePath): readonly ByteString[] | undefined
   /** `wake` may be called before `watch` returns only for a hit in the history. */
-  watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): Watching
+  watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): WatchResult
   /**
    * The earliest deadline of any node, if there is one. Once it has passed, the caller proposes a `sync` and then
    * checks again, because one sync expires at most 1,000 nodes.

@@ -7,24 +7,24 @@ import type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefu
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
 import { bytesPerPiece, listNode } from './listing.ts'
-import { shownPath } from './shown-path.ts'
+import { clientPath } from './client-path.ts'
 import type { Slot } from './slot-table.ts'
 import { encodeContent, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
 import type {
   AppliedAt,
   Outcome,
-  Reading,
+  ReadResult,
   ReadOptions,
   SnapshotParts,
   Store,
   StoreStats,
   Watcher,
-  Watching,
+  WatchResult,
   WatchOptions,
 } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
-import { nodeAt, now, Tree } from './tree.ts'
+import { nodeAt, liveEpoch, Tree } from './tree.ts'
 import { WatchHistory } from './watch-history.ts'
 import { HubWatcher, WatcherHub } from './watcher-hub.ts'
 
@@ -53,7 +53,7 @@ export type StoreOptions = {
 export const createStore = (options: StoreOptions = {}): Store => new TreeStore(createState(options))
 
 /** A node imported from another etcd v2 store. */
-export type GivenNode = {
+export type ImportedNode = {
   readonly path: StorePath
   /** Undefined for a directory. */
   readonly value: ByteString | undefined
@@ -67,7 +67,7 @@ export type GivenNode = {
  *
  * @param nodes each directory must come before its children
  */
-export function continueStore(index: number, nodes: Iterable<GivenNode>, options: StoreOptions = {}): Store {
+export function createStoreFromNodes(index: number, nodes: Iterable<ImportedNode>, options: StoreOptions = {}): Store {
   const state = createState(options)
   const { tree } = state
   for (const { path, value, createdIndex, modifiedIndex, deadlineMs } of nodes) {
@@ -130,7 +130,7 @@ export class TreeStore implements Store {
   }
 
   get nextDeadlineMs(): number | undefined {
-    const slot = this.#tree.firstToEnd()
+    const slot = this.#tree.nextToExpire()
     return slot === 0 ? undefined : this.#tree.deadlineOf(slot)
   }
 
@@ -175,7 +175,7 @@ export class TreeStore implements Store {
     }
   }
 
-  read(path: StorePath, options: ReadOptions): Reading {
+  read(path: StorePath, options: ReadOptions): ReadResult {
     const tree = this.#tree
     const slot = tree.walk(path)
     if (slot === 0) {
@@ -204,13 +204,13 @@ export class TreeStore implements Store {
     const slot = tree.walk(path)
     if (slot === 0 || !tree.isDirectory(slot)) return undefined
     const names: ByteString[] = []
-    for (let child = tree.firstChild(slot, now); child !== 0; child = tree.nextSibling(child, now)) {
+    for (let child = tree.firstChild(slot, liveEpoch); child !== 0; child = tree.nextSibling(child, liveEpoch)) {
       names.push(tree.nameOf(child))
     }
     return names.sort()
   }
 
-  watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): Watching {
+  watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): WatchResult {
     const fromIndex = options.fromIndex === 0 ? this.index + 1 : options.fromIndex
     const scan = this.#history.scan(path, options.isRecursive, fromIndex)
     if (scan.kind === 'cleared') {
@@ -356,7 +356,7 @@ export class TreeStore implements Store {
         ? this.#refuseAtStop(path)
         : tree.isDirectory(slot)
           ? this.#refuse(102, path)
-          : this.#refuseUnlike(slot, compare)
+          : this.#refuseOnMismatch(slot, compare)
     if (refusal !== undefined) {
       this.#counters.compareAndSwapFail++
       return refusal
@@ -424,13 +424,13 @@ export class TreeStore implements Store {
     }
     this.#counters.compareAndDeleteSuccess++
     if (tree.isDirectory(slot)) return this.#refuse(102, path)
-    return this.#refuseUnlike(slot, compare) ?? this.#remove('compareAndDelete', slot, path, timeMs)
+    return this.#refuseOnMismatch(slot, compare) ?? this.#remove('compareAndDelete', slot, path, timeMs)
   }
 
   #sync(untilMs: number, timeMs: number): Outcome {
     const tree = this.#tree
     for (let left = storeLimits.expiriesPerSync; left > 0; left--) {
-      const slot = tree.firstToEnd()
+      const slot = tree.nextToExpire()
       const deadlineMs = slot === 0 ? undefined : tree.deadlineOf(slot)
       if (deadlineMs === undefined || deadlineMs > untilMs) break
       this.#counters.expireCount++
@@ -477,7 +477,7 @@ export class TreeStore implements Store {
   }
 
   #refuse(code: StoreErrorCode, cause: ByteString): StoreRefusal {
-    return { kind: 'refused', code, cause: shownPath(cause), index: this.index }
+    return { kind: 'refused', code, cause: clientPath(cause), index: this.index }
   }
 
   /** The error for a failed `walk`: key not found, or not a directory. */
@@ -485,7 +485,7 @@ export class TreeStore implements Store {
     return this.#refuse(this.#tree.stop.code, path.slice(0, this.#tree.stop.end))
   }
 
-  #refuseUnlike(slot: Slot, { value, index }: Compare): StoreRefusal | undefined {
+  #refuseOnMismatch(slot: Slot, { value, index }: Compare): StoreRefusal | undefined {
     const tree = this.#tree
     const causes: ByteString[] = []
     if (value !== undefined && value !== '') {

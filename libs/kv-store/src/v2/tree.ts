@@ -10,7 +10,7 @@ import { isPlainGoJson } from '@cluster/go-text'
 import { assert, type ByteString, type Latin1Codec } from '@cluster/prelude'
 import { ByteSlabs } from './byte-slabs.ts'
 import type { StoreNode } from './event.ts'
-import { endHash, hashCharacter, NameIndex } from './name-index.ts'
+import { finalizeHash, hashCharacter, NameIndex } from './name-index.ts'
 import { field, flag, nameLengthMask, type Slot, SlotTable } from './slot-table.ts'
 import { TtlQueue } from './ttl-queue.ts'
 
@@ -18,7 +18,7 @@ import { TtlQueue } from './ttl-queue.ts'
 export const rootSlot: Slot = 1
 
 /** The pseudo-epoch that selects the current tree instead of a view. */
-export const now = Number.POSITIVE_INFINITY
+export const liveEpoch = Number.POSITIVE_INFINITY
 
 const slash = 47
 const nameBytesMax = nameLengthMask
@@ -60,8 +60,8 @@ export class Tree {
   /** Deadlines of removed nodes that have left the TTL heap but may still be visible in an open view. */
   readonly #lateDeadlines = new Map<Slot, number | undefined>()
   #epoch = 0
-  #graveyardHead: Slot = 0
-  #graveyardTail: Slot = 0
+  #reclaimHead: Slot = 0
+  #reclaimTail: Slot = 0
   /** The descendant of the reclaim queue's head at which `reclaim` resumes; 0 for the head itself. */
   #reclaiming: Slot = 0
 
@@ -101,7 +101,7 @@ export class Tree {
         if (character === slash) break
         hash = hashCharacter(hash, character)
       }
-      const child = this.#names.find(slot, path, start, end, endHash(hash))
+      const child = this.#names.find(slot, path, start, end, finalizeHash(hash))
       if (child === 0) {
         const isDirectory = this.isDirectory(slot)
         this.stop.code = isDirectory ? 100 : 104
@@ -172,7 +172,7 @@ export class Tree {
     slots.set(slot, field.nameLengthAndFlags, name.length | flags)
     slots.set(slot, field.parent, parent)
     slots.set(slot, field.hash, this.#names.hash(parent, path, start, end))
-    slots.set(slot, field.born, this.#epoch)
+    slots.set(slot, field.createdEpoch, this.#epoch)
     slots.set(slot, field.createdLow, index >>> 0)
     const high = Math.floor(index / 2 ** 32)
     slots.set(slot, field.indexHigh, ((high << 16) | high) >>> 0)
@@ -225,7 +225,7 @@ export class Tree {
 
   /** Sets or (with undefined) clears the time at which a node expires. */
   setDeadline(slot: Slot, deadlineMs: number | undefined): void {
-    if (deadlineMs === undefined && this.slots.get(slot, field.ttlPlace) === 0) return
+    if (deadlineMs === undefined && this.slots.get(slot, field.ttlPosition) === 0) return
     if (this.isDirectory(slot)) this.#preserve(slot)
     this.ttl.put(slot, deadlineMs)
   }
@@ -240,7 +240,7 @@ export class Tree {
     const below = this.isDirectory(slot) ? slots.get(slot, field.descendantCount) : 0
     this.#count(parent, -1 - below)
     if (this.#openEpochs.length === 0) {
-      if (slots.get(slot, field.ttlPlace) !== 0) this.ttl.put(slot, undefined)
+      if (slots.get(slot, field.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       this.#unlink(slot)
       const hasNothingBelow = !this.isDirectory(slot) || slots.get(slot, field.firstChild) === 0
       // Saved versions that are not reclaimed yet refer to this slot, so it can be freed only if there are none.
@@ -252,11 +252,11 @@ export class Tree {
       slots.set(slot, field.parent, 0)
     }
     slots.set(slot, field.hash, this.#epoch)
-    this.#bury(slot)
+    this.#enqueueGarbage(slot)
   }
 
   /** The node with the earliest deadline, or 0. Drops removed nodes from the TTL heap on the way. */
-  firstToEnd(): Slot {
+  nextToExpire(): Slot {
     for (;;) {
       const slot = this.ttl.first
       if (slot === 0 || this.#isInTree(slot)) return slot
@@ -356,7 +356,7 @@ export class Tree {
   versionAt(slot: Slot, epoch: number): Slot {
     let best = slot
     let version = this.slots.get(slot, field.version)
-    while (version !== 0 && this.slots.get(version, field.born) >= epoch) {
+    while (version !== 0 && this.slots.get(version, field.createdEpoch) >= epoch) {
       best = version
       version = this.slots.get(version, field.version)
     }
@@ -365,7 +365,7 @@ export class Tree {
 
   /** Whether the reclaim queue has entries. */
   get hasGarbage(): boolean {
-    return this.#graveyardHead !== 0
+    return this.#reclaimHead !== 0
   }
 
   /**
@@ -374,8 +374,8 @@ export class Tree {
    */
   reclaim(stepsMax: number): void {
     const slots = this.slots
-    for (let left = stepsMax; left > 0 && this.#graveyardHead !== 0; left--) {
-      const head = this.#graveyardHead
+    for (let left = stepsMax; left > 0 && this.#reclaimHead !== 0; left--) {
+      const head = this.#reclaimHead
       const slot = this.#reclaiming === 0 ? head : this.#reclaiming
       if (slot === head && !this.#isUnseen(head)) return
       const word = slots.get(slot, field.nameLengthAndFlags)
@@ -387,29 +387,29 @@ export class Tree {
       }
       // Continue with the parent: a removed directory is freed after its contents.
       this.#reclaiming = slot === head ? 0 : slots.get(slot, field.parent)
-      if (slot === head) this.#unbury(head)
+      if (slot === head) this.#dequeueGarbage(head)
       else this.#names.remove(slot)
       this.#unlink(slot)
       this.#release(slot)
     }
   }
 
-  #isUnseen(buried: Slot): boolean {
-    const isVersion = (this.slots.get(buried, field.nameLengthAndFlags) & flag.isVersion) !== 0
-    const stamp = this.slots.get(buried, isVersion ? field.born : field.hash)
-    return stamp < (this.#openEpochs[0] ?? now)
+  #isUnseen(garbage: Slot): boolean {
+    const isVersion = (this.slots.get(garbage, field.nameLengthAndFlags) & flag.isVersion) !== 0
+    const stamp = this.slots.get(garbage, isVersion ? field.createdEpoch : field.hash)
+    return stamp < (this.#openEpochs[0] ?? liveEpoch)
   }
 
-  #bury(slot: Slot): void {
+  #enqueueGarbage(slot: Slot): void {
     this.slots.set(slot, field.hashNext, 0)
-    if (this.#graveyardTail === 0) this.#graveyardHead = slot
-    else this.slots.set(this.#graveyardTail, field.hashNext, slot)
-    this.#graveyardTail = slot
+    if (this.#reclaimTail === 0) this.#reclaimHead = slot
+    else this.slots.set(this.#reclaimTail, field.hashNext, slot)
+    this.#reclaimTail = slot
   }
 
-  #unbury(head: Slot): void {
-    this.#graveyardHead = this.slots.get(head, field.hashNext)
-    if (this.#graveyardHead === 0) this.#graveyardTail = 0
+  #dequeueGarbage(head: Slot): void {
+    this.#reclaimHead = this.slots.get(head, field.hashNext)
+    if (this.#reclaimHead === 0) this.#reclaimTail = 0
   }
 
   /**
@@ -420,8 +420,8 @@ export class Tree {
     if (this.#openEpochs.length === 0) return false
     const slots = this.slots
     const newest = slots.get(slot, field.version)
-    if (slots.get(slot, field.born) === this.#epoch) return false
-    if (newest !== 0 && slots.get(newest, field.born) === this.#epoch) return false
+    if (slots.get(slot, field.createdEpoch) === this.#epoch) return false
+    if (newest !== 0 && slots.get(newest, field.createdEpoch) === this.#epoch) return false
     const version = slots.allocate()
     slots.set(version, field.parent, slot)
     slots.set(version, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | flag.isVersion)
@@ -433,10 +433,10 @@ export class Tree {
       slots.set(version, field.modifiedLow, slots.get(slot, field.modifiedLow))
     }
     slots.setFloat(version, field.hash, this.ttl.deadlineOf(slot) ?? Number.NaN)
-    slots.set(version, field.born, this.#epoch)
+    slots.set(version, field.createdEpoch, this.#epoch)
     slots.set(version, field.version, newest)
     slots.set(slot, field.version, version)
-    this.#bury(version)
+    this.#enqueueGarbage(version)
     return true
   }
 
@@ -445,7 +445,7 @@ export class Tree {
     let slot = start
     while (slot !== 0) {
       const isRemoved = (slots.get(slot, field.nameLengthAndFlags) & flag.isRemoved) !== 0
-      if (slots.get(slot, field.born) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch)) return slot
+      if (slots.get(slot, field.createdEpoch) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch)) return slot
       slot = slots.get(slot, field.next)
     }
     return 0
@@ -497,7 +497,7 @@ export class Tree {
     const slots = this.slots
     const word = slots.get(slot, field.nameLengthAndFlags)
     if ((word & flag.isVersion) === 0) {
-      if (slots.get(slot, field.ttlPlace) !== 0) this.ttl.put(slot, undefined)
+      if (slots.get(slot, field.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       if (this.#lateDeadlines.size > 0) this.#lateDeadlines.delete(slot)
       this.slabs.free(slots.get(slot, field.nameRef), word & nameLengthMask)
     }

@@ -30,13 +30,13 @@ export class TtlQueue {
 
   /** When a node expires; undefined if it has no deadline. */
   deadlineOf(slot: Slot): number | undefined {
-    const place = this.#slots.get(slot, field.ttlPlace)
+    const place = this.#slots.get(slot, field.ttlPosition)
     return place === 0 ? undefined : this.#deadlineAt(place)
   }
 
   /** Sets, moves or (undefined) removes the deadline of a node. Also to be called when its createdIndex has changed. */
   put(slot: Slot, deadlineMs: number | undefined): void {
-    let place = this.#slots.get(slot, field.ttlPlace)
+    let place = this.#slots.get(slot, field.ttlPosition)
     if (deadlineMs === undefined) {
       if (place !== 0) this.#remove(slot, place)
       return
@@ -51,7 +51,7 @@ export class TtlQueue {
   }
 
   #remove(slot: Slot, place: number): void {
-    this.#slots.set(slot, field.ttlPlace, 0)
+    this.#slots.set(slot, field.ttlPosition, 0)
     const last = this.#size
     this.#size--
     if (place === last) return
@@ -115,7 +115,7 @@ export class TtlQueue {
     depths[place & 0xffff] = depth
     nodes[place & 0xffff] = slot
     deadlines[place & 0xffff] = deadlineMs
-    this.#slots.set(slot, field.ttlPlace, place)
+    this.#slots.set(slot, field.ttlPosition, place)
   }
 
   #nodeAt(place: number): Slot {

@@ -125,18 +125,18 @@ export class WatcherHub {
   notify(event: StoreEvent): void {
     if (this.#size === 0) return
     const path = event.path
-    this.#tell(event, '/', false)
+    this.#deliver(event, '/', false)
     let end = path.indexOf('/', 1)
     while (end !== -1) {
-      if (this.#lengths.has(end)) this.#tell(event, path.slice(0, end), false)
+      if (this.#lengths.has(end)) this.#deliver(event, path.slice(0, end), false)
       end = path.indexOf('/', end + 1)
     }
-    if (path !== '/') this.#tell(event, path, false)
+    if (path !== '/') this.#deliver(event, path, false)
   }
 
   /** Notifies the watchers of `path`, which is the removed node or one of its descendants. */
   notifyRemoved(event: StoreEvent, path: StorePath): void {
-    if (this.#size > 0) this.#tell(event, path, true)
+    if (this.#size > 0) this.#deliver(event, path, true)
   }
 
   #countLength(length: number, by: number): void {
@@ -145,7 +145,7 @@ export class WatcherHub {
     else this.#lengths.set(length, count)
   }
 
-  #tell(event: StoreEvent, watchedPath: StorePath, isRemoved: boolean): void {
+  #deliver(event: StoreEvent, watchedPath: StorePath, isRemoved: boolean): void {
     const watchers = this.#watchers.get(watchedPath)
     if (watchers === undefined) return
     const isOwn = event.path === watchedPath

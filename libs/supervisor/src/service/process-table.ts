@@ -44,7 +44,7 @@ export function listProcesses(): readonly ProcessEntry[] {
 }
 
 /** The criteria that identify the processes of a unit. */
-export type Belonging = {
+export type ProcessSelector = {
   /** The processes spawned for the unit. Each is a session leader. */
   readonly leaders: readonly ProcessIdentity[]
   readonly invocationId: string | undefined
@@ -57,7 +57,7 @@ export type Belonging = {
  */
 export function membersOf(
   processes: readonly ProcessEntry[],
-  { leaders, invocationId }: Belonging,
+  { leaders, invocationId }: ProcessSelector,
   invocationOf: (pid: number) => string | undefined = readInvocationId,
 ): readonly ProcessEntry[] {
   const byPid = new Map(processes.map((entry) => [entry.pid, entry]))

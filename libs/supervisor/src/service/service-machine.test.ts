@@ -9,7 +9,7 @@ import {
   type ServiceState,
   type ServiceSubState,
   serviceSubStates,
-  shallRestart,
+  shouldRestart,
   stepService,
 } from './service-machine.ts'
 
@@ -325,14 +325,14 @@ describe('restarts', () => {
     ['on-abort', ['signal']],
   ] as const)('Restart=%s after %o', (restart, restarting) => {
     const rules = rulesWith({ ExecStart: 1 }, { restart })
-    expect(results.filter((result) => shallRestart(rules, { ...initialServiceState, result }))).toEqual([...restarting])
+    expect(results.filter((result) => shouldRestart(rules, { ...initialServiceState, result }))).toEqual([...restarting])
   })
 
   it('are kept off and forced by exit status', () => {
     const prevented = rulesWith({}, { restart: 'always', restartPreventExits: { ...none, statuses: new Set([7]) } })
     const forced = rulesWith({}, { restart: 'no', restartForceExits: { ...none, signals: new Set([6]) } })
-    expect(shallRestart(prevented, { ...initialServiceState, mainExit: exited(7) })).toBe(false)
-    expect(shallRestart(forced, { ...initialServiceState, mainExit: killed(6) })).toBe(true)
+    expect(shouldRestart(prevented, { ...initialServiceState, mainExit: exited(7) })).toBe(false)
+    expect(shouldRestart(forced, { ...initialServiceState, mainExit: killed(6) })).toBe(true)
   })
 })
 

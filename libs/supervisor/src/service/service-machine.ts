@@ -49,7 +49,7 @@ export type ProcessExit =
 export type ProcessRole = 'main' | 'control'
 
 /** Identifies a command in the unit file by key and position. */
-export type CommandPlace = { readonly key: ExecKey; readonly index: number }
+export type CommandRef = { readonly key: ExecKey; readonly index: number }
 
 /** The complete state of a service, as plain data that can be saved as JSON. */
 export type ServiceState = {
@@ -58,12 +58,12 @@ export type ServiceState = {
   readonly mainPid: number | undefined
   readonly controlPid: number | undefined
   /** Set from the `spawn` effect until the process has exited. */
-  readonly mainCommand: CommandPlace | undefined
-  readonly controlCommand: CommandPlace | undefined
+  readonly mainCommand: CommandRef | undefined
+  readonly controlCommand: CommandRef | undefined
   /** How the last main process ended. */
   readonly mainExit: ProcessExit | undefined
   /** The command that caused `result`, unless it is the first `ExecStart=`. */
-  readonly failedCommand: { readonly place: CommandPlace; readonly exit: ProcessExit } | undefined
+  readonly failedCommand: { readonly place: CommandRef; readonly exit: ProcessExit } | undefined
   /** Monotonic time at which a `tick` is due. */
   readonly deadlineMs: number | undefined
   /** The monotonic time at which the service entered `running`. `RuntimeMaxSec=` counts from here, across reloads. */
@@ -98,7 +98,7 @@ export type ServiceEvent =
 
 export type ServiceEffect =
   /** Answered by `spawned`, or by `exited` when it cannot be started. */
-  | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: CommandPlace }
+  | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: CommandRef }
   /** Answered by `signalled`. `everyone`: also processes that are neither main nor control. */
   | { readonly type: 'kill'; readonly signal: number; readonly hangUp: boolean; readonly everyone: boolean }
   /** Sends SIGKILL to the control process of the state before this step. */
@@ -224,7 +224,7 @@ function set(step: Step, change: Partial<ServiceState>): Step {
 }
 
 /** Records a result. The first failure wins, as in systemd. */
-function blame(step: Step, result: ServiceResult): Step {
+function recordResult(step: Step, result: ServiceResult): Step {
   return step.state.result === 'success' ? set(step, { result }) : step
 }
 
@@ -239,7 +239,7 @@ const has = ({ rules }: Step, key: ExecKey): boolean => rules.commands[key].leng
 
 /** Emits a `spawn` effect: the main process for `ExecStart=`, a control process for every other key. */
 function spawn(step: Step, key: ExecKey, index = 0): Step {
-  const place: CommandPlace = { key, index }
+  const place: CommandRef = { key, index }
   const role = key === 'ExecStart' ? 'main' : 'control'
   set(step, role === 'main' ? { mainCommand: place } : { controlCommand: place })
   step.effects.push({ type: 'spawn', role, place })
@@ -295,7 +295,7 @@ function enterRunning(step: Step): Step {
 }
 
 function enterStop(step: Step, result: ServiceResult): Step {
-  blame(step, result)
+  recordResult(step, result)
   if (!has(step, 'ExecStop')) return enterSignal(step, 'stop-sigterm', 'success')
   return spawn(enter(step, 'stop', step.rules.stopTimeoutMs), 'ExecStop')
 }
@@ -303,7 +303,7 @@ function enterStop(step: Step, result: ServiceResult): Step {
 type SignalState = 'stop-sigterm' | 'stop-sigkill' | 'final-sigterm' | 'final-sigkill'
 
 function enterSignal(step: Step, subState: SignalState, result: ServiceResult): Step {
-  blame(step, result)
+  recordResult(step, result)
   const { rules } = step
   const isKill = subState === 'stop-sigkill' || subState === 'final-sigkill'
   enter(step, subState, rules.stopTimeoutMs)
@@ -318,16 +318,16 @@ function enterSignal(step: Step, subState: SignalState, result: ServiceResult): 
 }
 
 function enterStopPost(step: Step, result: ServiceResult): Step {
-  blame(step, result)
+  recordResult(step, result)
   if (!has(step, 'ExecStopPost')) return enterSignal(step, 'final-sigterm', 'success')
   return spawn(enter(step, 'stop-post', step.rules.stopTimeoutMs), 'ExecStopPost')
 }
 
 function enterDead(step: Step, result: ServiceResult): Step {
-  blame(step, result)
+  recordResult(step, result)
   // Stop tracking processes that survived the stop.
   set(step, { mainPid: undefined, controlPid: undefined, mainCommand: undefined, controlCommand: undefined })
-  if (!step.state.stopAsked && shallRestart(step.rules, step.state)) {
+  if (!step.state.stopAsked && shouldRestart(step.rules, step.state)) {
     return enter(step, 'auto-restart', step.rules.restartMs)
   }
   const ended = step.state.result === 'success' || step.state.result === 'exec-condition'
@@ -383,7 +383,7 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
     mainExit: exit,
     ...(isLater && { failedCommand: { place, exit } }),
   })
-  blame(step, result)
+  recordResult(step, result)
   switch (step.state.subState) {
     case 'start': {
       if (result !== 'success' || rules.type !== 'oneshot') {
@@ -521,7 +521,7 @@ function onDeadline(step: Step): Step {
 }
 
 /** SIGHUP, SIGINT, SIGPIPE and SIGTERM, which systemd counts as a clean exit of a daemon. */
-const politeSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
+const cleanExitSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
 
 const includes = ({ statuses, signals }: ExitSet, exit: ProcessExit): boolean =>
   exit.kind === 'exited' ? statuses.has(exit.status) : exit.kind === 'killed' && signals.has(exit.signal)
@@ -529,14 +529,14 @@ const includes = ({ statuses, signals }: ExitSet, exit: ProcessExit): boolean =>
 function isCleanMain({ type, successExits }: ServiceRules, exit: ProcessExit): boolean {
   if (includes(successExits, exit)) return true
   if (exit.kind === 'exited') return exit.status === 0
-  return exit.kind === 'killed' && type !== 'oneshot' && politeSignals.has(exit.signal)
+  return exit.kind === 'killed' && type !== 'oneshot' && cleanExitSignals.has(exit.signal)
 }
 
 const resultOf = (exit: ProcessExit, isClean: boolean): ServiceResult =>
   isClean ? 'success' : exit.kind === 'killed' ? 'signal' : exit.kind === 'unstarted' ? 'resources' : 'exit-code'
 
 /** Whether `Restart=` and the related exit status lists call for a restart after this result. */
-export function shallRestart(rules: ServiceRules, { result, mainExit }: ServiceState): boolean {
+export function shouldRestart(rules: ServiceRules, { result, mainExit }: ServiceState): boolean {
   if (result === 'start-limit-hit') return false
   if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
   if (mainExit !== undefined && includes(rules.restartForceExits, mainExit)) return true

@@ -9,7 +9,7 @@ import type { ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import { isAlive, listProcesses, membersOf, type ProcessIdentity, readProcess } from './process-table.ts'
 import {
-  type CommandPlace,
+  type CommandRef,
   initialServiceState,
   type ProcessRole,
   type ServiceEffect,
@@ -33,21 +33,21 @@ export type ServiceProcessesOptions = {
   readonly onRestartDue: () => void
 }
 
-export type KeptService = {
+export type ServiceSnapshot = {
   readonly state: ServiceState
   readonly leaders: readonly ProcessIdentity[]
   readonly program: string
 }
 
 export type ServiceProcesses = {
-  readonly kept: () => KeptService
+  readonly kept: () => ServiceSnapshot
   /** Replaces the settings and commands of the service. */
   readonly define: (definition: ServiceDefinition) => void
   readonly send: (event: ServiceEvent) => void
   /** Sends SIGKILL to every process, regardless of `KillMode=`. */
   readonly killAll: () => void
   /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
-  readonly adopt: (kept: KeptService) => void
+  readonly adopt: (kept: ServiceSnapshot) => void
   /** Cancels the timers. The processes keep running. */
   readonly close: () => void
 }
@@ -91,10 +91,10 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     state = step.state
     if (state.invocationId !== before.invocationId) leaders = []
     report(say, event, before, state)
-    for (const effect of step.effects) carryOut(effect, before)
+    for (const effect of step.effects) runEffect(effect, before)
   }
 
-  function carryOut(effect: ServiceEffect, before: ServiceState): void {
+  function runEffect(effect: ServiceEffect, before: ServiceState): void {
     switch (effect.type) {
       case 'spawn':
         spawn(effect.role, effect.place)
@@ -113,7 +113,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     }
   }
 
-  function spawn(role: ProcessRole, { key, index }: CommandPlace): void {
+  function spawn(role: ProcessRole, { key, index }: CommandRef): void {
     const command = definition?.commands[key][index]
     if (definition === undefined || command === undefined) {
       // A daemon-reload removed this command while the sequence was running.
@@ -159,10 +159,10 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     clearTimeout(poll)
     poll = undefined
     if (adopted.size === 0 && !waitsForProcesses(state.subState)) return
-    poll = setTimeout(look, backoffMs(pollBackoff, polls++))
+    poll = setTimeout(pollProcesses, backoffMs(pollBackoff, polls++))
   }
 
-  function look(): void {
+  function pollProcesses(): void {
     for (const [role, identity] of [...adopted]) {
       if (isAlive(identity)) continue
       adopted.delete(role)
@@ -206,7 +206,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
 }
 
 type KillEffect = Extract<ServiceEffect, { type: 'kill' }>
-type Tracked = Pick<KeptService, 'state' | 'leaders'>
+type Tracked = Pick<ServiceSnapshot, 'state' | 'leaders'>
 
 const members = ({ state, leaders }: Tracked) =>
   membersOf(listProcesses(), { leaders, invocationId: state.invocationId })

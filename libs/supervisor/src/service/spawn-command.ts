@@ -71,8 +71,8 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
     const output = openOutput(service.standardOutput, request.openJournal)
     opened.push(output)
     const sameTarget = service.standardError === service.standardOutput
-    const complaints = sameTarget ? output : openOutput(service.standardError, request.openJournal)
-    opened.push(complaints)
+    const errorOutput = sameTarget ? output : openOutput(service.standardError, request.openJournal)
+    opened.push(errorOutput)
     // The child inherits the umask. spawn() forks synchronously, so no other JavaScript sees the change.
     const ownMask = process.umask(service.umask)
     try {
@@ -80,7 +80,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
         argv0,
         cwd: directory,
         env: Object.fromEntries(variables),
-        stdio: ['ignore', output, complaints],
+        stdio: ['ignore', output, errorOutput],
         detached: true,
         uid: identity.uid,
         gid: identity.gid,

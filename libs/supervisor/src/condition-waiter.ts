@@ -1,14 +1,14 @@
 /** Waits until a condition holds, and checks it again whenever something happens. */
 import { timerMsMax } from '@cluster/prelude/system'
 
-export type WaitingRoom = {
+export type ConditionWaiter = {
   /** Makes all waiters check their condition again. */
   readonly wake: () => void
   /** Resolves to true once the condition holds, or to false on timeout. */
   readonly until: (holds: () => boolean, timeoutMs: number) => Promise<boolean>
 }
 
-export function createWaitingRoom(): WaitingRoom {
+export function createConditionWaiter(): ConditionWaiter {
   const waiters = new Set<() => void>()
   return {
     wake() {

@@ -17,7 +17,7 @@ export type TimerState = {
   readonly lastTriggerMs: number | undefined
 }
 
-export type UnitMemory = {
+export type SavedState = {
   readonly service: ServiceState
   /** Whether a target or slice is active. */
   readonly isUp: boolean
@@ -33,7 +33,7 @@ export type UnitMemory = {
 }
 
 /** The state of a unit that never ran. */
-export const emptyMemory: UnitMemory = {
+export const initialSavedState: SavedState = {
   service: initialServiceState,
   isUp: false,
   timer: { subState: 'dead', activeMs: 0, lastTriggerMs: undefined },
@@ -48,7 +48,7 @@ export const emptyMemory: UnitMemory = {
 export const runDirectory = (directory: string, unit: string): string => join(directory, 'run', unit)
 
 /** Deletes all units and their state after a reboot or in a new container, just as systemd loses `/run`. */
-export function forgetOtherEpoch(directory: string): void {
+export function resetAfterReboot(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
   let before: string | undefined
@@ -71,7 +71,7 @@ function processEpoch(): string {
   return `${bootId} ${readlinkSync('/proc/self/ns/pid')} ${readProcess(1)?.startTicks ?? 0}`
 }
 
-export function writeMemory(directory: string, unit: string, memory: UnitMemory): void {
+export function writeSavedState(directory: string, unit: string, memory: SavedState): void {
   const folder = runDirectory(directory, unit)
   ensureDirectory(folder, 0o700)
   const path = join(folder, 'state.json')
@@ -79,13 +79,13 @@ export function writeMemory(directory: string, unit: string, memory: UnitMemory)
   writeFileAtomicSync(path, JSON.stringify(memory), { mode: 0o600 })
 }
 
-export const forgetUnit = (directory: string, unit: string): void =>
+export const removeRunDirectory = (directory: string, unit: string): void =>
   rmSync(runDirectory(directory, unit), { recursive: true, force: true })
 
 /** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
-export function readMemory(directory: string, unit: string): UnitMemory | undefined {
+export function readSavedState(directory: string, unit: string): SavedState | undefined {
   try {
-    return parseMemory(JSON.parse(readFileSync(join(runDirectory(directory, unit), 'state.json'), 'utf8')))
+    return parseSavedState(JSON.parse(readFileSync(join(runDirectory(directory, unit), 'state.json'), 'utf8')))
   } catch {
     // Without a readable file, the unit is treated as if it never ran.
     return undefined
@@ -102,7 +102,7 @@ const exitSchema = v.variant('kind', [
   v.object({ kind: v.literal('unknown') }),
 ])
 
-const memorySchema = v.object({
+const savedStateSchema = v.object({
   service: v.object({
     subState: v.picklist(serviceSubStates),
     result: v.picklist(serviceResults),
@@ -132,13 +132,13 @@ const memorySchema = v.object({
   enteredInactiveMs: optionalNumber,
 })
 
-function parseMemory(value: unknown): UnitMemory {
-  const { service, timer, ...rest } = v.parse(memorySchema, value)
+function parseSavedState(value: unknown): SavedState {
+  const { service, timer, ...rest } = v.parse(savedStateSchema, value)
   // JSON omits undefined fields; the defaults put them back.
   return {
-    ...emptyMemory,
+    ...initialSavedState,
     ...rest,
     service: { ...initialServiceState, ...service },
-    timer: { ...emptyMemory.timer, ...timer },
+    timer: { ...initialSavedState.timer, ...timer },
   }
 }
