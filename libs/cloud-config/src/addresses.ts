@@ -1,4 +1,4 @@
-/** `$private_ipv4` and its three relatives, replaced in the whole text. docs/rules/cloud-config.md §4. */
+/** Substitutes `$private_ipv4`, `$public_ipv4` and their IPv6 forms in user-data. docs/rules/cloud-config.md §4. */
 
 export type AddressName = 'public_ipv4' | 'private_ipv4' | 'public_ipv6' | 'private_ipv6'
 
@@ -18,11 +18,11 @@ export const addressVariable = (name: AddressName): string => `COREOS_${name.toU
 
 export type Substitution = {
   readonly text: string
-  /** Names without an address, each where it is used first; comments do not count. */
+  /** The variables for which no address is known, each with the line of its first use outside a comment. */
   readonly unknown: readonly { readonly name: AddressName; readonly line: number }[]
 }
 
-/** The text with every known address in its place, and `\$private_ipv4` without its backslash. */
+/** Replaces each variable whose address is known. `\$private_ipv4` is an escape and loses its backslash. */
 export function substituteAddresses(source: string, addresses: Addresses): Substitution {
   const unknown = new Map<AddressName, number>()
   let text = source

@@ -1,4 +1,4 @@
-/** Standard base64 with padding; line ends may stand anywhere, blanks nowhere. `undefined`: it is none. */
+/** Decodes standard padded base64, in which line breaks but no spaces are allowed. `undefined` if it is invalid. */
 export function decodeBase64(text: string): Uint8Array | undefined {
   const digits = text.replace(/[\r\n]+/g, '')
   if (digits.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(digits)) return undefined

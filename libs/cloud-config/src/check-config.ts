@@ -1,4 +1,4 @@
-/** What is wrong with the values of a document, each on its own line. docs/rules/cloud-config.md §11.2, §13. */
+/** Validates the values of a document and reports each problem at its line. docs/rules/cloud-config.md §11.2, §13. */
 import { cleanGoPath, goQuote } from '@cluster/go-text'
 import { lintUnit, parseUnitName } from '@cluster/unit-file'
 import { type CloudConfig, type DropIn, documentFields, type Fields, type UnitToSet } from './fields.ts'
@@ -43,7 +43,7 @@ function checkFiles({ write_files: files = [] }: CloudConfig, places: Places, re
         line: places.lineOf(file),
         ...error('missing-name', 'this file has no path', 'add “path: /…”, indented like the other keys of the file'),
       })
-    // Tools that rewrite YAML make 420 of 0644 (trap 18): these two are octal digits as well.
+    // YAML tools rewrite 0644 as 420 and 0777 as 511, which are then read as octal (trap 18).
     if (file.permissions === '420' || file.permissions === '511')
       report({
         line: places.of(file, 'permissions').line,
@@ -122,7 +122,7 @@ function checkDropIn(dropIn: DropIn, unit: string, places: Places, report: Repor
   else if (!isNetworkUnit(unit)) lintText(dropIn, `${unit}.d/${name}`, places, report)
 }
 
-/** What systemd refuses or ignores in the text of a unit. */
+/** Lints the text of a unit and reports lint's errors as warnings. */
 function lintText(section: UnitToSet | DropIn, path: string, places: Places, report: Report): void {
   if (section.content === undefined) return
   const { line, textLine } = places.of(section, 'content')

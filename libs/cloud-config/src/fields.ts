@@ -1,16 +1,16 @@
-/** Every key of a document, and what it takes. docs/rules/cloud-config.md §5 to §9, §11. */
+/** The schema of a cloud-config document. docs/rules/cloud-config.md §5 to §9, §11. */
 
 type Common = {
   /** Why the key should not be used any more. */
   readonly deprecated?: string | undefined
 }
 
-/** A value that becomes one variable of a service. */
+/** A scalar field, which may become an environment variable of a service. */
 export type ScalarField = Common & {
   readonly takes: 'text' | 'integer' | 'number' | 'boolean'
-  /** All values that have an effect; an empty text passes too. */
+  /** The valid values. An empty string is always accepted. */
   readonly allowed?: { readonly pattern: RegExp; readonly remedy: string } | undefined
-  /** The variable that the value becomes. */
+  /** The name of the environment variable for this field. */
   readonly variable?: string | undefined
 }
 
@@ -23,7 +23,7 @@ export type Fields = { readonly [key: string]: Field }
 
 type ScalarFields = { readonly [key: string]: ScalarField }
 
-/** The values of the fields. Empty texts, 0 and false are left out: they mean that nothing was set. */
+/** The values of a section. Empty strings, 0 and false mean "not set" and are omitted. */
 export type ValuesOf<F> = { readonly [Key in keyof F]?: ValueOf<F[Key]> | undefined }
 
 type ValueOf<F> = F extends { readonly takes: 'text' }
@@ -50,9 +50,9 @@ const oneOf = (...values: readonly string[]): ScalarField['allowed'] => ({
 })
 
 /**
- * Fields that become variables, in the order of the lines that they are written to.
+ * Defines fields that become environment variables, in the order in which they are written.
  *
- * @param keys `key` for a text, else `key:type`; the variable is the prefix and the key in capitals
+ * @param keys `key` for a string, otherwise `key:type`; the variable is the prefix plus the key in upper case
  */
 const variables = (prefix: string, keys: string): ScalarFields =>
   Object.fromEntries(
@@ -164,7 +164,7 @@ const unitCommands = [
   'reload-or-try-restart',
 ] as const
 
-/** What `command:` can do with a unit. */
+/** The systemctl verbs that a unit's `command:` accepts. */
 export type UnitCommand = (typeof unitCommands)[number]
 
 export const isUnitCommand = (word: string): word is UnitCommand => unitCommands.some((command) => command === word)
@@ -247,7 +247,7 @@ export const documentFields = {
   },
 } as const satisfies Fields
 
-/** What a document sets; keys as documents write them, with underscores. */
+/** A parsed cloud-config document. Keys are spelled with underscores. */
 export type CloudConfig = ValuesOf<typeof documentFields>
 
 type CoreosSection = NonNullable<CloudConfig['coreos']>

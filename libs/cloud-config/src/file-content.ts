@@ -1,4 +1,4 @@
-/** The content of `write_files`, as the file gets it. docs/rules/cloud-config.md §7. */
+/** Decodes the `content` of `write_files` entries. docs/rules/cloud-config.md §7. */
 import { goQuote } from '@cluster/go-text'
 import { decodeBytes, encodeText } from '@cluster/unit-file'
 import { decodeBase64 } from './base64.ts'
@@ -6,10 +6,12 @@ import type { CloudConfig, FileToWrite } from './fields.ts'
 import type { Report } from './finding.ts'
 import type { ConfigReading } from './read-config.ts'
 
-/** Unpacks gzip and throws if it is none: `gunzipSync` of node:zlib. */
+/** Decompresses gzip and throws on invalid data, like `gunzipSync` of node:zlib. */
 export type Gunzip = (packed: Uint8Array) => Uint8Array
 
-/** The document with its files decoded. One that cannot be decoded stays as it is: the document is refused for it. */
+/**
+ * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
+ */
 export function decodeFiles(
   { config, places }: ConfigReading,
   gunzip: Gunzip | undefined,
@@ -31,7 +33,7 @@ export function decodeFiles(
   return files === undefined ? config : { ...config, write_files: files }
 }
 
-/** `undefined` if it is not encoded as the file says, or nothing here can unpack it. */
+/** Returns `undefined` if the content does not match its encoding, or needs a `gunzip` that was not given. */
 function decodeContent({ content = '', encoding = '' }: FileToWrite, gunzip?: Gunzip): string | undefined {
   const parts = encoding.split('+')
   const isPacked = /^gz(ip)?$/.test(parts[0] ?? '')

@@ -1,10 +1,10 @@
-/** What is to be said about a document: where, how bad, and what to do. */
+/** The problems that validation reports for a document. */
 
 export type FindingKind =
-  /** Not user-data that we know, or it belongs to another program. */
+  /** The user-data has an unknown format, or is an Ignition config. */
   | 'unrecognized'
   | 'ignition'
-  /** Something stands in front of `#cloud-config`. */
+  /** There is text before `#cloud-config`. */
   | 'header'
   | 'yaml'
   | 'too-large'
@@ -12,7 +12,7 @@ export type FindingKind =
   | 'no-keys'
   | 'unreadable-key'
   | 'unknown-key'
-  /** The key is known, at another place. */
+  /** The key is valid, but in another section. */
   | 'misplaced-key'
   | 'duplicate-key'
   | 'deprecated-key'
@@ -22,26 +22,29 @@ export type FindingKind =
   | 'unknown-address'
   | 'missing-name'
   | 'invalid-name'
-  /** A mode such as 420, which is what tools make of 0644. */
+  /** A mode such as 420, which is 0644 converted to decimal by a YAML tool. */
   | 'decimal-mode'
   | 'hosts-replaced'
-  /** An enabled member starts at the next boot before it is configured. */
+  /** An enabled etcd or fleet unit would start at the next boot before cloud-init configures it. */
   | 'starts-unconfigured'
-  /** What lint finds in the text of a unit. */
+  /** A lint error in the text of a unit. */
   | 'unit'
 
 /** One thing that is wrong with a document. */
 export type Finding = {
-  /** From 1. */
+  /** 1-based. */
   readonly line: number
   /** With an `error`, nothing of the document is applied. */
   readonly severity: 'error' | 'warning' | 'info'
   readonly kind: FindingKind
-  /** In the words of coreos-cloudinit where it has the finding too. */
+  /** The same text as coreos-cloudinit's, if it reports this problem too. */
   readonly message: string
   /** What to do, as an imperative. */
   readonly remedy: string
-  /** The steps lack a value that the document has. coreos-cloudinit only warns of that; you may want to refuse it. */
+  /**
+   * A value in the document is dropped. coreos-cloudinit only warns about that; callers may want to treat it as an
+   * error.
+   */
   readonly losesValue?: true
 }
 

@@ -1,4 +1,4 @@
-/** Files whose text is made of single values. docs/rules/cloud-config.md §5.2, §9. */
+/** Generates configuration files and drop-ins from the `coreos` section. docs/rules/cloud-config.md §5.2, §9. */
 import { goQuote } from '@cluster/go-text'
 import { type Addresses, addressNames, addressVariable } from './addresses.ts'
 import { type CloudConfig, documentFields, type ScalarField } from './fields.ts'
@@ -17,7 +17,7 @@ function variablesOf(
   })
 }
 
-/** In the fewest digits, as Go's `%v` writes a float64: with an exponent below 1e-4 and from 1e+06 on. */
+/** Formats a number like Go's `%v` for a float64: the fewest digits, with an exponent below 1e-4 and from 1e+06 on. */
 function renderNumber(value: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf'
   const [digits = '', exponent = ''] = value.toExponential().split('e')
@@ -26,7 +26,7 @@ function renderNumber(value: number): string {
   return `${digits}e${power < 0 ? '-' : '+'}${String(Math.abs(power)).padStart(2, '0')}`
 }
 
-/** The services that a section of `coreos` configures, each by the text of a drop-in. */
+/** The drop-in with `Environment=` lines for each service that the `coreos` section configures. */
 export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string; readonly text: string }[] {
   const { etcd, etcd2, fleet, locksmith } = documentFields.coreos.fields
   return [

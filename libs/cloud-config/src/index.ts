@@ -1,8 +1,8 @@
 /**
- * The documents that machines are made of: `#cloud-config`, as CoreOS's users write it.
+ * Validates CoreOS `#cloud-config` user-data and plans how to apply it.
  *
- * `planCloudConfig(text)` says what is wrong with a document, with lines and remedies, and which steps make a machine
- * of it. A document with an error has no steps, so that nothing is half-applied.
+ * `planCloudConfig(text)` returns the problems of a document, with lines and remedies, and the steps that apply it to a
+ * machine. A document with an error has no steps, so that nothing is half-applied.
  * @packageDocumentation
  */
 export type { Addresses, AddressName } from './addresses.ts'

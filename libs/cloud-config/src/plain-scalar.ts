@@ -1,4 +1,4 @@
-/** What a plain text of YAML 1.1 stands for. docs/rules/cloud-config.md §3.2. */
+/** Resolves the type of a plain (unquoted) YAML 1.1 scalar. docs/rules/cloud-config.md §3.2. */
 
 export type ScalarValue =
   | { readonly type: 'null' }

@@ -1,4 +1,7 @@
-/** From the text that a machine gets to the steps that it takes: all of them, or none. docs/rules/cloud-config.md §5.1. */
+/**
+ * Turns user-data into the steps that apply it: all of them, or none if there is an error. docs/rules/cloud-config.md
+ * §5.1.
+ */
 import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'
 import { type Addresses, addressVariable, substituteAddresses } from './addresses.ts'
@@ -14,7 +17,7 @@ import type { Step, WriteFile } from './step.ts'
 import { recognizeUserData, type UserDataKind } from './user-data.ts'
 import { readYaml } from './yaml-tree.ts'
 
-/** What is known of the machine. */
+/** The facts about the target machine that planning needs. */
 export type Machine = {
   /** For `$private_ipv4` and its like. */
   readonly addresses?: Addresses | undefined
@@ -25,7 +28,7 @@ export type Machine = {
   readonly environment?: string | undefined
   /** The text of /etc/coreos/update.conf, or else of /usr/share/coreos/update.conf. */
   readonly updateConfiguration?: string | undefined
-  /** Under which label keys are kept. Default: `coreos-cloudinit`. */
+  /** The label under which SSH keys are stored. Default: `coreos-cloudinit`. */
   readonly keyLabel?: string | undefined
   /** Unpacks files with `encoding: gzip`: `gunzipSync` of node:zlib. Without it, such a document is refused. */
   readonly gunzip?: Gunzip | undefined
@@ -35,16 +38,16 @@ export type Plan = {
   readonly kind: UserDataKind
   /** What the document sets, as far as it could be read. */
   readonly config: CloudConfig
-  /** By line. */
+  /** Sorted by line. */
   readonly findings: readonly Finding[]
-  /** In order. None if a finding is an error. */
+  /** The steps in execution order. Empty if a finding is an error. */
   readonly steps: readonly Step[]
 }
 
 /**
- * What a machine does with its user-data, and what is wrong with that. Nothing throws.
+ * Validates user-data and plans the steps that apply it. Never throws.
  *
- * @param userData bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8; already unpacked
+ * @param userData already decompressed: bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8
  */
 export function planCloudConfig(userData: string | Uint8Array, machine: Machine = {}): Plan {
   const { addresses = {} } = machine
@@ -55,7 +58,7 @@ export function planCloudConfig(userData: string | Uint8Array, machine: Machine 
   const { text, unknown } = substituteAddresses(source, addresses)
   const kind = recognizeUserData(text)
   reportKind(kind, text, report)
-  // In a script it may be a variable of its own.
+  // Only for cloud-config: in a script, the name may be one of the script's own variables.
   if (kind === 'cloud-config')
     for (const { name, line } of unknown)
       report({
@@ -167,7 +170,7 @@ function planFiles(config: CloudConfig, machine: Machine): readonly WriteFile[] 
 
 const generated = (path: string, text: string): WriteFile => ({ kind: 'write-file', path, text, mode: 0o644 })
 
-/** What reads the settings of `update` starts anew. */
+/** Restarts or stops the services that read the `update` settings. */
 function updateUnits(update: NonNullable<CloudConfig['coreos']>['update'] = {}): readonly UnitToSet[] {
   const { reboot_strategy: strategy, group, server } = update
   const locksmith = { name: 'locksmithd.service', runtime: true }

@@ -1,13 +1,13 @@
-/** Files, masks and commands of units, in the order that counts. docs/rules/cloud-config.md §6. */
+/** Plans the files, masks and commands of `coreos.units`. docs/rules/cloud-config.md §6. */
 import { cleanGoPath } from '@cluster/go-text'
 import { isNetworkUnit } from './check-config.ts'
 import { isUnitCommand, type UnitToSet } from './fields.ts'
 import type { Step, WriteFile } from './step.ts'
 
 /**
- * All files first, then one reload, then the commands: a unit may need any of the others.
+ * Writes all files first, then reloads once, then runs the commands, because any unit may depend on the others.
  *
- * @param written files of the document that are there already
+ * @param written the document's other files, which are written before these steps
  */
 export function planUnits(units: readonly UnitToSet[], written: readonly WriteFile[]): readonly Step[] {
   const named = units.flatMap((unit) => (unit.name === undefined ? [] : [{ ...unit, name: unit.name }]))
@@ -27,7 +27,7 @@ export function planUnits(units: readonly UnitToSet[], written: readonly WriteFi
   ]
 }
 
-/** What systemd reads anew only when it is told to. */
+/** Whether systemd needs a reload to see a change to this path. */
 const isUnitFile = (path: string): boolean => /^\/(etc|run|lib|usr\/lib)\/systemd\/(system|network)\//.test(path)
 
 type NamedUnit = UnitToSet & { readonly name: string }
@@ -42,7 +42,7 @@ function unitFiles(unit: NamedUnit, masked: ReadonlySet<string>): readonly Step[
     if (file !== undefined && content !== undefined)
       steps.push({ kind: 'write-file', path: cleanGoPath(`${path}.d/${file}`), text: content, mode: 0o644 })
   if (unit.mask === true) steps.push({ kind: 'mask-unit', unit: name, path })
-  // A mask that the document itself sets stays (trap 16).
+  // Do not unmask a unit that the same document masks (trap 16).
   else if (isRuntime && !masked.has(name)) steps.push({ kind: 'unmask-unit', unit: name, path })
   if (unit.enable === true && !isNetworkUnit(name)) steps.push({ kind: 'enable-unit', unit: name, isRuntime })
   return steps

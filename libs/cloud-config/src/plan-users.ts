@@ -1,10 +1,10 @@
-/** Users, passwords and keys. docs/rules/cloud-config.md §8. */
+/** Plans users, passwords and SSH keys. docs/rules/cloud-config.md §8. */
 import type { CloudConfig, User } from './fields.ts'
 import type { Step } from './step.ts'
 
 /**
- * @param existing names of users that the machine has: of these only password and keys change
- * @param label under which keys are kept, so that a later run replaces them
+ * @param existing the users that the machine already has; only their passwords and keys are changed
+ * @param label the label under which keys are stored, so that a later run replaces them
  */
 export function planUsers(
   { users = [], ssh_authorized_keys: coreKeys = [] }: CloudConfig,
@@ -19,7 +19,7 @@ export function planUsers(
     known.add(name)
     return [
       ...(isNew ? [{ kind: 'add-user', user: name, arguments: addArguments(user, name) } as const] : []),
-      // Never an argument of useradd, as any user of the machine can read those.
+      // The hash is not passed to useradd, because other users can read its arguments.
       ...(user.passwd === undefined ? [] : [{ kind: 'set-password', user: name, hash: user.passwd } as const]),
       ...keySteps(name, label, user.ssh_authorized_keys),
       ...importSteps(user, name, label),
@@ -32,7 +32,7 @@ function addArguments(user: User, name: string): readonly string[] {
   const option = (flag: string, value: string | undefined): readonly string[] =>
     value === undefined ? [] : [flag, value]
   return [
-    // Keys log in, no password does.
+    // `*` disables password login but, unlike `!`, still allows SSH keys.
     ...['--password', '*'],
     ...option('--comment', user.gecos),
     ...option('--home-dir', user.homedir),

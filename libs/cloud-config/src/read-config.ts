@@ -1,5 +1,5 @@
 /**
- * Values out of the tree into the fields that take them, in the order of the document, and what does not fit.
+ * Maps the YAML tree onto the schema, in document order, and reports unknown keys and wrong types.
  * docs/rules/cloud-config.md §3.3, §3.4, §11.
  */
 import { goQuote } from '@cluster/go-text'
@@ -11,10 +11,10 @@ import type { YamlEntry, YamlMap, YamlNode, YamlScalar } from './yaml-tree.ts'
 type Value = string | number | boolean | readonly string[] | Section | readonly Section[]
 type Section = { [key: string]: Value }
 
-/** Where a value stands. */
+/** The position of a value in the document. */
 export type Place = Pick<YamlScalar, 'line' | 'textLine'>
 
-/** The places of what a section holds. */
+/** Looks up the positions of sections and their fields. */
 export type Places = {
   readonly lineOf: (section: object) => number
   /** The place of a field; that of the section, if the field is not set. */
@@ -23,10 +23,10 @@ export type Places = {
 
 export type ConfigReading = { readonly config: CloudConfig; readonly places: Places }
 
-/** Aliases can repeat a list in each item of another. */
+/** Limits the expansion of YAML aliases, which can grow exponentially. */
 const valuesMax = 200_000
 
-/** What a document sets, and reports about each key and value that has no effect or another than it seems. */
+/** Reads a document, and reports each key or value that is ignored or does not mean what it appears to. */
 export function readConfig(root: YamlMap, report: Report): ConfigReading {
   const reader = new Reader(report)
   const config: Section = {}
@@ -79,7 +79,7 @@ class Reader implements Places {
     for (const [key, value] of Object.entries(into)) if (isUnset(value)) delete into[key]
   }
 
-  /** Sets the field to the value; one of another shape leaves the field as it is, nothing empties it. */
+  /** Sets a field. A value of the wrong type leaves it unchanged; null clears it. */
   #readField(name: string, field: Field, node: YamlNode, line: number, into: Section): void {
     const isNull = node.kind === 'scalar' && node.value.type === 'null'
     if (isNull) delete into[name]
@@ -99,7 +99,7 @@ class Reader implements Places {
     }
   }
 
-  /** Nothing becomes an empty item, an item of another shape is left out. */
+  /** Reads a list item. Null becomes an empty item; an item of the wrong type is skipped. */
   #readItem(name: string, field: Field, item: YamlNode): readonly (string | Section)[] {
     if (this.#isExhausted(item.line)) return []
     const isNull = item.kind === 'scalar' && item.value.type === 'null'
@@ -140,7 +140,7 @@ class Reader implements Places {
       severity: 'warning',
       kind: 'wrong-type',
       message: `incorrect type for ${goQuote(name)} (want ${type})`,
-      // Findings go into the journal.
+      // Findings are logged, so never quote a password or file content.
       remedy: /passw|content/.test(name) ? remedy : (spelling(field, node) ?? remedy),
       ...more,
     })
@@ -193,7 +193,7 @@ function remedyFor(name: string, fields: Fields): string {
   return near === undefined ? 'remove it: it has no effect' : `write ${near}`
 }
 
-/** Go's word for what a field takes, which people search for, and how to write it. */
+/** For each type of field: Go's type name, as in coreos-cloudinit's messages, and a remedy. */
 const expectations = {
   text: ['string', 'write one text'],
   integer: ['int', 'write a whole number without quotes and without a unit'],
@@ -204,7 +204,7 @@ const expectations = {
   sections: ['[]struct', 'write a list, each item behind “- ”'],
 } as const satisfies { readonly [takes in Field['takes']]: readonly [string, string] }
 
-/** The same value as the field takes it: one text for parts that were listed, and the reverse. */
+/** Suggests the same value in the expected shape: a string for a list, or a list for a string. */
 function spelling({ takes }: Field, node: YamlNode): string | undefined {
   if (takes === 'texts' && node.kind === 'scalar' && node.text !== '' && node.text.length < 60)
     return `write a list: [${node.text.split(/\s*,\s*/).join(', ')}]`
@@ -221,7 +221,7 @@ const textOf = (node: YamlNode): string | undefined =>
 const partOf = ({ key, value }: YamlEntry): string | undefined =>
   textOf(value) === undefined ? undefined : `${key}=${textOf(value)}`
 
-/** The value as the field takes it; `undefined` leaves the field as it is. */
+/** Converts a scalar to the field's type; `undefined` if it does not fit. */
 function scalarFor(takes: Field['takes'], { text, value }: YamlScalar): Value | undefined {
   if (value.type === 'null') return undefined
   if (takes === 'text') return text
@@ -231,7 +231,7 @@ function scalarFor(takes: Field['takes'], { text, value }: YamlScalar): Value | 
   return takes === 'integer' && Math.abs(value.value) < 2 ** 63 ? Math.trunc(value.value) : undefined
 }
 
-/** A number with a fraction is cut for an integer, and that is a finding too. */
+/** A fraction in an integer field is truncated, and reported as a wrong type. */
 const suits = (takes: Field['takes'], node: YamlNode): boolean =>
   takes !== 'integer' || (node.kind === 'scalar' && node.value.type === 'integer')
 

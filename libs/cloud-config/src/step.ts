@@ -1,14 +1,14 @@
-/** What is done to a machine, one thing after the other. */
+/** One action on the machine. Steps are executed in order. */
 import type { UnitCommand } from './fields.ts'
 
 export type Step =
   | { readonly kind: 'set-hostname'; readonly hostname: string }
-  /** With the arguments of `useradd`. The user has no password yet. */
+  /** Runs `useradd` with these arguments. The password is set by a separate step. */
   | { readonly kind: 'add-user'; readonly user: string; readonly arguments: readonly string[] }
   | { readonly kind: 'set-password'; readonly user: string; readonly hash: string }
   /** The keys replace those that an earlier run wrote under the same label. */
   | { readonly kind: 'authorize-keys'; readonly user: string; readonly label: string; readonly keys: readonly string[] }
-  /** The same with the keys of an address: a JSON list of `{"key": …}`. */
+  /** Like `authorize-keys`, with keys fetched from a URL that returns a JSON list of `{"key": …}`. */
   | { readonly kind: 'import-keys'; readonly user: string; readonly label: string; readonly url: string }
   | WriteFile
   /** Whatever is at the path becomes a link to /dev/null. */
@@ -19,7 +19,7 @@ export type Step =
   | { readonly kind: 'enable-unit'; readonly unit: string; readonly isRuntime: boolean }
   | { readonly kind: 'reload-systemd' }
   | { readonly kind: 'command-unit'; readonly command: UnitCommand; readonly unit: string }
-  /** The whole text is a script, for bash. */
+  /** Runs user-data that is a script, with bash. */
   | { readonly kind: 'run-script'; readonly text: string }
 
 export type WriteFile = {
@@ -32,7 +32,7 @@ export type WriteFile = {
   readonly owner?: string | undefined
 }
 
-/** A step in one line for people, without secrets. */
+/** Describes a step in one line, without secrets. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case 'set-hostname':

@@ -1,4 +1,4 @@
-/** What kind of text does a machine get? docs/rules/cloud-config.md §2. */
+/** Detects the format of user-data. docs/rules/cloud-config.md §2. */
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 
 export type UserDataKind = 'empty' | 'cloud-config' | 'script' | 'ignition' | 'unrecognized'
@@ -6,7 +6,8 @@ export type UserDataKind = 'empty' | 'cloud-config' | 'script' | 'ignition' | 'u
 export function recognizeUserData(text: string): UserDataKind {
   if (text === '') return 'empty'
   if (text.startsWith('#!')) return 'script'
-  // Blanks and empty lines in front cost a machine its keys elsewhere: here they are a finding (trap 3).
+  // Leading white space makes coreos-cloudinit ignore the document and its SSH keys; here it is only a warning (trap
+  // 3).
   if (/^\s*#cloud-config[^\S\n]*(\n|$)/.test(text)) return 'cloud-config'
   return isIgnition(text) ? 'ignition' : 'unrecognized'
 }

@@ -1,6 +1,6 @@
 /**
- * The YAML of a document as a tree with lines, read as libyaml reads it: version 1.1, keys may come twice, `<<` counts
- * where it stands. docs/rules/cloud-config.md §3.
+ * Parses YAML into a tree with line numbers, like libyaml: version 1.1, duplicate keys allowed, and `<<` merged at its
+ * position. docs/rules/cloud-config.md §3.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { decodeBytes } from '@cluster/unit-file'
@@ -28,7 +28,7 @@ export type YamlScalar = {
   /** The characters as they are written, without quotes. Bytes that are not UTF-8 are U+DC80…U+DCFF. */
   readonly text: string
   readonly value: ScalarValue
-  /** The line of the text's first character, if each line of the text has one of its own. */
+  /** For a literal block scalar: the line on which its text starts. */
   readonly textLine?: number | undefined
 }
 
@@ -40,7 +40,7 @@ export type YamlEntry = {
   readonly key: string
   readonly line: number
   readonly value: YamlNode
-  /** It comes from a map that `<<` names. */
+  /** The entry was merged in with `<<`. */
   readonly isMerged: boolean
 }
 
@@ -52,9 +52,9 @@ export type YamlFault = {
 }
 
 const sizeMax = 8 * 2 ** 20
-/** The composer calls itself for each level: far above this, it takes the whole program down. */
+/** The YAML library recurses for each level, and much deeper nesting would crash the process. */
 const depthMax = 250
-/** `<<` can double a map on each line. */
+/** Limits `<<`, which can double the size of a map on each line. */
 const mergedEntriesMax = 10_000
 
 const notCharacters = /[^\t\n\x20-\x7e\xa0-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u
@@ -113,7 +113,7 @@ const remedies: Readonly<Record<string, string>> = {
   BAD_DQ_ESCAPE: 'use single quotes, in which a backslash is only a character',
 }
 
-/** Where the collections are nested deeper than the limit. */
+/** The offset at which nesting exceeds the limit, if it does. */
 function tooDeep(tokens: readonly CST.Token[]): number | undefined {
   const open: { token: CST.Token; depth: number }[] = tokens.map((token) => ({ token, depth: 0 }))
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
@@ -165,7 +165,7 @@ class TreeBuilder {
     return range == null ? otherwise : this.#lines.linePos(range[0]).line
   }
 
-  /** @param line where the node stands if it does not know itself */
+  /** @param line the fallback for a node without a source range */
   #node(node: unknown, line: number): YamlNode {
     const built = this.#built.get(node)
     if (built !== undefined) return built
@@ -248,7 +248,7 @@ class TreeBuilder {
   #textOf(node: Scalar): string {
     const text = String(node.value ?? '')
     const isBlock = node.type === 'BLOCK_LITERAL' || node.type === 'BLOCK_FOLDED'
-    // A block at the end of a text without a line end has none either; the parser adds it.
+    // The parser adds a final newline to a block scalar at the end of a file that has none; remove it.
     const isCut = isBlock && !this.#text.endsWith('\n') && (node.range?.[1] ?? 0) >= this.#text.length
     return isCut && text.endsWith('\n') ? text.slice(0, -1) : text
   }

@@ -3,7 +3,7 @@
 const unitsMs: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
-  // U+00B5 and U+03BC, as Go takes both
+  // Go accepts both U+00B5 (micro sign) and U+03BC (Greek mu).
   µs: 1e-3,
   μs: 1e-3,
   ms: 1,
@@ -22,7 +22,7 @@ export function parseGoDuration(text: string): number | undefined {
   let sum = 0
   for (const [, number = '', unit = ''] of size.matchAll(part)) {
     const ms = Number(number) * (unitsMs[unit] ?? Number.NaN)
-    // Go counts nanoseconds; 1.001 * 1000 is a little less than 1001.
+    // Round to whole nanoseconds like Go: in floating point, 1.001 * 1000 is slightly less than 1001.
     sum += Number.isInteger(ms) ? ms : Math.round(ms * 1e6) / 1e6
   }
   return sign === '-' ? -sum : sum
@@ -36,7 +36,7 @@ export function renderGoDuration(durationMs: number): string {
   if (nanoseconds < 1e3) return `${sign}${nanoseconds}ns`
   if (nanoseconds < 1e6) return `${sign}${trimZeros(nanoseconds / 1e3, 3)}µs`
   if (nanoseconds < 1e9) return `${sign}${trimZeros(nanoseconds / 1e6, 6)}ms`
-  // Above a hundred days nanoseconds are no longer exact; milliseconds are.
+  // Beyond about 100 days, nanoseconds exceed 2^53, so use the milliseconds.
   const ms = nanoseconds < Number.MAX_SAFE_INTEGER ? nanoseconds / 1e6 : Math.abs(durationMs)
   const minutes = Math.floor(ms / 60_000)
   const seconds = `${trimZeros((ms - minutes * 60_000) / 1000, 9)}s`

@@ -1,22 +1,19 @@
-/**
- * Strings in JSON as Go's encoder writes them, byte for byte (docs/rules/etcd-v2.md §1.8). Every value that the store
- * shows goes through here, so it is fast.
- */
+/** Escapes JSON strings exactly as Go's encoder does (docs/rules/etcd-v2.md §1.8). This is on the store's hot path. */
 import { type ByteString, pureLatin1, utf8SequenceLength } from '@cluster/prelude'
 
 const needsEscape = /[^ !#-%'-;=?-[\]-\x7f]/
 
-/** Whether a byte string stands in JSON as it is. Text beyond ASCII is looked at more closely, so it is not plain. */
+/** Whether a byte string needs no JSON escaping. Returns false for any non-ASCII byte, which needs UTF-8 validation. */
 export const isPlainGoJson = (bytes: ByteString): boolean => !needsEscape.test(bytes)
 
 const replacement = '\\ufffd'
 const hexDigits = '0123456789abcdef'
 
-/** What is escaped goes through here in pieces: ropes of a million parts cost more than the text that they hold. */
+/** A reusable output buffer. Concatenating per character would build a rope that costs more memory than its text. */
 const piece = new Uint8Array(24 * 1024)
 const longestEscape = 6
 
-/** The inside of a JSON string: invalid UTF-8 becomes `\ufffd` byte by byte, valid UTF-8 stays. */
+/** Escapes a string's content, without the quotes. Each invalid UTF-8 byte becomes `\ufffd`; valid UTF-8 stays. */
 export function escapeGoJson(bytes: ByteString): ByteString {
   if (isPlainGoJson(bytes)) return bytes
   let escaped = ''

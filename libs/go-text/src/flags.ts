@@ -1,20 +1,20 @@
 /**
- * The words of a command line as Go's flag package takes them: one dash is as good as two, a value stands behind `=` or is
- * the next word, and the first word that is no flag ends them.
+ * Tokenizes a command line like Go's flag package: one or two dashes, a value after `=` or in the next argument, and
+ * the first non-flag argument ends the flags.
  */
 
 export type GoFlag =
-  /** A switch without a value is `true`. `next` is where the reading goes on. */
+  /** A boolean flag without a value has the text `true`. `next` is the index of the next argument. */
   | { readonly kind: 'flag'; readonly name: string; readonly text: string; readonly next: number }
-  /** `typed`: as it stands there, without a value. */
+  /** An unknown flag. `typed` is its spelling on the command line, without a value. */
   | { readonly kind: 'unknown'; readonly name: string; readonly typed: string }
-  /** The last word, and it needs a value. */
+  /** A flag that needs a value but is the last argument. */
   | { readonly kind: 'no-value'; readonly name: string; readonly typed: string }
 
-/** What a flag is by its name; `undefined`: there is none. */
+/** Looks up whether a flag is boolean (`switch`) or takes a value; `undefined` for an unknown flag. */
 export type GoFlagKind = (name: string) => 'switch' | 'value' | undefined
 
-/** The flag that stands at a place; `undefined` for a word that is none. */
+/** Reads the flag at index `at`; `undefined` if that argument is not a flag. */
 export function readGoFlag(words: readonly string[], at: number, kindOf: GoFlagKind): GoFlag | undefined {
   const word = words[at] ?? ''
   const [, name, , attached] = /^--?([^-=][^=]*)(=(.*))?$/s.exec(word) ?? []
@@ -28,12 +28,11 @@ export function readGoFlag(words: readonly string[], at: number, kindOf: GoFlagK
   return text === undefined ? { kind: 'no-value', name, typed } : { kind: 'flag', name, text, next: at + 2 }
 }
 
-/** What is left, from the first word that is no flag on, or from behind `--`. */
+/** The positional arguments: from the first non-flag on, or everything after `--`. */
 export type GoRest = { readonly kind: 'rest'; readonly words: readonly string[]; readonly isBehindDashes: boolean }
 
 /**
- * All flags and the rest, one by one, so that whoever reads can stop where Go would. Ends with `rest`, or with a flag that
- * is wrong.
+ * Yields the flags one by one, so that the caller can stop where Go would. Ends with `rest` or with an invalid flag.
  */
 export function* readGoFlags(words: readonly string[], kindOf: GoFlagKind): Generator<GoFlag | GoRest, undefined> {
   let at = 0

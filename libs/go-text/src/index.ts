@@ -1,6 +1,6 @@
 /**
- * Text as programs in Go write and read it, byte for byte: for servers and tools that take the place of one, and whose
- * clients know its words.
+ * Go's standard library text formats and error messages, byte for byte, for servers and tools that replace a Go
+ * program.
  * @packageDocumentation
  */
 export { parseGoDuration, renderGoDuration } from './duration.ts'

@@ -1,7 +1,7 @@
 /**
- * JSON as Go 1.19's encoding/json reads it, with its errors word for word: field names in any case, `null` leaves a field
- * as it is, the last of several fields with one name counts. Over bytes, one character each, in and out. Sources:
- * docs/rules/etcd-v2.md §3.1, §4.3; texts are those of Go's scanner.
+ * Parses JSON like Go 1.19's encoding/json, with its exact error messages: field names are case-insensitive, `null`
+ * leaves a field unchanged, and the last duplicate wins. Input and output are byte strings. Sources:
+ * docs/rules/etcd-v2.md §3.1, §4.3.
  */
 import { type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
 import { goQuoteBytes } from './quote.ts'
@@ -15,10 +15,10 @@ export type GoJson =
   | { readonly kind: 'array'; readonly items: readonly GoJson[] }
   | { readonly kind: 'object'; readonly fields: readonly (readonly [name: ByteString, value: GoJson])[] }
 
-/** Go's own limit. */
+/** Go's limit on nesting depth. */
 const deepest = 10_000
 
-/** A whole text as one value (json.Unmarshal), or what Go says is wrong with it. */
+/** Parses a whole text as one value, like json.Unmarshal. The error is Go's message. */
 export function parseGoJson(text: ByteString): Result<GoJson, ByteString> {
   const scanner = new Scanner(text, deepest)
   const value = scanner.value()
@@ -35,7 +35,7 @@ export function parseFirstGoJson(text: ByteString, depthMax: number = deepest): 
   return err(/^[ \t\r\n]*$/.test(text) ? 'EOF' : 'unexpected EOF')
 }
 
-/** The value as JSON.parse gives it, its texts decoded. Calls itself for each level: only for text of limited depth. */
+/** Converts to the value that JSON.parse would return. Recursive, so use it only for input with a limited depth. */
 export function plainValue(json: GoJson): unknown {
   switch (json.kind) {
     case 'null':
@@ -77,7 +77,7 @@ class Scanner {
     this.#take(blanks)
   }
 
-  /** What the pattern finds here, which may be nothing. */
+  /** Consumes and returns the pattern's match at the current position, which may be empty. */
   #take(pattern: RegExp): string {
     pattern.lastIndex = this.#at
     const found = pattern.exec(this.#text)?.[0] ?? ''
@@ -85,18 +85,18 @@ class Scanner {
     return found
   }
 
-  /** What Go says of the character here, between tokens or in a string. */
+  /** Go's error for the current character, between tokens or in a string. */
   unexpected(context: string): ByteString {
     return this.isAtEnd ? 'unexpected end of JSON input' : this.#unexpectedInToken(context)
   }
 
-  /** What Go says of the character here inside a token: it takes the end of the text for a space. */
+  /** Go's error for the current character inside a token. Go reports the end of input there as a space. */
   #unexpectedInToken(context: string): ByteString {
     const character = this.isAtEnd ? ' ' : this.#text.charAt(this.#at)
     return `invalid character ${quoteCharacter(character)} ${context}`
   }
 
-  /** One value from here on. Without recursion: nesting is the client's choice. */
+  /** Parses one value. Iterative, because a client controls the nesting depth. */
   value(): Result<GoJson, ByteString> {
     const open: Frame[] = []
     for (;;) {
@@ -152,7 +152,7 @@ class Scanner {
     }
   }
 
-  /** Puts a value into its container. True: the container ends here. */
+  /** Adds a value to its container. Returns true if the container is closed next. */
   #continue(frame: Frame, value: GoJson): Result<boolean, ByteString> {
     if (frame.kind === 'array') frame.items.push(value)
     else frame.fields.push([frame.key, value])
@@ -239,7 +239,7 @@ class Scanner {
     }
   }
 
-  /** From the `u` on; two halves of a surrogate pair are one character, one alone is U+FFFD. */
+  /** Parses a `\u` escape from its `u`. A surrogate pair becomes one character, a lone surrogate U+FFFD. */
   #unicodeEscape(): Result<ByteString, ByteString> {
     const first = this.#hex4()
     if (!first.ok) return first
@@ -283,24 +283,24 @@ const escapes = new Map([
   ['t', '\t'],
 ])
 
-/** Go shows each byte as the character of that number. */
+/** Go quotes a byte as the rune with that code point. */
 function quoteCharacter(character: string): ByteString {
   if (character === "'") return "'\\''"
   if (character === '"') return `'"'`
   return `'${goQuoteBytes(byteStringOf(character)).slice(1, -1)}'`
 }
 
-/** A value that does not fit where it stands: what it is, the field (empty: the whole value) and what Go wants there. */
+/** Go's `UnmarshalTypeError`: the JSON type found, the field (empty for the top level) and the Go type wanted. */
 export type Misfit = { readonly found: string; readonly field: string; readonly wanted: string }
 
-/** Takes the value of a field. A misfit does not stop the decoding of other fields; the first one is reported. */
+/** Decodes one field. A type mismatch does not stop the decoding of other fields; the first one is reported. */
 export type FieldReader = (value: GoJson) => Misfit | undefined
 
 /**
- * Reads an object field by field into whatever the readers fill.
+ * Decodes an object field by field, like json.Unmarshal into a struct.
  *
- * @param fields readers by the name of the field, which is matched in any case; unknown fields are skipped
- * @param wanted the Go type, for the misfit
+ * @param fields the reader for each field name, matched case-insensitively; unknown fields are skipped
+ * @param wanted the name of the Go type, for the error message
  */
 export function readGoFields(
   value: GoJson,
@@ -320,7 +320,7 @@ export function readGoFields(
   return first
 }
 
-/** Gives a string to `take`; null: it keeps what it has. */
+/** A reader for a Go `string` field. For null, `take` is not called. */
 export const goString =
   (take: (text: ByteString) => void): FieldReader =>
   (value) => {
@@ -329,7 +329,7 @@ export const goString =
     return undefined
   }
 
-/** Gives a list of strings to `take`, with null for null; a null in it is an empty string. */
+/** A reader for a Go `[]string` field. Null is passed on as null; a null item becomes an empty string. */
 export const goStrings =
   (take: (texts: readonly ByteString[] | null) => void): FieldReader =>
   (value) => {
@@ -343,15 +343,12 @@ export const goStrings =
     return misfit === undefined ? undefined : { found: misfit.kind, field: '', wanted: 'string' }
   }
 
-/** What Go says of a misfit in a struct without a name. */
+/** Go's error message for a type mismatch in an anonymous struct. */
 export const renderMisfit = ({ found, field, wanted }: Misfit): ByteString =>
   field === ''
     ? `json: cannot unmarshal ${found} into Go value of type ${wanted}`
     : `json: cannot unmarshal ${found} into Go struct field .${field} of type ${wanted}`
 
-/**
- * A name as Go compares names of fields: case does not count, and neither do the two letters outside ASCII that fold to
- * letters of it (long s, Kelvin sign).
- */
+/** Case-folds a field name as Go does, including the two non-ASCII letters that fold to ASCII (long s, Kelvin sign). */
 export const foldGoName = (name: string): string =>
   name.replaceAll('\u017f', 's').replaceAll('\u212a', 'k').toLowerCase()

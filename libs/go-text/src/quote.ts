@@ -1,4 +1,4 @@
-/** Go's `%q`, in which messages show names: texts in double quotes, single characters in single ones. */
+/** Go's `%q` quoting: strings in double quotes, runes in single quotes. */
 import { type ByteString, byteStringOf, textOf, utf8SequenceLength } from '@cluster/prelude'
 
 const namedEscapes: ReadonlyMap<number, string> = new Map([
@@ -15,7 +15,7 @@ const namedEscapes: ReadonlyMap<number, string> = new Map([
 /** The text as Go's `strconv.Quote` writes it: printable characters as they are, the others escaped. */
 export const goQuote = (text: string): string => `"${Array.from(text, (char) => goEscape(char, '"')).join('')}"`
 
-/** The same for bytes: `%q` of text that may not be UTF-8, as UTF-8. */
+/** Like `goQuote`, for a byte string that may not be valid UTF-8. */
 export function goQuoteBytes(bytes: ByteString): ByteString {
   let quoted = '"'
   for (let at = 0; at < bytes.length; ) {
@@ -27,7 +27,7 @@ export function goQuoteBytes(bytes: ByteString): ByteString {
   return `${quoted}"`
 }
 
-/** How a byte that is no UTF-8 stands in a text. */
+/** Represents an invalid UTF-8 byte as a lone surrogate. */
 const loneByte = (byte: number): string => String.fromCharCode(0xdc00 + byte)
 
 /** One character as Go's `strconv.QuoteRune` writes it; to Go a byte that is no UTF-8 is the character U+FFFD. */

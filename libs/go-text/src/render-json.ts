@@ -1,6 +1,6 @@
 /** JSON as Go's encoding/json writes it, so that recorded answers, stored values and their hashes stay equal. */
 
-/** What JSON can say; members that are `undefined` are left out when it is written. */
+/** Any JSON value. Members that are `undefined` are omitted from the output. */
 export type JsonValue = string | number | boolean | null | readonly JsonValue[] | JsonObject
 
 /** An object of JSON. */
@@ -22,5 +22,5 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Compact JSON with `<`, `>`, `&`, U+2028 and U+2029 escaped; members keep their order. */
 export const renderGoJson = (value: JsonValue): string =>
-  // An escape is taken as a pair, so that the letter behind an escaped backslash is never mistaken for one.
+  // Match escapes as pairs, so that the `b` after an escaped backslash is not mistaken for `\b`.
   JSON.stringify(value).replace(/\\.|[<>&\u2028\u2029]/g, (found) => escapes[found] ?? found)

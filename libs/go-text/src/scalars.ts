@@ -1,8 +1,8 @@
-/** Switches and numbers as Go's strconv reads them, in flags, variables and queries. */
+/** Parses booleans and integers like Go's strconv, for flags, environment variables and query parameters. */
 
 /** `strconv.ParseBool`; `undefined` for any other text. */
 export function parseGoBoolean(text: string): boolean | undefined {
-  // A switch, since the store asks for every request.
+  // A `switch` for speed: the store calls this for every request.
   switch (text) {
     case 'true':
     case '1':

@@ -1,11 +1,11 @@
-/** Moments as programs in Go write them. They are milliseconds since 1970; the zone is minutes ahead of UTC. */
+/** Formats times as Go does. Times are Unix milliseconds; the zone is an offset from UTC in minutes. */
 
 const msPerDay = 86_400_000
 const two = (value: number): string => (value < 10 ? `0${value}` : `${value}`)
 
 /**
- * RFC 3339, trailing zeros of the fraction trimmed: `2026-11-21T05:32:48.25+01:00`; UTC is `Z`. Without `Date`, which takes
- * twice as long: the store shows a time with every key that expires.
+ * RFC 3339 with trailing zeros of the fraction trimmed: `2026-11-21T05:32:48.25+01:00`; UTC is `Z`. Avoids `Date`,
+ * which is twice as slow, because the store formats a time for every key with a TTL.
  */
 export function renderGoTime(timeMs: number, zoneMinutes: number): string {
   let wholeMs = Math.floor(timeMs)
@@ -24,7 +24,7 @@ export function renderGoTime(timeMs: number, zoneMinutes: number): string {
   return `${renderDay(days)}T${clock}${fraction}${renderZone(zoneMinutes)}`
 }
 
-/** What lines of a log begin with: `2026-11-21 05:32:48.250000`. */
+/** The timestamp at the start of a log line: `2026-11-21 05:32:48.250000`. */
 export const renderGoLogTime = (timeMs: number, zoneMinutes: number): string =>
   `${local(timeMs, zoneMinutes).slice(0, 23).replace('T', ' ')}000`
 

@@ -1,6 +1,6 @@
 /**
- * podman's Quadlet files as units of a cluster. What needs each other is kept on one machine, and files that lie beside them
- * and are named in them come along: a unit of their own writes them there.
+ * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
+ * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
 import { hasFleetUnitType, hashOptions, matchGlob, type UnitOption } from '@cluster/unit-file'
 import { type FileBeside, filesService } from './files-unit.ts'
@@ -9,29 +9,31 @@ import type { QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
 export type QuadletSet = {
-  /** Names the folder of its files on the machines: that of the folder here, or of the file that is started alone. */
+  /** The name of the set's directory on the machines: the local directory's name, or that of a single started file. */
   readonly name: string
-  /** Quadlet files with their drop-ins, and units; paths from the folder. */
+  /** The Quadlet files, their drop-ins and plain units, with paths relative to the directory. */
   readonly files: readonly QuadletFile[]
-  /** The file that is meant, with those that it needs. Absent: the whole folder, which then stays together. */
+  /** Selects one file and its dependencies. If absent, the whole directory is used and kept on one machine. */
   readonly only?: string | undefined
 }
 
-/** A unit, and the file here that it was made of; none for the one that writes the files. */
+/** A generated unit and its source file. The unit that writes the local files has no `path`. */
 export type QuadletUnit = { readonly name: string; readonly text: string; readonly path?: string | undefined }
 
 export type QuadletDraft = {
   readonly set: QuadletSet
-  /** What others need comes first. */
+  /** The services in dependency order. */
   readonly services: readonly QuadletService[]
   readonly problems: readonly QuadletProblem[]
-  /** Paths from the folder that the services name: files and folders. `.` is the folder itself. */
+  /** The local files and directories that the services reference, as relative paths. `.` is the directory itself. */
   readonly beside: readonly string[]
 }
 
 const placeOf = ({ name }: QuadletSet): string => `/var/lib/fleet/files/${name}`
 
-/** The services of the set, and what has to lie beside its files. The oldest podman that they run on is that of Debian 12. */
+/**
+ * Translates a set and lists the local files that the caller must read. The services work with podman 4.3 (Debian 12).
+ */
 export function draftQuadlet(set: QuadletSet): QuadletDraft {
   const place = placeOf(set)
   const fromFolder = (path: string): string => path.slice(place.length + 1)
@@ -64,7 +66,7 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
   }
 }
 
-/** The services, or one of them with what it needs and starts; each behind its volumes, networks, images and pod. */
+/** All services, or `only` with its dependencies, each ordered after its volumes, networks, images and pod. */
 function neededFirst(all: readonly QuadletService[], only: string | undefined): readonly QuadletService[] {
   const byName = new Map(all.map((service) => [service.name, service]))
   const ordered = new Set<QuadletService>()
@@ -85,7 +87,7 @@ function neededFirst(all: readonly QuadletService[], only: string | undefined): 
   return [...ordered]
 }
 
-/** What a service names of the folder. Blanks in paths are written as `\x20`. */
+/** The relative paths below `place` that a service references. Spaces in them are escaped as `\x20`. */
 const besideOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
     .split(place)
@@ -94,7 +96,7 @@ const besideOf = ({ text }: { readonly text: string }, place: string): readonly 
     .filter((path) => path === '' || path.startsWith('/'))
     .map((path) => path.replaceAll('\\x20', ' ').replace(/^\/|\/+$/g, '') || '.')
 
-/** Lines that name something beside the folder: only what is in it comes along. */
+/** Reports references to paths outside the directory, because only its contents are shipped. */
 const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
   text.split('\n').flatMap((line, index): readonly QuadletProblem[] => {
     const [, named] =
@@ -107,10 +109,10 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
   })
 
 /**
- * The units as a cluster takes them, and what is wrong. With an error there are none.
+ * Produces the cluster units and their problems. If there is an error, there are no units.
  *
- * @param found what lies beside the files, by path from the folder
- * @param cluster what is there already: a file alone goes to the volumes and networks that it shares with others
+ * @param found the local files that the draft listed, by relative path
+ * @param cluster the existing units; a single file is placed with the existing volumes and networks that it uses
  */
 export function finishQuadlet(
   { set, services, problems, beside }: QuadletDraft,
@@ -119,7 +121,7 @@ export function finishQuadlet(
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
   const all = [
     ...problems,
-    // The file of a service that is refused has not left the folder.
+    // Skip this after an error: a refused file has no service, and would be reported as removed.
     ...(problems.some(isError)
       ? []
       : problemsInCluster(cluster, set.only === undefined ? set.name : undefined, services)),
@@ -138,7 +140,9 @@ export function finishQuadlet(
 
 const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
 
-/** The services, behind the unit that writes their files. A folder always has one. */
+/**
+ * Adds the unit that writes the local files, and makes the services depend on it. A whole directory always gets one.
+ */
 function withFiles(
   set: QuadletSet,
   services: readonly QuadletService[],
@@ -148,11 +152,11 @@ function withFiles(
   // Each instance of a template has its own, so that they can run on different machines.
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
   const writer = { name, text: `[Unit]\nDescription=Files of ${set.name}\n\n${filesService(placeOf(set), found)}` }
-  // With other files a unit has another text, so `start --replace` starts it anew and waits for it.
+  // The hash changes the unit's text when the files change, so `start --replace` restarts it and waits for it.
   const version = `X-Files=${hashOptions(optionsOf(writer.text))}`
   const users = new Set<string>()
   const units = services.map((service) => {
-    // A container also starts anew with the files that its image is built of.
+    // A container also restarts when the files that its image is built from change.
     if (besideOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need))) return service
     users.add(service.name)
     return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
@@ -161,7 +165,7 @@ function withFiles(
   return [writer, ...units].map((unit) => withLines(unit, 'Unit', [`${folderKey}=${set.name}`]))
 }
 
-/** One unit is placed and the others follow it: so it has to go where all of them can run. */
+/** Co-locates the units: one leader gets the requirements of all, and the others follow it with `MachineOf=`. */
 function together(
   units: readonly QuadletUnit[],
   only: string | undefined,
@@ -170,9 +174,9 @@ function together(
   const members = units.map((unit) => ({ unit, own: fleetLines(optionsOf(unit.text)) }))
   const names = units.map(({ name }) => name)
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
-  // What the file needs and the cluster has stays where it is: it may hold data, and others may use it.
+  // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
   const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
-  // The files of a file alone go when it is destroyed, so nothing may follow them.
+  // For a single file, the unit that writes its files is destroyed with it, so that unit cannot be the leader.
   const free = units
     .filter(({ path }) => only === undefined || path !== undefined)
     .filter((unit) => !shared.includes(unit) || settingOf(cluster.get(unit.name), 'Global') !== 'true')
@@ -190,10 +194,10 @@ function together(
   })
 }
 
-/** An instance goes with the same instance of another template. */
+/** For a template, refers to the instance with the same name (`%i`). */
 const asPeer = (unit: string): string => unit.replace('@.', '@%i.')
 
-/** Of a path that a file names, with the line that does. */
+/** A problem with a referenced path, located at the first line that mentions it. */
 function problemOf({ files }: QuadletSet, named: string, message: string, remedy: string): QuadletProblem {
   const [part = named] = named.split('/')
   const file = files.find(({ text }) => text.includes(part))
@@ -218,7 +222,7 @@ const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: re
 const fleetLines = (options: readonly UnitOption[] = []): readonly string[] =>
   options.filter(({ section }) => section === 'X-Fleet').map(({ name, value }) => `${name}=${value}`)
 
-/** Whether the value of a line stands for one of the units: as a peer, or as one to be kept away from. */
+/** Whether an [X-Fleet] line, such as `MachineOf=` or `Conflicts=`, matches one of the units. */
 const namesAny = (line: string, units: readonly string[]): boolean =>
   line
     .slice(line.indexOf('=') + 1)

@@ -120,7 +120,7 @@ function imageOrRootfs(unit: Unit): readonly string[] {
   return rootfs === '' ? [name] : ['--rootfs', rootfs]
 }
 
-/** Podman tells systemd when the container runs, and ends what belongs to it. */
+/** Refuses a `KillMode=` that would leave the container's processes behind. */
 export function checkKillMode(unit: Unit): void {
   const mode = ofService(unit, 'KillMode')
   if (!['', 'mixed', 'control-group'].includes(mode))
@@ -160,7 +160,7 @@ function addReload(unit: Unit, name: string): void {
 function notify(unit: Unit): readonly string[] {
   if (ofService(unit, 'Type') === 'oneshot') return []
   if (one(unit, 'Notify') === 'healthy' && unit.options.oldestPodman === '4.3') {
-    // podman 4.3 cannot wait for health, so the service does.
+    // podman 4.3 has no `--sdnotify=healthy`, so the service polls the health check itself.
     const check = podman(unit, ['healthcheck', 'run', containerName(unit)])
     const wait = 'until "$$@"; do [ $$? = 1 ] || exit 1; sleep 1; done'
     add(unit, 'Service', 'ExecStartPost', `/bin/sh -c '${wait}' sh ${check}`)

@@ -1,18 +1,20 @@
-/** The unit that brings files to a machine: a shell script that writes them, as the input of a service. */
+/** Generates the unit that ships local files to a machine: a shell script, passed as standard input, writes them. */
 
-/** What lies beside the Quadlet files. */
+/** A local file or directory that a Quadlet file references. */
 export type FileBeside =
   | { readonly kind: 'folder' }
   | { readonly kind: 'text'; readonly text: string }
-  /** There is something, but no text; `why` names what, `remedy` what to do. */
+  /** The path exists but cannot be shipped as text. */
   | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
 
-/** Bytes in a line of the unit: a multiple of 3, so that each line is whole in base64, and short enough for fleet. */
+/**
+ * The script bytes per unit line: a multiple of 3, so that each line is valid base64, and within fleet's line limit.
+ */
 const lineBytes = 1500
 
 /**
- * The [Service] section. A script is made executable. Files that an earlier text wrote are removed if they have left the
- * folder; what containers wrote there stays.
+ * The unit's [Service] section. Files that start with `#!` are made executable. Files that an earlier version of the
+ * unit wrote are removed if they are no longer in the set; files that containers wrote are kept.
  */
 export function filesService(place: string, found: ReadonlyMap<string, FileBeside>): string {
   const all = [...found].sort(([one], [other]) => (one < other ? -1 : 1))

@@ -1,4 +1,4 @@
-/** What a cluster has of Quadlet files already, and where new ones do not fit it. */
+/** Compares new Quadlet services with the units that the cluster already has. */
 import { readOptions, type UnitOption } from '@cluster/unit-file'
 import type { QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'
@@ -14,18 +14,22 @@ export function optionsOf(text: string): readonly UnitOption[] {
 export const settingOf = (options: readonly UnitOption[] | undefined, key: string): string | undefined =>
   options?.findLast(({ name }) => name === key)?.value
 
-/** The key of [Unit] that says which folder a unit came with. systemd passes it by. */
+/** The [Unit] key that records the directory that a unit was submitted from. systemd ignores `X-` keys. */
 export const folderKey = 'X-Folder'
 
-/** The name of the folder that a unit of the cluster came with. */
+/** The name of the directory that a cluster unit was submitted from. */
 export const folderOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
   settingOf(cluster.get(unit), folderKey)
 
-/** The units that came with a folder, whatever has become of its files since. */
+/** The cluster units that were submitted from a directory, even if their files no longer exist. */
 export const unitsOfFolder = (cluster: ClusterUnits, folder: string): readonly string[] =>
   [...cluster.keys()].filter((unit) => folderOfUnit(cluster, unit) === folder)
 
-/** @param folder the name of the folder that the services are; undefined for a file alone */
+/**
+ * Reports name conflicts, changed volumes and networks, and units whose file is gone.
+ *
+ * @param folder the name of the submitted directory; undefined for a single file
+ */
 export function problemsInCluster(
   cluster: ClusterUnits,
   folder: string | undefined,

@@ -1,13 +1,13 @@
-/** What a service and podman's thing are called. Rules: docs/rules/quadlet.md §1. */
+/** The names of services and of podman's resources. Rules: docs/rules/quadlet.md §1. */
 import { one, type Unit } from './unit.ts'
 
-/** `web` of `web.container`. */
+/** The file name without its extension: `web` for `web.container`. */
 const baseName = (name: string): string => {
   const dot = name.lastIndexOf('.')
   return dot > 0 ? name.slice(0, dot) : name
 }
 
-/** Name of the service; the suffix of its type stands ahead of the @ of a template. */
+/** The name of a file's service. For a template, the type's suffix goes before the `@`. */
 export function serviceName(unit: Unit): string {
   const own = one(unit, 'ServiceName')
   if (own !== '') return `${own}.service`
@@ -18,13 +18,13 @@ export function serviceName(unit: Unit): string {
     : `${base.slice(0, at)}${unit.type.suffix}${base.slice(at)}.service`
 }
 
-/** `systemd-data`, unless `key` gives a name; one of its own for each instance of a template. */
+/** The value of `key`, or a default such as `systemd-data`, which differs for each instance of a template. */
 export function resourceName(unit: Unit, key: string): string {
   const base = baseName(unit.name)
   return one(unit, key) || `systemd-${base.endsWith('@') ? `${base.slice(0, -1)}-%i` : base.replace('@', '-')}`
 }
 
-/** A pod has one name for all instances: podman gives it none of their own. */
+/** All instances of a pod template share one name, as in podman. */
 export const podName = (unit: Unit): string => one(unit, 'PodName') || `systemd-${baseName(unit.name)}`
 
 export const containerName = (unit: Unit): string =>

@@ -1,16 +1,16 @@
 /** What can be wrong with a Quadlet file. */
 
-/** Programs decide by it. Those of {@link QuadletWarning} leave the service as podman makes it. */
+/** Machine-readable error kinds. Unlike a {@link QuadletWarning}, an error means that no service is generated. */
 export type QuadletErrorKind =
   /** A line that is no section, comment or `Key=value`, or a key ahead of any section. */
   | 'bad-line'
   | 'unknown-key'
-  /** The file does not work without this key. */
+  /** A required key is missing. */
   | 'missing-key'
   /** Two keys that exclude each other. */
   | 'conflicting-keys'
   | 'bad-value'
-  /** A file is named that is not in the set. */
+  /** A referenced file is not in the set. */
   | 'missing-file'
   /** A file that this one needs was refused. */
   | 'refused-file'
@@ -20,26 +20,26 @@ export type QuadletErrorKind =
 export type QuadletWarning =
   /** Podman drops a value with an escape that it does not know. */
   | 'dropped-value'
-  /** An image without a registry: each machine may look for it elsewhere. */
+  /** An image name without a registry, which machines may resolve differently. */
   | 'short-image-name'
   /** Podman advises against this key of `[Service]`. */
   | 'unsupported-key'
-  /** A device that is wanted only where it exists. */
+  /** An optional device (`AddDevice=-…`) was left out, because it is unknown whether the machine has it. */
   | 'left-out-device'
   /** The owner of a volume is given by name, which podman does not look up. */
   | 'unread-owner'
-  /** A file of the same name came before this one. */
+  /** An earlier file with the same name takes precedence. */
   | 'hidden-file'
   /** The cluster still has a unit whose file has left the folder. */
   | 'removed-file'
-  /** A volume or network that a machine has made does not change with its file. */
+  /** The file has changed, but a volume or network that already exists on a machine is not recreated. */
   | 'not-recreated'
 
-/** A mistake, where it stands, and what to do. */
+/** An error or warning with its position and remedy. */
 export type QuadletProblem = {
   /** The file as it was given, or the drop-in. */
   readonly path: string
-  /** From 1; 1 also for what concerns the whole file. */
+  /** 1-based. Problems of the whole file are reported at line 1. */
   readonly line: number
   readonly message: string
   readonly remedy: string

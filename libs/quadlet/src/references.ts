@@ -4,7 +4,7 @@ import type { Row } from './rows.ts'
 import type { Line } from './sections.ts'
 import { add, lines, one, quoteWord, refuse, type Unit, warn } from './unit.ts'
 
-/** The file of that name, whose service this one then requires. */
+/** Resolves a reference to another Quadlet file and adds a dependency on its service. */
 export function reference(unit: Unit, at: string | Line, name: string, dependency = 'Requires'): Unit | undefined {
   const found = unit.all.get(name)
   if (found === undefined) {
@@ -17,7 +17,7 @@ export function reference(unit: Unit, at: string | Line, name: string, dependenc
   return found
 }
 
-/** A path as the machine has it: a relative one begins at the file's folder. One that begins with a specifier stays. */
+/** Resolves a relative path against the file's directory. A path that starts with a specifier is unchanged. */
 export function absolutePath(unit: Unit, path: string): string {
   if (/^[/%]/.test(path)) return path
   const parts: string[] = []
@@ -28,7 +28,7 @@ export function absolutePath(unit: Unit, path: string): string {
   return `/${parts.join('/')}`
 }
 
-/** The folder of a file; files given by a relative path lie where podman looks for them. */
+/** The directory of a file. A relative path is taken to be below podman's /etc/containers/systemd. */
 export const folderOf = (path: string): string =>
   (path.startsWith('/') ? path : `/etc/containers/systemd/${path}`).replace(/\/[^/]*$/, '') || '/'
 
@@ -51,7 +51,7 @@ export const volumes: Row = {
     }),
 }
 
-/** One `Mount=`, with its type ahead. */
+/** Resolves the source of one `Mount=` value, and moves its `type=` to the front. */
 export function mount(unit: Unit, value: string): string {
   const parts = [...`${value},`.matchAll(/(?:"((?:[^"]|"")*)"|([^,]*)),/g)].map(
     ([, quoted, bare = '']) => quoted?.replaceAll('""', '"') ?? bare,
@@ -84,7 +84,7 @@ function network(unit: Unit, line: Line): readonly string[] {
   if (name.endsWith('.network')) return ['--network', `${found.type.resource(found)}${options}`]
   if (options !== '')
     refuse(unit, 'bad-value', line, `the network of ${name} takes no options`, `write Network=${name}`)
-  // Outside of its own service, %N is another name.
+  // In another service `%N` would expand to that service's name, so expand it here.
   const container = found.type.resource(found).replaceAll('%N', serviceName(found).slice(0, -'.service'.length))
   if (container.includes('%'))
     refuse(

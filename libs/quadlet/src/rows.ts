@@ -1,10 +1,10 @@
-/** Rows of the tables that turn keys into words of podman's command line. */
+/** Building blocks for the tables that map Quadlet keys to podman arguments. */
 import { args, has, isYes, lines, one, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
 
-/** Keys, and the words they give. */
+/** One table row: the keys that it handles, and the podman arguments that it produces. */
 export type Row = { readonly keys: readonly string[]; readonly words: (unit: Unit) => readonly string[] }
 
-/** How a key is read: docs/rules/quadlet.md §3. `text` may be empty; `if-yes` says nothing for no. */
+/** How a key is read (docs/rules/quadlet.md §3). `text` may be empty; `if-yes` produces no argument for false. */
 type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' | 'if-yes'
 
 const readers: Readonly<Record<ValueKind, (unit: Unit, key: string, flag: string) => readonly string[]>> = {
@@ -30,7 +30,7 @@ export const row = (kind: ValueKind, key: string, flag: string): Row => ({
   words: (unit) => readers[kind](unit, key, flag),
 })
 
-/** Several rows of one kind: `ShmSize` is `--shm-size`, `Timezone:--tz` names its option. */
+/** Builds several rows of one kind. `ShmSize` maps to `--shm-size`; `Timezone:--tz` names its flag explicitly. */
 export const rows = (kind: ValueKind, table: string): readonly Row[] =>
   table.split(' ').map((entry) => {
     const [key = '', flag = `--${dashed(key)}`] = entry.split(':')
@@ -43,7 +43,7 @@ export const wordsOf = (unit: Unit, table: readonly Row[]): readonly string[] =>
 
 type Definition = Omit<UnitType, 'keys'> & { readonly table: readonly Row[]; readonly further: string }
 
-/** A type whose keys are those of its table and some that stand elsewhere. */
+/** Defines a Quadlet file type. Its known keys are those of its table plus `further`. */
 export const unitType = ({ table, further, ...type }: Definition): UnitType => ({
   ...type,
   keys: new Set([...table.flatMap(({ keys }) => keys), ...further.split(' ')]),
@@ -60,7 +60,7 @@ const mappings = [
 ]
 const remapKeys = ['RemapUsers', 'RemapUid', 'RemapGid', 'RemapUidSize']
 
-/** The user namespace, by today's keys or by the old ones. */
+/** The user namespace arguments, from `UserNS=` and the maps or from the deprecated `Remap…=` keys. */
 export const userNamespace: Row = {
   keys: [...mappings.flatMap(({ keys }) => keys), ...remapKeys],
   words: (unit) => {

@@ -21,7 +21,7 @@ export type Section = {
 
 const isComment = (line: string): boolean => /^(?:$|[#;])/.test(line)
 
-/** Reads a file, or a drop-in, behind what `sections` hold already. */
+/** Parses a file or a drop-in and appends its lines to `sections`. */
 export function readSections(path: string, text: string, sections: Section[]): readonly QuadletProblem[] {
   const problems: QuadletProblem[] = []
   const lines = text.split('\n').map((line) => line.trim())
@@ -85,7 +85,7 @@ export function renameSection(sections: Section[], name: string, newName: string
   const section = sections[index]
   if (section === undefined) return
   const other = findSection(sections, newName)
-  // A copy: what the file says in this section is still read under its old name.
+  // Copy the section, because its original lines are still read through `Unit.own`.
   const renamed = { ...section, name: newName, lines: [...section.lines] }
   if (other === undefined) sections[index] = renamed
   else {

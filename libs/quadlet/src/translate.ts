@@ -18,16 +18,19 @@ import {
   wordsIn,
 } from './unit.ts'
 
-/** A file as it lies in its folder. */
+/** A Quadlet file or drop-in. */
 export type QuadletFile = {
-  /** What relative paths in the file begin at; itself below `/etc/containers/systemd` if it is relative. */
+  /**
+   * The base for relative paths in the file. If it is relative itself, it is taken to be below
+   * `/etc/containers/systemd`.
+   */
   readonly path: string
   readonly text: string
 }
 
 /** A service that podman runs. */
 export type QuadletService = {
-  /** `web.service` */
+  /** The unit name, such as `web.service`. */
   readonly name: string
   readonly text: string
   /** The file it was made of. */
@@ -52,10 +55,10 @@ const unitTypeOf = (path: string): UnitType | undefined => {
 }
 
 /**
- * The services of a set of files that name each other, mostly the files of a folder, as podman 5 makes them. Of files
- * with the same name the first counts. Drop-ins (`web.container.d/10-more.conf`) are applied, other files passed by.
+ * Translates a set of Quadlet files, usually one directory, into services as podman 5 does. Of files with the same name
+ * the first wins. Drop-ins (`web.container.d/10-more.conf`) are applied, and other files are ignored.
  *
- * What podman writes for one machine alone is left out: `SourcePath=`, and the wait for `network-online.target`.
+ * podman's host-specific additions are left out: `SourcePath=` and the dependency on `network-online.target`.
  */
 export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): Translation {
   const units = new Map<string, Unit>()
@@ -130,7 +133,10 @@ const dropInsOf = (files: readonly QuadletFile[]): DropIns => {
   return byFolder
 }
 
-/** For `a-b.container` those in `a-b.container.d`, `a-.container.d` and `container.d`; of a name the nearest, sorted by name. */
+/**
+ * The drop-ins of a file, sorted by name. For `a-b.container` they come from `a-b.container.d`, `a-.container.d` and
+ * `container.d`; for equal names the most specific directory wins.
+ */
 function dropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
   const dot = name.lastIndexOf('.')
   const [base, extension] = [name.slice(0, dot), name.slice(dot + 1)]
@@ -138,7 +144,7 @@ function dropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
   const prefixes = [...base.matchAll(/-/g)].map(({ index }) => base.slice(0, index + 1)).reverse()
   const folders = [...[base, ...template, ...prefixes].map((part) => `${part}.${extension}.d`), `${extension}.d`]
   const found = new Map<string, QuadletFile>()
-  // The nearest is set last.
+  // Reversed, so that the most specific file is set last and wins.
   for (const file of folders.flatMap((folder) => dropIns.get(folder) ?? []).reverse())
     found.set(nameOf(file.path), file)
   return [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, file]) => file)
@@ -166,7 +172,7 @@ function writeService(unit: Unit): void {
 function refuseUnknownKeys(unit: Unit, section: Section | undefined, known: readonly string[]): void {
   for (const line of section?.lines ?? []) {
     if (line.key === undefined || known.includes(line.key)) continue
-    // Looking costs, and a file with that many mistakes is another kind of file.
+    // Suggestions are slow, and a file with this many errors is probably not a Quadlet file.
     const near = unit.problems.size < 50 ? nearestWord(line.key, known) : undefined
     const remedy = near === undefined ? 'remove the line, or give the option as PodmanArgs=' : `write ${near}=`
     refuse(unit, 'unknown-key', line, `[${section?.name}] has no key ${line.key}=`, remedy)
@@ -195,7 +201,7 @@ function translateDependencies(unit: Unit): void {
   }
 }
 
-/** Of two files for one service podman lets one win, and a name that systemd does not take it writes all the same. */
+/** Refuses duplicate and invalid service names. podman would silently let one file win, or write an unloadable unit. */
 function refuseNames(units: readonly Unit[]): void {
   const byService = new Map<string, Unit>()
   for (const unit of units) {
@@ -225,7 +231,9 @@ function refuseNames(units: readonly Unit[]): void {
   }
 }
 
-/** A container whose volume is refused must not run without it: its data would be gone when it stops. */
+/**
+ * Refuses the files that depend on a refused file. A container without its volume would lose its data when it stops.
+ */
 function refuseUsers(units: readonly Unit[]): void {
   const users = new Map<Unit, Unit[]>()
   for (const unit of units)

@@ -20,7 +20,7 @@ import {
   words,
 } from './unit.ts'
 
-/** A service that makes a thing and is then done. */
+/** Writes a oneshot service that runs one command. */
 function writeOnce(unit: Unit, start: string): void {
   add(unit, 'Service', 'ExecStart', start)
   addDefault(unit, 'SyslogIdentifier', '%N')
@@ -32,7 +32,10 @@ function writeLasting(unit: Unit, start: string): void {
   addDefault(unit, 'RemainAfterExit', 'yes')
 }
 
-/** podman 4.3 cannot say “unless it is there”: there, the service looks afterwards whether it is. */
+/**
+ * Writes the service that creates a volume or network. podman 4.3 has no `--ignore`, so there the service ignores a
+ * failure and then checks that the resource exists.
+ */
 function create(unit: Unit, thing: 'volume' | 'network', table: readonly Row[], name: string): void {
   const isOld = unit.options.oldestPodman === '4.3'
   const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...wordsOf(unit, table), name]
@@ -40,7 +43,7 @@ function create(unit: Unit, thing: 'volume' | 'network', table: readonly Row[], 
   if (isOld) add(unit, 'Service', 'ExecStartPost', podman(unit, [thing, 'exists', name]))
 }
 
-/** The value of a key that the file cannot do without. */
+/** The value of a required key. Reports an error if it is missing. */
 function required(unit: Unit, key: string): string {
   const value = one(unit, key)
   if (value === '') refuse(unit, 'missing-key', key, `[${unit.type.section}] has no ${key}=`, `add ${key}=`)

@@ -1,41 +1,44 @@
-/** A Quadlet file while its service is made: its values by kind, and what it adds to the service. Rules: docs/rules/quadlet.md §3. */
+/**
+ * The state of one Quadlet file during translation, with helpers to read its values and build its service. Rules:
+ * docs/rules/quadlet.md §3.
+ */
 import { splitWords } from '@cluster/unit-file'
 import type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
 import { ensureSection, findSection, type Line, type Section } from './sections.ts'
 
 export type TranslateOptions = {
-  /** The program on the machines; `/usr/bin/podman` unless given. */
+  /** The path of podman on the machines. Default `/usr/bin/podman`. */
   readonly podman?: string | undefined
   /** The oldest podman that the services must run on: 4.3 is Debian 12's. */
   readonly oldestPodman?: '4.3' | '5' | undefined
-  /** Whether the machine has a device that is wanted only where it exists; without it, such devices are left out. */
+  /** Whether the machine has an optional device (`AddDevice=-…`). If absent, optional devices are left out. */
   readonly hasDevice?: ((path: string) => boolean) | undefined
 }
 
 /** A type of Quadlet file. */
 export type UnitType = {
-  /** `Container` */
+  /** The type's own section, such as `Container`. */
   readonly section: string
-  /** `-volume`, in the name of the service. */
+  /** The suffix in the service's name, such as `-volume`. */
   readonly suffix: string
   readonly keys: ReadonlySet<string>
-  /** What podman calls the thing. */
+  /** The name of the resource in podman: the container, volume, network and so on. */
   readonly resource: (unit: Unit) => string
   /** Fills the service's sections. */
   readonly write: (unit: Unit) => void
 }
 
 export type Unit = {
-  /** As it was given. */
+  /** The path as the caller gave it. */
   readonly path: string
-  /** `web.container` */
+  /** The file name, such as `web.container`. */
   readonly name: string
   readonly type: UnitType
-  /** Of the service to be. */
+  /** The sections of the service being generated. */
   readonly sections: Section[]
   /** The section of the file's type, as written. */
   readonly own: Section
-  /** By place and words: a value is read for each of the service's commands. */
+  /** Keyed by position and message, to remove duplicates: a value may be read once for each command of the service. */
   readonly problems: Map<string, QuadletProblem>
   /** Files whose services must be on the same machine, and where each is named. */
   readonly needs: Map<Unit, string | Line>
@@ -44,7 +47,7 @@ export type Unit = {
   readonly options: TranslateOptions
 }
 
-// What the file says.
+// Reading the file's values
 
 const assignments = (section: Section | undefined, key: string): readonly Line[] =>
   section?.lines.filter((line) => line.key === key) ?? []
@@ -60,7 +63,7 @@ export function lines(section: Section | undefined, key: string): readonly Line[
 /** The last assignment, without quotes around it; empty if there is none. */
 export const one = (unit: Unit, key: string): string => last(unit.own, key)
 
-/** The same of `[Service]`. */
+/** The last value of a key in `[Service]`, without surrounding quotes. */
 export const ofService = (unit: Unit, key: string): string => last(findSection(unit.sections, 'Service'), key)
 
 function last(section: Section | undefined, key: string): string {
@@ -78,7 +81,7 @@ export const words = (unit: Unit, key: string): readonly string[] => lines(unit.
 export const args = (unit: Unit, key: string): readonly string[] =>
   lines(unit.own, key).flatMap((line) => argsOf(unit, line))
 
-/** As `Exec=` has it: only the last assignment. */
+/** The arguments of the last assignment only, as for `Exec=`. */
 export const lastArgs = (unit: Unit, key: string): readonly string[] =>
   assignments(unit.own, key)
     .slice(-1)
@@ -97,7 +100,7 @@ function argsOf(unit: Unit, line: Line): readonly string[] {
   return []
 }
 
-/** `NAME=VALUE` and `NAME`, sorted; of the same name the last. */
+/** The `NAME=VALUE` and `NAME` items of a key, sorted by name. The last item of a name wins. */
 export function pairs(unit: Unit, key: string): readonly string[] {
   const byName = new Map(args(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
@@ -105,7 +108,7 @@ export function pairs(unit: Unit, key: string): readonly string[] {
 
 export const isYes = (unit: Unit, key: string): boolean => /^(?:1|yes|true|on)$/i.test(one(unit, key))
 
-// What is wrong with it.
+// Reporting problems
 
 export const refuse = (unit: Unit, kind: QuadletErrorKind, at: string | Line, message: string, remedy: string): void =>
   report(unit, { severity: 'error', kind, ...placeOf(unit, at), message, remedy })
@@ -123,7 +126,7 @@ function placeOf(unit: Unit, at: string | Line): { readonly path: string; readon
   return { path: found?.path ?? unit.path, line: found?.line ?? 1 }
 }
 
-// What the service gets.
+// Building the service
 
 /** Adds an assignment at the end of a section. */
 export const add = (unit: Unit, section: 'Unit' | 'Service', key: string, value: string): void => {
@@ -135,7 +138,7 @@ export const addDefault = (unit: Unit, key: string, value: string): void => {
   if (ofService(unit, key) === '') add(unit, 'Service', key, value)
 }
 
-/** The value that counts in `[Service]`; it keeps its place where the file has one. */
+/** Sets a value in `[Service]`, replacing the last assignment in place if there is one. */
 export function set(unit: Unit, key: string, value: string): void {
   const service = ensureSection(unit.sections, 'Service')
   const index = service.lines.findLastIndex((line) => line.key === key)
@@ -164,7 +167,7 @@ export const quoteWord = (word: string): string =>
 
 const hexEscape = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
 
-/** A command of podman, with the options that stand ahead of all its commands. */
+/** Renders a podman command line, including the file's global options. */
 export const podman = (unit: Unit, command: readonly string[]): string =>
   [
     unit.options.podman ?? '/usr/bin/podman',

@@ -1,12 +1,15 @@
-/** The errors of this library. What can be wrong with an input is mostly a value; these are for calls that make no sense. */
+/** The errors that this library throws for invalid calls. Problems in a unit file are returned as values instead. */
 import { ClusterError } from '@cluster/prelude'
 
-/** `bad-name`: not the name of a unit. The others: what an edit should write would not be read back. */
+/**
+ * `bad-name`: not a valid unit name. The others: the text that an edit would write would not parse back to the same
+ * value.
+ */
 export type UnitFileErrorCode =
   | 'unit-file/bad-name'
   | 'unit-file/bad-section'
   | 'unit-file/bad-key'
   | 'unit-file/bad-value'
 
-/** Something was asked of this library that cannot be done. */
+/** Thrown for an invalid argument to a function of this library. */
 export class UnitFileError extends ClusterError<UnitFileErrorCode> {}

@@ -1,42 +1,42 @@
 /**
- * systemd unit files: read them, change a line and keep all others, see what systemd makes of them, and what is wrong.
+ * Parse, edit, evaluate and lint systemd unit files.
  *
- * `evaluateUnit(text)` is the unit as systemd sees it, `lintUnit({ path, text })` what to correct, and
- * `setValue(parseUnitFile(text), 'Service', 'Restart', 'always')` the file with one line changed.
+ * `evaluateUnit(text)` returns the unit as systemd would load it, `lintUnit({ path, text })` lists its problems, and
+ * `setValue(parseUnitFile(text), 'Service', 'Restart', 'always')` changes one line and preserves the rest.
  * @packageDocumentation
  */
 
-// A file, and changes of it.
+// Parsing and editing.
 
 export { UnitFileError, type UnitFileErrorCode } from './errors.ts'
 export { encodeText } from './syntax/byte-text.ts'
 export { addValue, literalValue, removeValue, setValue } from './syntax/edit.ts'
 export { parseUnitFile, renderUnitFile, type UnitFile, type UnitFileBlock } from './syntax/source.ts'
 
-// What systemd makes of it.
+// Evaluation by systemd's rules.
 
 export { anyMachine, type SpecifierContext } from './names/specifiers.ts'
 export { type EvaluateOptions, effectiveText, evaluateUnit, type UnitEvaluation } from './systemd/evaluate-unit.ts'
 export type { UnitMessage } from './values/unit-message.ts'
 
-// What is wrong with it.
+// Lint.
 
 export { type CatalogueEntry, type LintId, type LintSeverity, lintCatalogue } from './lint/catalogue.ts'
 export type { LintContext, LintFile, LintFinding } from './lint/finding.ts'
 export { fixUnit, fixUnits, type LintLimits, type LintReport, lintReport, lintUnit, lintUnits } from './lint/lint.ts'
 export { sarifLog } from './lint/sarif.ts'
 
-// What a cluster makes of it.
+// Validation for a cluster.
 
 export { checkUnit, type ReadUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
 export { renderOptions, type UnitOption } from './syntax/unit-option.ts'
 
-// Names.
+// Unit names.
 
 export { escapeName, escapePath, unescapeName, unescapePath } from './names/escape.ts'
 export { mangleUnitName, parseUnitName, type UnitName, type UnitNameParts } from './names/unit-name.ts'
 
-// The folders of a machine: aliases, templates, drop-ins, masks, `systemctl enable`.
+// A machine's unit directories: aliases, templates, drop-ins, masks, `systemctl enable`.
 
 export { enableUnits, linkUnits, maskUnits, unitFileStates } from './install/install.ts'
 export { type LoadedUnit, loadUnit } from './systemd/load-unit.ts'

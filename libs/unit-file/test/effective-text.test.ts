@@ -1,4 +1,4 @@
-/** The files of a unit put together, and what a stranger asks of `evaluateUnit` first. */
+/** Tests of `effectiveText` and of the basic use of `evaluateUnit`. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
@@ -31,7 +31,7 @@ describe('evaluateUnit(text)', () => {
   })
 })
 
-/** What a unit does; messages and places are of its files. */
+/** The parts of an evaluation that determine behaviour, without messages and positions. */
 const meaningOf = ({ loadState, refusal, settings, commands, conditions, environment }: UnitEvaluation): unknown => ({
   loadState,
   refusal,
@@ -41,7 +41,7 @@ const meaningOf = ({ loadState, refusal, settings, commands, conditions, environ
   environment,
 })
 
-/** Whether the files add up to the same as one file. What stops in the middle has no whole to compare. */
+/** Expects the merged file to evaluate like the original files. Units whose parsing is aborted are skipped. */
 function expectSameMeaning(unitName: string, text: string | Uint8Array, ...dropIns: readonly string[]): void {
   const unit = evaluateUnit(text, { unitName, dropIns })
   if (unit.mainFile === 'stopped' || unit.loadState === 'masked') return

@@ -1,4 +1,4 @@
-/** Fixes, by what systemd makes of a unit before and after. */
+/** Checks lint's fixes by evaluating each unit before and after. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
@@ -137,7 +137,7 @@ describe('any unit', () => {
   )
   const unit = fc.record({
     path: fc.constantFrom('x.service', 'x@.service', 'db@.service', 'a.service', 'x.timer', 'x.socket'),
-    // something is left when all else is taken out
+    // Ensures that the generated text is not empty.
     text: fc
       .array(fc.constantFrom(...new Set(lines)), { maxLength: 12 })
       .map((all) => `${all.join('')}\n[Unit]\nDocumentation=man:x(1)\n`),
@@ -154,7 +154,7 @@ describe('any unit', () => {
     )
   })
 
-  /** Fixes that have systemd read what it passed over: what is wrong with that comes to light. */
+  /** Fixes that make systemd read lines that it ignored before, which may reveal new findings. */
   const opening = new Set<string>(
     lintCatalogue
       .filter(({ id, severity }) => severity === 'error' || /^UF0(?:0[5689]|1[1-8]|3[27]|48)$/.test(id))

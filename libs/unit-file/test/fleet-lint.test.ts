@@ -1,4 +1,4 @@
-/** What lint says of units that a cluster places. */
+/** Tests of the lint rules for units in a cluster. */
 import { describe, expect, it } from 'vitest'
 import { fixUnits, type LintContext, type LintFile, lintUnits } from '../src/index.ts'
 

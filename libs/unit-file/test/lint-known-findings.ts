@@ -1,6 +1,6 @@
 /**
- * Errors and warnings in units of Debian 12 that systemd loads without a word. Each is as the catalogue has it; the
- * reason says why its author may live with it. What is not in this list is a false alarm of ours.
+ * The expected errors and warnings in Debian 12 units that systemd loads silently, each with the reason why the unit's
+ * author may accept it. Any finding that is not listed here is a false positive.
  */
 
 export type KnownFinding = { readonly id: string; readonly unit: string }

@@ -1,4 +1,4 @@
-/** In which order and under which name a unit's files speak, and what a unit is called that does not say it. */
+/** Tests of the order of a unit's messages, the name that they use, and default descriptions. */
 import { assert, describe, expect, test } from 'vitest'
 import { createUnitTree, type LoadedUnit, loadUnit, type UnitTreeEntry } from '../src/index.ts'
 import { machine } from './machine.ts'

@@ -1,4 +1,4 @@
-/** `[X-Fleet] AtMostOne=true`: what a machine must know to end such a unit in time. See docs/at-most-one.md. */
+/** Reads the fencing settings of a unit with `[X-Fleet] AtMostOne=true`. See docs/at-most-one.md. */
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { type ContainerRun, containerRuns, runOption } from '../values/container-run.ts'
 import { parseTimeSpan } from '../values/scalars.ts'
@@ -7,17 +7,17 @@ import { readOptions } from './read-options.ts'
 import { saysAtMostOne } from './requirements.ts'
 
 export type AtMostOne = {
-  /** How long the unit may take to stop when its machine has lost the cluster. Then it is killed. */
+  /** How long the unit may take to stop when its machine has lost contact with the cluster, before it is killed. */
   readonly graceMs: number
-  /** Containers are no children of the unit, so they are killed by name. */
+  /** The unit's containers. They are outside its cgroup, so they must be killed by name. */
   readonly containers: readonly { readonly client: string; readonly name: string }[]
 }
 
-/** Every failover waits for the grace, so systemd's default of 90 s is not taken. */
+/** Every failover waits for the grace period, so the default is much shorter than systemd's 90 s. */
 export const defaultGraceMs = 2000
 const graceMsMax = 3_000_000
 
-/** The rules for a unit that must never run twice; `undefined` for any other unit. */
+/** The fencing settings of a unit with `AtMostOne=true`; `undefined` for any other unit. */
 export function readAtMostOne(unitName: string, options: readonly UnitOption[]): AtMostOne | undefined {
   if (!saysAtMostOne(unitName, options)) return undefined
   const service = options.filter(({ section }) => section === 'Service')
@@ -31,7 +31,7 @@ export function readAtMostOne(unitName: string, options: readonly UnitOption[]):
   }
 }
 
-/** The same of a unit's text. */
+/** Like `readAtMostOne`, from the text of a unit file. */
 export function atMostOneOfText(unitName: string, text: string): AtMostOne | undefined {
   const options = readOptions(text)
   return options.ok ? readAtMostOne(unitName, options.value) : undefined
@@ -39,14 +39,14 @@ export function atMostOneOfText(unitName: string, text: string): AtMostOne | und
 
 export const isStopTimeout = (key: string): boolean => key === 'TimeoutStopSec' || key === 'TimeoutSec'
 
-/** The grace that a time limit gives; `undefined` for one that never ends. */
+/** Converts a stop timeout to a grace period; `undefined` if the timeout is infinite. */
 export function graceMsOf(timeout: string): number | undefined {
   const microseconds = parseTimeSpan(timeout)
   if (typeof microseconds !== 'bigint' || microseconds === 0n) return undefined
   return Math.min(Number(microseconds / 1000n), graceMsMax)
 }
 
-/** The container of a command, if its name is known before it runs. */
+/** The client and name of a command's container, if the name can be determined without running it. */
 export function namedContainer(unitName: string, run: ContainerRun): AtMostOne['containers'][number] | undefined {
   const { client } = run
   const name = expandFleetSpecifiers(unitName, runOption(run, 'name') ?? '')

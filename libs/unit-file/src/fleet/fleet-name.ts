@@ -1,7 +1,4 @@
-/**
- * Unit names as fleet 1.0 sees them: what it refuses on create, and how it takes a name apart.
- * docs/rules/fleet.md §2.1, §2.2.
- */
+/** Validates and splits unit names as fleet 1.0 does. docs/rules/fleet.md §2.1, §2.2. */
 
 import { goQuote, goQuoteRune } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -22,7 +19,7 @@ const creatableTypes: ReadonlySet<string> = new Set([
 const templatableTypes: ReadonlySet<string> = new Set(['path', 'service', 'socket', 'target', 'timer'])
 const nameBytesMax = 256
 
-/** Why fleet does not take a name. */
+/** The reason why fleet rejects a unit name. */
 export type FleetNameError = {
   readonly kind:
     | 'empty'
@@ -32,7 +29,7 @@ export type FleetNameError = {
     | 'type-without-templates'
     | 'bad-character'
     | 'no-prefix'
-  /** Byte for byte what fleet answers. */
+  /** fleet's error message, byte for byte. */
   readonly message: string
 }
 
@@ -45,14 +42,14 @@ export type FleetNameParts = {
   readonly prefix: string
   /** `prefix@.type`; `''` for a plain unit. */
   readonly template: string
-  /** Behind the first `@`; `''` for plain units and templates. */
+  /** After the first `@`; `''` for plain units and templates. */
   readonly instance: string
   readonly isInstance: boolean
   readonly isTemplate: boolean
 }
 
 /**
- * The name if fleet lets a unit of that name be created; otherwise the first rule it breaks, in fleet's words.
+ * Returns the name if fleet accepts it for a new unit, otherwise fleet's message for the first violated rule.
  *
  * @see docs/rules/fleet.md §2.1
  */
@@ -78,7 +75,7 @@ export function checkFleetUnitName(name: string): Result<string, FleetNameError>
   return ok(name)
 }
 
-/** The parts of a unit name as fleet cuts them; `undefined` when it has no dot. */
+/** Splits a unit name as fleet does; `undefined` if it has no dot. */
 export function parseFleetName(fullName: string): FleetNameParts | undefined {
   const dot = fullName.lastIndexOf('.')
   if (dot === -1) return undefined

@@ -1,6 +1,6 @@
 /**
- * What a unit asks of the machine it runs on: the [X-Fleet] section. Rules: fleet 1.0, docs/rules/fleet.md §2.5 to
- * §2.8.
+ * Reads the scheduling requirements in the [X-Fleet] section exactly as fleet 1.0 does. Rules: docs/rules/fleet.md §2.5
+ * to §2.8.
  */
 
 import { goQuote } from '@cluster/go-text'
@@ -26,13 +26,13 @@ export type FleetRequirements = {
   readonly global: boolean
 }
 
-/** Why fleet refuses the options of a unit. */
+/** The reason why fleet rejects a unit's options. */
 export type FleetOptionsError = {
-  /** Byte for byte what fleet answers. */
+  /** fleet's error message, byte for byte. */
   readonly message: string
 }
 
-/** Which spellings of a requirement count, in the order in which their values are taken. */
+/** The accepted key names of each requirement, including legacy ones, in the order in which their values are read. */
 export const fleetKeys = {
   machineId: ['MachineID', 'X-ConditionMachineID', 'X-ConditionMachineBootID'],
   machineOf: ['X-ConditionMachineOf', 'MachineOf'],
@@ -40,7 +40,7 @@ export const fleetKeys = {
   conflicts: ['X-Conflicts', 'Conflicts'],
   replaces: ['Replaces'],
   global: ['Global'],
-  /** Our addition: see `at-most-one.ts`. */
+  /** Not in fleet 1.0; see `at-most-one.ts`. */
   atMostOne: ['AtMostOne'],
 } as const
 
@@ -50,18 +50,18 @@ const knownKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
 const goSpaces = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+/
 
 /**
- * The requirements of a unit exactly as fleet 1.0 reads them, its traps 33, 35 and 36 included.
- * For everybody else there is `readRequirements`.
+ * Reads a unit's requirements exactly as fleet 1.0 does, including its traps 33, 35 and 36. Use `readRequirements`
+ * unless you need that compatibility.
  *
- * @param unitName fills the specifiers; a name without a dot leaves them as they are
- * @param options all options of the unit, any section; only `X-Fleet` counts
+ * @param unitName used to expand specifiers; they stay unexpanded if it has no dot
+ * @param options all options of the unit; only those in `X-Fleet` are read
  */
 export function readFleetRequirements(unitName: string, options: readonly UnitOption[]): FleetRequirements {
   const itemsOf = itemsIn(options)
   return requirementsOf((keys) => itemsOf(keys).map((item) => expandFleetSpecifiers(unitName, item)), goSpaces)
 }
 
-/** The items of some keys, key after key. */
+/** Returns a lookup that concatenates the items of the given keys. */
 function itemsIn(options: readonly UnitOption[]): (keys: readonly string[]) => readonly string[] {
   const items = fleetItems(options)
   return (keys) => keys.flatMap((key) => items.get(key) ?? [])
@@ -85,8 +85,8 @@ export function fleetItems(options: readonly UnitOption[]): ReadonlyMap<string, 
 }
 
 /**
- * Refuses the combinations that fleet refuses on create, in its words. As in fleet, specifiers are not expanded here
- * (trap 37); peers are looked at in file order, where fleet's order is random.
+ * Rejects the combinations of requirements that fleet rejects on create, with its messages. As in fleet, specifiers are
+ * not expanded (trap 37). Peers are checked in file order, whereas fleet's order is random.
  *
  * @see docs/rules/fleet.md §2.8
  */
@@ -102,16 +102,16 @@ export function unrecognizedFleetKeys(options: readonly UnitOption[]): readonly 
   return [...fleetItems(options).keys()].filter((key) => !knownKeys.has(key))
 }
 
-/** What fleetctl says of a key it does not know, without its `Unit NAME: `. */
+/** fleetctl's message for an unknown [X-Fleet] key, without the `Unit NAME: ` prefix. */
 export const unrecognizedFleetKeyMessage = (key: string): string =>
   `unrecognized requirement in [X-Fleet] section: ${goQuote(key)}`
 
-/** Two requirements that fleet refuses beside each other. */
+/** Two requirements that fleet does not allow in the same unit. */
 export type Clash = { readonly between: readonly [FleetKey, FleetKey]; readonly message: string }
 
 type FleetKey = keyof typeof fleetKeys
 
-/** The first refused combination of these requirements, in fleet's words; `undefined` when they go together. */
+/** The first forbidden combination of requirements, with fleet's message; `undefined` if there is none. */
 export function clashIn(requirements: FleetRequirements): Clash | undefined {
   const { machineId, machineOf, conflicts, replaces, global } = requirements
   for (const peer of machineOf) {
@@ -146,7 +146,7 @@ const refusedPairs = [
   ['conflicts', 'replaces'],
 ] as const
 
-/** What fleet calls them there. */
+/** The names of the requirements in fleet's error messages. */
 const keyWords = {
   machineId: 'MachineID',
   machineOf: 'Peers',
@@ -156,16 +156,16 @@ const keyWords = {
 } as const
 
 /**
- * Requirements from the texts of their keys.
+ * Builds requirements from the values of their keys.
  *
- * @param spaces what stands between the globs of Conflicts=
+ * @param spaces the separator between the globs of Conflicts=
  */
 export function requirementsOf(
   textsOf: (keys: readonly string[]) => readonly string[],
   spaces: RegExp,
 ): FleetRequirements {
   return {
-    // the first spelling that is present decides, the others are not looked at
+    // The first spelling of the key that is present wins; the others are ignored.
     machineId: fleetKeys.machineId.map((key) => textsOf([key])[0]).find((text) => text !== undefined),
     machineOf: textsOf(fleetKeys.machineOf),
     conflicts: textsOf(fleetKeys.conflicts).flatMap((text) => text.split(spaces).filter((word) => word !== '')),
@@ -178,7 +178,7 @@ export function requirementsOf(
 /** Whether a value of `Global=` means yes. Only these five words do, in any case. */
 export const isFleetTrue = (value: string): boolean => ['true', 'yes', '1', 'on', 't'].includes(value.toLowerCase())
 
-/** Key → its values, sorted and each once, from the items of a requirement; what is not a pair is left out (trap 33). */
+/** Groups `key=value` items into sorted, unique values per key. Items that are not a pair are dropped (trap 33). */
 export function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly string[]> {
   const values = new Map<string, Set<string>>()
   for (const item of items) {

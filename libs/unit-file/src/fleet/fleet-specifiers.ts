@@ -2,8 +2,8 @@
 import { parseFleetName } from './fleet-name.ts'
 
 /**
- * The text with `%n`, `%N`, `%p` and `%i` replaced, one after the other in this order, by plain text replacement:
- * `%%` is not an escape, and what one step has put in is seen by the next. Unchanged when the name has no dot.
+ * Replaces `%n`, `%N`, `%p` and `%i`, in that order, by plain text substitution as fleet does: `%%` is not an escape,
+ * and each step sees the output of the previous one. The text is unchanged if the name has no dot.
  */
 export function expandFleetSpecifiers(unitName: string, text: string): string {
   if (!text.includes('%')) return text

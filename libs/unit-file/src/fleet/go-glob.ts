@@ -46,7 +46,7 @@ function nextChunk(pattern: string, start: number): Chunk {
   return { star: from > start, text: pattern.slice(from, end), end }
 }
 
-/** What is left of the name behind the chunk; `undefined`: the chunk fits nowhere it may. */
+/** The rest of the name after the chunk's match; `undefined` if the chunk does not match. */
 function restAfterChunk({ star, text }: Chunk, name: string, isLast: boolean): string | undefined {
   for (let skipped = 0; skipped <= name.length; skipped++) {
     const end = matchChunk(text, name, skipped)
@@ -104,14 +104,14 @@ function matchClass(chunk: string, start: number, value: number): { matches: boo
   }
 }
 
-/** One possibly escaped character of a class; something must follow it. */
+/** Reads one possibly escaped character of a class. It is malformed if the pattern ends there. */
 function classRune(chunk: string, start: number): { value: number; end: number } | undefined {
   const first = chunk[start]
   if (first === undefined || first === '-' || first === ']') return undefined
   const index = first === '\\' ? start + 1 : start
   if (index >= chunk.length) return undefined
   const { value, length } = decodeRune(chunk, index)
-  // Go refuses an invalid byte in a class, but takes U+FFFD written out.
+  // Go rejects an invalid byte in a class, but accepts a properly encoded U+FFFD.
   if (value === 0xfffd && length === 1) return undefined
   return index + length >= chunk.length ? undefined : { value, end: index + length }
 }

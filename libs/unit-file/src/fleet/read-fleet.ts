@@ -1,8 +1,8 @@
 /**
- * A unit file as fleet reads it: go-systemd's stream parser as vendored by fleet 1.0, step by step and with its
- * buffer, because what it finds depends on both. Rules: docs/rules/unit-files.md §2, docs/rules/fleet.md §2.3.
+ * Parses a unit file exactly as fleet 1.0's vendored go-systemd does. Its read buffer is modelled too, because the line
+ * length check depends on it. Rules: docs/rules/unit-files.md §2, docs/rules/fleet.md §2.3.
  *
- * Works on a byte string (byte-text.ts) and on indexes; nothing is made per character or per line.
+ * Works on a byte string (byte-text.ts) with indexes, and allocates nothing per character or line.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import {
@@ -16,7 +16,7 @@ import {
 } from '../syntax/byte-text.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 
-/** Why fleet refuses a text. `message` is go-systemd's, byte for byte; `line` counts from 1, where reading stopped. */
+/** A parse error. `message` is go-systemd's, byte for byte; `line` is the 1-based line at which parsing stopped. */
 export type FleetParseError = {
   readonly kind:
     | 'line-too-long'
@@ -36,10 +36,10 @@ const carriageReturn = 0x0d
 const equalsSign = 0x3d
 
 /**
- * The options of a unit file as fleet 1.0 reads them. For all others there is `readOptions`.
+ * Parses a unit file as fleet 1.0 does. Use `readOptions` unless you need that compatibility.
  *
- * Bytes that are not UTF-8 are kept in values and section names as U+DC80…U+DCFF (see {@link encodeText}), and
- * replaced by U+FFFD in option names, as fleet does.
+ * Bytes that are not UTF-8 are kept in values and section names as U+DC80…U+DCFF (see {@link encodeText}), and replaced
+ * by U+FFFD in option names, as fleet does.
  *
  * @see docs/rules/unit-files.md §2
  */
@@ -55,8 +55,8 @@ function byteStringOf(text: string | Uint8Array): string {
 }
 
 /**
- * One pass over the bytes. `position` is the next byte to read and `filled` the end of what the original's buffer
- * holds; `filled` only matters when the line limit does.
+ * Parses in one pass. `position` is the next byte, and `filled` is the end of the data in go-systemd's buffer. `filled`
+ * matters only for the line length limit.
  */
 function read(bytes: string, limited: boolean): Result<readonly UnitOption[], FleetParseError> {
   const end = bytes.length
@@ -66,19 +66,19 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
   let nextBreak = -1
   let section: string | undefined
 
-  /** The check that the original makes before every step. */
+  /** The line length check that go-systemd makes before every lexer step. */
   const tooLong = (): boolean => {
     if (filled - position < fleetLineBytesMax) return false
     if (nextBreak < position) nextBreak = lineBreakFrom(bytes, position)
     return nextBreak >= position + fleetLineBytesMax
   }
-  /** Keeps the buffer in step with a read up to and including `last`. */
+  /** Updates the modelled buffer for a read up to and including `last`. */
   const fillThrough = (last: number): void => {
     if (last < filled) return
     filled = Math.min(end, position + bufferBytes)
     while (filled <= last && filled < end) filled = Math.min(end, filled + bufferBytes)
   }
-  /** Keeps the buffer in step with reading one character: it fills only when the character is not whole. */
+  /** Updates the modelled buffer for reading one rune: Go refills it only if the rune is incomplete. */
   const fillCharacter = (at: number): void => {
     if (at < filled && (bytes.charCodeAt(at) < 0x80 || isFullRune(bytes, at, filled))) return
     if (filled < end) filled = Math.min(end, at + bufferBytes)
@@ -99,7 +99,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
   const failTooLong = () => fail('line-too-long', lineTooLong(fleetLineBytesMax))
 
   for (;;) {
-    // a section or an option starts here, or something to skip
+    // At the start of a section, an option, or text to skip.
     if (limited && tooLong()) return failTooLong()
     if (position >= end) return ok(options)
     const code = bytes.charCodeAt(position)
@@ -148,7 +148,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
       continue
     }
 
-    // an option: name up to `=`
+    // Read the option's name, up to `=`.
     if (limited && tooLong()) return failTooLong()
     const nameStart = position
     for (;;) {
@@ -164,7 +164,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
     const name = trimmedName(bytes, nameStart, position)
     position += 1
 
-    // its value, line by line
+    // Read the option's value, line by line.
     const valueStart = position
     let valueEnd = position
     let brokenOff = false
@@ -193,10 +193,10 @@ function parseError(bytes: string, position: number, kind: FleetParseError['kind
   return { kind, message, line }
 }
 
-/** What fleet says of a line that is too long for a reader. */
+/** fleet's error message for a line that exceeds the limit. */
 export const lineTooLong = (bytesMax: number): string => `line too long (max ${bytesMax} bytes)`
 
-/** What fleet says of text behind a section header. @param garbage bytes without white space around them */
+/** fleet's error message for text after a section header. @param garbage that text as bytes, trimmed */
 export const garbageMessage = (garbage: string): string => `found garbage after section name : [${decimals(garbage)}]`
 
 function lineBreakFrom(bytes: string, from: number): number {

@@ -1,6 +1,6 @@
 /**
- * The options of a unit file: the one form in which units are stored, hashed and sent, whoever reads them. Rules:
- * docs/rules/unit-files.md §2; where ours differ from fleet 1.0 and why: docs/compatibility/fleet-v1.md.
+ * Parses a unit file into its list of options, the canonical form in which units are stored, hashed and sent. Rules:
+ * docs/rules/unit-files.md §2; differences from fleet 1.0: docs/compatibility/fleet-v1.md.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { byteStringOfText } from '../syntax/byte-text.ts'
@@ -17,8 +17,8 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { type FleetParseError, garbageMessage, lineTooLong, readAsFleet } from './read-fleet.ts'
 
 /**
- * By whose rules a unit is read. `cluster`: ours, which take the lines of a file as the systemd of the machines takes
- * them. `fleet`: exactly those of fleet 1.0, its traps included.
+ * The parser to use. `cluster`: ours, which splits and joins lines as systemd does. `fleet`: exactly fleet 1.0's,
+ * including its bugs.
  */
 export type UnitRules = 'cluster' | 'fleet'
 
@@ -42,53 +42,53 @@ export function readOptions(
   return ok(options)
 }
 
-/** A part of a file for which a cluster refuses the unit. */
+/** A part of a unit file that makes the cluster reject the unit. */
 export type RefusedBlock = OverlongBlock | JunkBlock
 
-/** Whether a unit is refused for this part of its file. What stands before the first section does not belong to the unit. */
+/** Whether this block makes the cluster reject the unit. Text before the first section is not part of the unit. */
 export const isRefused = (block: UnitFileBlock): block is RefusedBlock =>
   block.kind === 'overlong' ||
   (block.kind === 'junk' &&
     (block.reason === 'broken-header' || (block.reason === 'no-equals-sign' && block.section !== undefined)))
 
-/** The option that a part of a file states. */
+/** The option that a block assigns, if any. */
 export function optionOf(block: UnitFileBlock): UnitOption | undefined {
   if (block.kind === 'assignment') {
     const { section, key } = block
     return section === undefined ? undefined : { section, name: trimmed(key), value: writtenValue(block) }
   }
-  // fleet keeps an option without a name, and hashes have it
+  // fleet keeps an option with an empty name, and it is part of the unit's hash.
   if (block.kind !== 'junk' || block.reason !== 'no-key' || block.section === undefined) return undefined
   return { section: block.section, name: '', value: trimmed(block.text.slice(1)) }
 }
 
-/** Go's white space that is not systemd's, at either end: fleet cuts it off, and hashes are made without it. */
+/** Leading or trailing characters that are white space to Go but not to systemd. fleet trims them before hashing. */
 const edgeSpaces =
   /^[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+|[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+$/g
 
 const isPlainEdge = (code: number): boolean => code > 0x20 && code < 0x80
 
-/** A text that has lost systemd's white space at its ends already. */
+/** Trims Go's white space from a text that is already stripped of systemd's. */
 const trimmed = (text: string): string =>
   text === '' || (isPlainEdge(text.charCodeAt(0)) && isPlainEdge(text.charCodeAt(text.length - 1)))
     ? text
     : text.replace(edgeSpaces, '')
 
-/** The value with the line ends that continue it. */
+/** The value as written, with the line breaks of its continuation lines. */
 function writtenValue({ lines, lastLine, line, value }: AssignmentBlock): string {
   if (lastLine === line) return trimmed(value)
   const first = lines[0]?.text ?? ''
   const equals = first.indexOf('=')
-  // the key itself goes on in another line
+  // The key itself is continued on the next line.
   if (equals === -1) return trimmed(value)
-  // fleet 1.0 reads past a comment only if that ends in a backslash
+  // fleet 1.0 continues a value past a comment only if the comment ends in a backslash.
   const others = lines.slice(1).filter(({ text }) => !isComment(text) || text.endsWith('\\'))
   const written = trimmed([first.slice(equals + 1), ...others.map(({ text }) => text)].join('\n'))
-  // a backslash with nothing to continue keeps its line end: written out, it must not continue into the next option
+  // Keep the newline after a dangling backslash, so that the rendered value does not swallow the next option.
   return written.endsWith('\\') ? `${written}\n` : written
 }
 
-/** The refusal in fleet's words, which scripts know. */
+/** The parse error for a block, with fleet's message, which scripts may depend on. */
 export function parseErrorOf(block: RefusedBlock): FleetParseError {
   const { line } = block
   if (block.kind === 'overlong') {

@@ -1,4 +1,4 @@
-/** A unit as a cluster reads it, and whether a cluster takes it: one answer for everybody who asks. */
+/** Parses and validates a unit for the cluster. fleetctl, fleetd and lint share this code, so they always agree. */
 import { err, ok, type Result } from '@cluster/prelude'
 import { isSliceName, parseUnitName } from '../names/unit-name.ts'
 import { byteLength } from '../syntax/byte-text.ts'
@@ -12,19 +12,19 @@ import { checkRequirements, type RequirementsFinding, readRequirements } from '.
 import { type TextProblem, textProblems } from './text-problems.ts'
 import { hashOptions } from './unit-hash.ts'
 
-/** What a unit file says to a cluster. */
+/** A parsed unit: its options, hash and scheduling requirements. */
 export type ReadUnit = {
   readonly options: readonly UnitOption[]
-  /** Of the options, as `hashOptions` gives it. */
+  /** The result of `hashOptions`. */
   readonly hash: string
   readonly requirements: FleetRequirements
 }
 
 /**
- * The unit of that name and text, as scheduler, fleetd and fleetctl see it. For many units with one text, call
- * `readOptions` once and `readRequirements` for each.
+ * Parses a unit as the scheduler, fleetd and fleetctl do. For many units with the same text, call `readOptions` once
+ * and `readRequirements` for each.
  *
- * @param rules `fleet`: as fleet 1.0 sees it, to compare with one
+ * @param rules `fleet` parses as fleet 1.0 does, for comparison
  */
 export function readUnit(
   name: string,
@@ -41,34 +41,34 @@ const unitOf = (name: string, options: readonly UnitOption[], rules?: UnitRules)
   requirements: readRequirements(name, options, rules),
 })
 
-/** The largest unit that a cluster stores, written out. */
+/** The size limit of a unit's rendered text. */
 const unitBytesMax = 1_048_576
 
 /** A file of a unit: its own, or a drop-in. */
 export type UnitFileText = { readonly path: string; readonly text: string | Uint8Array }
 
-/** Something that a cluster refuses in a unit, or takes otherwise than it looks. */
+/** An error that makes the cluster reject a unit, or a warning that it will not be read as it appears. */
 export type UnitProblem = {
   readonly kind: TextProblem['kind'] | RequirementsFinding['kind'] | 'bad-name' | 'too-large'
   /** `error`: the unit is refused. */
   readonly severity: 'error' | 'warning'
-  /** Where it stands, lines from 1; absent: it is about the name, or about all of the unit. */
+  /** The file and 1-based line. Absent if the problem concerns the name or the whole unit. */
   readonly place?: { readonly path: string; readonly line: number } | undefined
   readonly message: string
   readonly remedy: string
-  /** What fleet 1.0 says of the same, byte for byte, where it refuses it too: scripts may look for that. */
+  /** fleet 1.0's exact message, if it rejects the unit too. Scripts may match on it. */
   readonly fleetMessage?: string | undefined
 }
 
-/** A unit that a cluster takes, and what its author should know. */
+/** A unit that passed validation, with its warnings. */
 export type CheckedUnit = ReadUnit & { readonly warnings: readonly UnitProblem[] }
 
 /**
- * Whether a cluster takes a unit: what `fleetctl submit` says before it sends anything, what fleetd says to everybody
- * else, and what lint calls an error.
+ * Validates a unit. `fleetctl submit` runs this before sending, fleetd runs it for every API client, and lint reports
+ * its failures as errors.
  *
- * @param files the unit's own, then its drop-ins in the order in which they apply
- * @returns the unit with all of its files, and warnings; or the first error
+ * @param files the main file, then its drop-ins in the order in which they apply
+ * @returns the merged unit with warnings, or the first error
  */
 export function checkUnit(name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> {
   const named = checkUnitName(name)
@@ -78,7 +78,7 @@ export function checkUnit(name: string, files: readonly UnitFileText[]): Result<
   for (const [index, { path, text }] of files.entries()) {
     const file = parseUnitFile(text)
     for (const { block, line, ...problem } of textProblems(file)) {
-      // a drop-in without settings adds nothing, and does no harm
+      // A drop-in without settings is harmless.
       if (problem.kind === 'no-unit' && index > 0) continue
       const fleetMessage = block !== undefined && isRefused(block) ? parseErrorOf(block).message : undefined
       problems.push({ ...problem, place: { path, line }, fleetMessage })
@@ -98,15 +98,15 @@ export function checkUnit(name: string, files: readonly UnitFileText[]): Result<
   return wrong === undefined ? ok({ ...unitOf(name, options), warnings: problems }) : err(wrong)
 }
 
-/** Whether a unit of that name can be in a cluster; fleet's words where fleet refuses it too. */
+/** Validates a unit name for the cluster. The error has fleet's message if fleet rejects the name too. */
 export function checkUnitName(name: string): Result<string, UnitProblem> {
   const problem = { kind: 'bad-name', severity: 'error', remedy: 'choose another name' } as const
   const checked = checkFleetUnitName(name)
   if (!checked.ok) return err({ ...problem, message: checked.error.message, fleetMessage: checked.error.message })
-  // etcd hides such names from lists and watches: the unit would be stored, and seen by no engine and no agent
+  // etcd hides such keys from listings and watches, so no engine or agent would ever see the unit.
   const hidden = 'unit name cannot start with "_", as the store lists no such names'
   if (name.startsWith('_')) return err({ ...problem, message: hidden })
-  // fleet takes more than any machine runs, and tries for ever
+  // fleet accepts names that systemd rejects, and then retries forever.
   const parts = parseUnitName(name)
   if (!parts.ok) return err({ ...problem, message: parts.error.message })
   const { type } = parts.value
@@ -119,11 +119,11 @@ export function checkUnitName(name: string): Result<string, UnitProblem> {
     : checked
 }
 
-/** A problem in one line; in fleet's own words where it has some, as scripts look for them. */
+/** Formats a problem as one line. fleet's message is used if there is one, because scripts match on it. */
 export const problemText = ({ fleetMessage, message, remedy }: UnitProblem): string =>
   fleetMessage ?? `${message}: ${remedy}`
 
-/** What is said of a unit that is larger than a cluster stores. @param rendered its options written out */
+/** Reports a unit that exceeds the size limit. @param rendered the unit's rendered options */
 export function sizeProblems(name: string, rendered: string): readonly UnitProblem[] {
   const sizeBytes = byteLength(rendered)
   if (sizeBytes <= unitBytesMax) return []

@@ -1,6 +1,6 @@
 /**
- * What a unit asks of its machine: the [X-Fleet] section, read by one function for everybody, and what is wrong with it.
- * Rules: docs/rules/fleet.md §2.5 to §2.8; traps 33 to 37 of fleet 1.0 are repaired under the rules of a cluster.
+ * Reads and validates the scheduling requirements in the [X-Fleet] section. Rules: docs/rules/fleet.md §2.5 to §2.8;
+ * the `cluster` rules fix traps 33 to 37 of fleet 1.0.
  */
 
 import { parseUnitFile } from '../syntax/source.ts'
@@ -31,17 +31,17 @@ export type RequirementsFinding = {
     | 'unknown-key'
   /** `error`: the unit must not be created like this. */
   readonly severity: 'error' | 'warning'
-  /** The option at fault: the very one that was given. */
+  /** The offending option; the same object that was passed in. */
   readonly option: UnitOption
   readonly message: string
   readonly remedy: string
 }
 
 /**
- * The requirements of a unit. What the errors of {@link checkRequirements} are about counts for nothing.
+ * Reads a unit's requirements. Values for which {@link checkRequirements} reports an error are ignored.
  *
- * @param unitName fills the specifiers; a name without a dot leaves them as they are
- * @param options all options of the unit, any section; only `X-Fleet` counts
+ * @param unitName used to expand specifiers; they stay unexpanded if it has no dot
+ * @param options all options of the unit; only those in `X-Fleet` are read
  */
 export const readRequirements = (
   unitName: string,
@@ -51,8 +51,8 @@ export const readRequirements = (
   rules === 'fleet' ? readFleetRequirements(unitName, options) : requirementsIn(valuesIn(unitName, options).values)
 
 /**
- * Everything that is wrong with a unit's [X-Fleet] section, errors first. Of a template nothing is said that its
- * instance decides. Circles of MachineOf= are not seen here: they take several units.
+ * Validates a unit's [X-Fleet] section; errors come first. For a template, values that depend on the instance are not
+ * checked. MachineOf= cycles are not detected, because they involve several units.
  */
 export function checkRequirements(unitName: string, options: readonly UnitOption[]): readonly RequirementsFinding[] {
   const isTemplate = parseFleetName(unitName)?.isTemplate === true
@@ -70,7 +70,7 @@ export function checkRequirements(unitName: string, options: readonly UnitOption
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))]
 }
 
-/** Whether a unit says `AtMostOne=true`. A global one cannot. */
+/** Whether a unit has an effective `AtMostOne=true`. It has no effect on a global unit. */
 export function saysAtMostOne(unitName: string, options: readonly UnitOption[]): boolean {
   if (!options.some(({ name }) => name === 'AtMostOne')) return false
   const { values } = valuesIn(unitName, options)
@@ -102,7 +102,9 @@ const listKeys: ReadonlySet<string> = new Set([
   ...fleetKeys.replaces,
 ])
 
-/** Absent: a quote does not end. Backslashes stay, since globs and escaped unit names need them. */
+/**
+ * Splits a value into words; undefined if a quote is not closed. Backslashes are kept for globs and escaped unit names.
+ */
 function wordsOf({ name, value: written }: UnitOption): readonly string[] | undefined {
   const value = joined(written)
   if (!listKeys.has(name) && !/["']/.test(value)) return [value]
@@ -110,7 +112,7 @@ function wordsOf({ name, value: written }: UnitOption): readonly string[] | unde
   return words.ok ? words.value : undefined
 }
 
-/** A continued value as systemd has it: in one line, without the comments in it. */
+/** Joins continuation lines as systemd does, dropping the comments between them. */
 function joined(value: string): string {
   if (!/\n|\\$/.test(value)) return value
   const [block] = parseUnitFile(`Key=${value}`).blocks
@@ -134,7 +136,7 @@ function clashFindings(values: readonly Value[]): readonly RequirementsFinding[]
   return [{ kind: 'refused-combination', severity: 'error', option, message: clash.message, remedy }]
 }
 
-/** The option that switches `AtMostOne=` on, if the last one does. */
+/** The last `AtMostOne=` option, if its value is true. */
 function atMostOneIn(values: readonly Value[]): UnitOption | undefined {
   const last = valuesOf(values, fleetKeys.atMostOne).at(-1)
   return last !== undefined && isFleetTrue(last.text) ? last.option : undefined
@@ -156,7 +158,7 @@ const badQuoting = (option: UnitOption): RequirementsFinding => ({
   remedy: 'close the quote, or write the value without quotes',
 })
 
-/** What is wrong with a word by itself: mostly operators, lists and patterns that people expect to exist. */
+/** Checks a single word, mostly for operators, lists and patterns that users expect but fleet does not support. */
 function valueFinding(value: Value): RequirementsFinding | undefined {
   const { name } = value.option
   const isOf = (keys: readonly string[]): boolean => keys.includes(name)
@@ -165,7 +167,7 @@ function valueFinding(value: Value): RequirementsFinding | undefined {
   if (isOf(fleetKeys.conflicts) || isOf(fleetKeys.replaces)) return globFinding(value)
   if (isOf(fleetKeys.global)) return booleanFinding(value)
   if (isOf(fleetKeys.atMostOne)) {
-    // A typing error must not switch a protection off.
+    // A typo must not silently disable fencing.
     const finding = booleanFinding(value)
     return finding && { ...finding, severity: 'error', message: `${name}=${value.text} is neither true nor false` }
   }

@@ -1,6 +1,6 @@
 /**
- * What in the text of a unit a cluster refuses, or takes otherwise than it looks. Submitting, fleetd and lint all say it in
- * these words.
+ * Finds syntax that the cluster rejects, or reads differently than it appears. fleetctl, fleetd and lint share these
+ * messages.
  */
 import { editDistance } from '@cluster/prelude'
 import { isCleanText } from '../syntax/byte-text.ts'
@@ -16,7 +16,7 @@ import {
 import { fleetKeys } from './fleet-options.ts'
 import { isRefused, optionOf, type RefusedBlock } from './read-options.ts'
 
-/** One such thing, and the part of the file that it is about. */
+/** A syntax problem and the part of the file that it concerns. */
 export type TextProblem = {
   readonly kind:
     | 'no-text'
@@ -32,15 +32,15 @@ export type TextProblem = {
     | 'misplaced-requirement'
   /** `error`: the unit is refused. */
   readonly severity: 'error' | 'warning'
-  /** Absent: the file as a whole. */
+  /** Absent if the problem concerns the whole file. */
   readonly block?: UnitFileBlock
-  /** From 1. */
+  /** 1-based. */
   readonly line: number
   readonly message: string
   readonly remedy: string
 }
 
-/** All of them, in file order. */
+/** All syntax problems of a file, in file order. */
 export function textProblems(file: UnitFile): readonly TextProblem[] {
   const problems = file.blocks.flatMap(problemsOf)
   const isLacking = !file.blocks.some((block) => isRefused(block) || optionOf(block) !== undefined)
@@ -72,7 +72,7 @@ function ignoredLine(block: UnitFileBlock): readonly TextProblem[] {
   ]
 }
 
-/** A text for a message: not more of it than fits into a line. */
+/** Truncates a text to 60 characters for use in a message. */
 export const shortened = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
 
 function lackOfUnit({ blocks }: UnitFile): TextProblem {
@@ -98,7 +98,7 @@ function unreadableLine(block: UnitFileBlock): TextProblem | undefined {
       remedy: 'a unit file is plain text: remove it',
     }
   }
-  // systemd does not look into comments, but a file in another encoding is sent by nobody
+  // systemd ignores the encoding of comments, but clients cannot submit a file that is not UTF-8.
   const isComment = block.kind === 'comment' || block.kind === 'blank'
   const isText = isComment ? (text: string): boolean => !/\p{Cs}/u.test(text) : isCleanText
   const bad = block.kind === 'overlong' ? -1 : block.lines.findIndex(({ text }) => !isText(text))
@@ -127,7 +127,7 @@ function refusal(block: RefusedBlock): TextProblem {
   return { ...problem, kind: 'no-equals-sign', message: `${text} has no “=”`, remedy }
 }
 
-/** The section that fleet reads, and the one that it does not. */
+/** Whether a section name is probably a misspelling of X-Fleet. */
 const isMeantAsXFleet = (name: string): boolean =>
   name !== 'X-Fleet' &&
   (/^x?fleet$/i.test(name.replaceAll(/[^a-z]/gi, '')) ||
@@ -150,9 +150,9 @@ function misplacedRequirement(block: AssignmentBlock): readonly TextProblem[] {
   return [{ kind: 'misplaced-requirement', severity: 'warning', block, line, message, remedy: 'move it to [X-Fleet]' }]
 }
 
-/** What a backslash at the end of the line above takes into a value. */
+/** Reports lines that a trailing backslash on the previous line accidentally joins to a value. */
 function swallowedLines(block: AssignmentBlock | JunkBlock): readonly TextProblem[] {
-  /** The last line above that is not a comment: its backslash takes this one in. */
+  /** The last non-comment line above, whose backslash continues into this one. */
   let open = block.line
   return block.lines.flatMap(({ text }, index): readonly TextProblem[] => {
     if (index === 0) return []

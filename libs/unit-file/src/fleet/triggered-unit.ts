@@ -1,9 +1,12 @@
-/** What a socket, timer, path or automount starts. systemd.socket(5), systemd.timer(5), systemd.path(5). */
+/**
+ * Finds the unit that a socket, timer, path or automount activates. systemd.socket(5), systemd.timer(5),
+ * systemd.path(5).
+ */
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { parseBoolean } from '../values/scalars.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 
-/** The section of a trigger's own settings, the key that names what it starts, and the type that it starts without one. */
+/** For each type of trigger: its section, the key that names the activated unit, and that unit's default type. */
 const triggerKeys: Readonly<Record<string, readonly [section: string, key: string, type: string]>> = {
   socket: ['Socket', 'Service', 'service'],
   timer: ['Timer', 'Unit', 'service'],
@@ -11,7 +14,7 @@ const triggerKeys: Readonly<Record<string, readonly [section: string, key: strin
   automount: ['Automount', '', 'mount'],
 }
 
-/** What a trigger starts; `undefined` for any other unit, and for a socket with an instance for each connection. */
+/** The unit that this one activates; `undefined` for other unit types and for a socket with `Accept=yes`. */
 export function triggeredBy(name: string, options: readonly UnitOption[]): string | undefined {
   const ownType = name.slice(name.lastIndexOf('.') + 1)
   const [section, key, type] = triggerKeys[ownType] ?? []
@@ -20,6 +23,6 @@ export function triggeredBy(name: string, options: readonly UnitOption[]): strin
     options.findLast((option) => option.section === section && option.name === wanted)?.value ?? ''
   if (section === 'Socket' && parseBoolean(lastOf('Accept')) === true) return undefined
   const named = expandFleetSpecifiers(name, lastOf(key)).trim()
-  // systemd takes no unit of the same type.
+  // systemd ignores a triggered unit of the trigger's own type.
   return named === '' || named.endsWith(`.${ownType}`) ? `${name.slice(0, -ownType.length)}${type}` : named
 }

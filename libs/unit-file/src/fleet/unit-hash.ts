@@ -6,7 +6,7 @@ import { sha1 } from '@noble/hashes/legacy.js'
 import { encodeText } from '../syntax/byte-text.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 
-/** The 20 bytes of the hash, as they stand in fleet's `job/NAME/object`. */
+/** The 20 bytes of the hash, as stored in fleet's `job/NAME/object`. */
 export const hashBytes = (options: readonly UnitOption[]): Uint8Array => sha1(encodeText(renderOptions(options)))
 
 /** The hash in 40 lower-case hex digits. */

@@ -1,6 +1,6 @@
 /**
- * The units that an operation on `[Install]` is about: each found by its name, its links followed, its `[Install]` read.
- * Rules: systemd 252, docs/rules/unit-files.md §8.
+ * Resolves the units of an install operation: finds each by name, follows its symlinks and reads its `[Install]`
+ * section. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { baseName, parentPath } from '../names/path-text.ts'
@@ -14,7 +14,7 @@ import { type ReadingStop, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
 import { isMask, type UnitTree } from '../systemd/unit-tree.ts'
 
-/** Why something cannot be done; most have words of their own for install (install.ts), all have the system's. */
+/** Why an install operation failed. Each has an errno text; install.ts has a specific message for most. */
 export type InstallFailure =
   | 'alias-or-link'
   | 'bad-name'
@@ -33,13 +33,13 @@ export type InstallFailure =
   | 'too-long-line'
   | 'unit-directory'
 
-/** A unit on the way: what is known of it so far. */
+/** What has been found out about a unit so far, like systemd's `InstallInfo`. */
 export type InstallInfo = {
   readonly name: string
-  /** Only named by `Also=`, so that nothing fails when it is not there. */
+  /** The unit is only named by `Also=`, so it is not an error if it is missing. */
   isAuxiliary: boolean
   path?: string
-  /** `alias` and `linked`: a link that was not followed yet. Absent: not looked for yet. */
+  /** `alias` and `linked` are symlinks that have not been followed yet. Absent until the unit is looked up. */
   mode?: 'regular' | 'masked' | 'alias' | 'linked'
   linkedTo?: string
   aliases: string[]
@@ -53,9 +53,9 @@ export type InstallContext = {
   readonly tree: UnitTree
   readonly machine: SpecifierContext
   readonly searchPath: UnitSearchPath
-  /** `places`: where files are is all that is asked, their contents are not looked at. */
+  /** `places` only locates the files; `contents` also reads them. */
   readonly depth: 'contents' | 'places'
-  /** What is wrong with links that were met, in systemd's words. */
+  /** systemd's warnings about the symlinks encountered. */
   readonly remarks: string[]
   /** In order of appearance; grows by aliases' targets and `Also=` while units are read. */
   readonly infos: Map<string, InstallInfo>
@@ -64,12 +64,12 @@ export type InstallContext = {
 type Outcome = Result<void, InstallFailure>
 const done: Outcome = ok(undefined)
 
-/** Whether links in the directories for configuration are followed too; without it they end the search. */
+/** Whether symlinks in the configuration directories are followed too. With `vendor-only` they end the search. */
 export type LinkPolicy = 'all' | 'vendor-only'
 
 const linkHopsMax = 64
 
-/** Notes a unit by its name, or by the absolute path of its file; the one already noted, if there is one. */
+/** Registers a unit by name or by absolute path. Returns the existing entry if there is one. */
 export function addInfo(
   context: InstallContext,
   nameOrPath: string,
@@ -98,7 +98,7 @@ const newInfo = (name: string, isAuxiliary: boolean): InstallInfo => ({
   also: [],
 })
 
-/** Finds and reads a unit and follows its links; gives the unit at their end, which may go by another name. */
+/** Finds and reads a unit, following symlinks. Returns the final target, which may have another name. */
 export function traverse(
   context: InstallContext,
   start: InstallInfo,
@@ -116,7 +116,7 @@ export function traverse(
     }
     const target = info.linkedTo ?? ''
     const name = filledFor(info.name, baseName(target))
-    // What is linked from elsewhere goes by the link's name; so does a link from an instance to its own template.
+    // A file linked from outside the search path keeps the link's name, as does an instance linked to its own template.
     if (info.mode === 'linked' || name === info.name) {
       info.path = target
       const read = readFile(context, info, target)
@@ -132,13 +132,13 @@ export function traverse(
   return ok(info)
 }
 
-/** The template with the instance of `name`; any other target stays. */
+/** Instantiates a template `target` with the instance of `name`. Any other target is returned unchanged. */
 function filledFor(name: string, target: string): string {
   const parts = parseUnitName(name)
   return (parts.ok && parts.value.kind === 'instance' ? instantiate(target, parts.value.instance) : undefined) ?? target
 }
 
-/** Finds the file of a unit, reads it if it is one, and the drop-ins of its name and its template. */
+/** Finds a unit's file and, if it is a regular file, reads it with the drop-ins of its name and its template. */
 function search(context: InstallContext, info: InstallInfo): Outcome {
   if (info.mode !== undefined) return done
   if (info.path !== undefined) return readFile(context, info, info.path)
@@ -170,7 +170,7 @@ const ownAndTemplate = (name: string): readonly string[] => [...new Set([name, t
 export const isInstalled = ({ tree, searchPath: { directories } }: InstallContext, name: string): boolean =>
   ownAndTemplate(name).some((candidate) => directories.some((directory) => tree.look(`${directory}/${candidate}`)))
 
-/** A context of its own in which units are looked for but not read. */
+/** A separate context in which units are located but not read. */
 export const placesOnly = (context: InstallContext): InstallContext => ({
   ...context,
   depth: 'places',
@@ -178,7 +178,7 @@ export const placesOnly = (context: InstallContext): InstallContext => ({
   infos: new Map(),
 })
 
-/** The place of a unit, its links not followed. */
+/** Locates a unit without following its symlinks. */
 export function peek(context: InstallContext, name: string): Result<InstallInfo, InstallFailure> {
   const info = newInfo(name, false)
   const place = findPlace(placesOnly(context), info)
@@ -187,7 +187,7 @@ export function peek(context: InstallContext, name: string): Result<InstallInfo,
   return ok(info)
 }
 
-/** What is at a path: a file, a mask, or a link of some kind. */
+/** Classifies a path as a regular file, a mask, an alias or a linked unit. */
 function classify({ tree, searchPath, remarks }: InstallContext, info: InstallInfo, path: string): Outcome {
   const unit = parseUnitName(info.name)
   if (!unit.ok || (unit.value.kind !== 'plain' && !isLoadableName({ ...unit.value, kind: 'instance' }))) {
@@ -221,7 +221,9 @@ function readFile(context: InstallContext, info: InstallInfo, path: string): Out
   return read
 }
 
-/** Only the unit's own name and its template have drop-ins here; of one file name the highest directory's counts. */
+/**
+ * Only drop-ins of the unit's own name and its template count here. For equal file names, the highest directory wins.
+ */
 function dropInsOf({ tree, searchPath: { directories } }: InstallContext, name: string): readonly string[] {
   const found = new Map<string, string>()
   for (const owner of ownAndTemplate(name)) {
@@ -248,7 +250,7 @@ const stops: Readonly<Record<ReadingStop, InstallFailure>> = {
   'No buffer space available': 'too-long-line',
 }
 
-/** Reads `[Install]` of a file. All other sections only have to be written well. */
+/** Reads a file's `[Install]` section. The other sections are only checked for syntax. */
 function readInstall(context: InstallContext, info: InstallInfo, path: string): Outcome {
   const node = context.tree.follow(path)
   if (node?.kind !== 'file') return err('missing')
@@ -301,11 +303,11 @@ function assignDefaultInstance(context: InstallContext, info: InstallInfo, value
   return done
 }
 
-/** The unit's name; a template's with its default instance. */
+/** The name that specifiers see: the unit's name, with `DefaultInstance=` filled in for a template. */
 export const nameForSpecifiers = ({ name, defaultInstance }: InstallInfo): string =>
   instantiate(name, defaultInstance ?? '') ?? name
 
-/** A word of `[Install]` with specifiers put in, as they are at this point of the reading. */
+/** Expands the specifiers in a word of `[Install]`, using the `DefaultInstance=` read so far. */
 export function expandFor(
   { machine }: InstallContext,
   info: InstallInfo,

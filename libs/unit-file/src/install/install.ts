@@ -1,6 +1,6 @@
 /**
- * What `systemctl enable`, `link`, `mask` and `is-enabled` do to a tree of files, as values: nothing is written, the
- * links to make come out. Rules: systemd 252, docs/rules/unit-files.md §8.
+ * Simulates `systemctl enable`, `link`, `mask` and `is-enabled` on an in-memory file tree. Nothing is written; the
+ * functions return the symlinks to create. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { baseName, isPathLength, parentPath, simplifyPath } from '../names/path-text.ts'
@@ -25,11 +25,11 @@ import {
   traverse,
 } from './install-info.ts'
 
-/** What enabling, linking and masking depend on. */
+/** Options for enabling, linking and masking. */
 export type InstallOptions = {
-  /** The machine that specifiers in `[Install]` ask about; `anyMachine` unless given. */
+  /** The values of specifiers in `[Install]`. Default: `anyMachine`. */
   readonly specifiers?: SpecifierContext | undefined
-  /** The system manager's unless given. */
+  /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
   /** `runtime`: links that vanish with a reboot, as `--runtime` makes them. */
   readonly lifetime?: 'permanent' | 'runtime' | undefined
@@ -38,18 +38,18 @@ export type InstallOptions = {
 /** A symbolic link: `path` leads to `to`. */
 export type UnitLink = { readonly path: string; readonly to: string }
 
-/** What a change of unit links comes to: the exit status, what to make and what to remove, and what is said. */
+/** The result of an install operation: exit status, symlinks to create and remove, and messages. */
 export type InstallOutcome = {
   readonly exit: 0 | 1
   /** Symbolic links to make, in place of what is there, sorted by path. Also filled where a part has failed. */
   readonly links: readonly UnitLink[]
-  /** What systemctl says, without its lines about links made and about `absentUnits`. */
+  /** systemctl's output, without the lines about created symlinks and about `absentUnits`. */
   readonly messages: readonly string[]
   /** Units that links lead to though no file of theirs exists; systemctl warns of them. */
   readonly absentUnits: readonly string[]
 }
 
-/** The words of `systemctl is-enabled`. */
+/** The states that `systemctl is-enabled` prints. */
 export type UnitFileState =
   | 'enabled'
   | 'enabled-runtime'
@@ -69,7 +69,7 @@ export type UnitFileState =
 export type EnabledOutcome = {
   /** 0 as soon as one of the units is enabled in some way, static and indirect included. */
   readonly exit: 0 | 1
-  /** One for each name, in their order; nothing behind a name that has no file. */
+  /** One state per name, in order. The list ends at the first name without a unit file. */
   readonly states: readonly UnitFileState[]
   readonly messages: readonly string[]
 }
@@ -110,7 +110,7 @@ export function enableUnits(tree: UnitTree, names: readonly string[], options: I
   }
   const happened = run.links.size + run.messages.length - run.remarksSaid + run.absentUnits.size > 0
   const [failure] = run.failures
-  // What is done already hides what went wrong after it, as long as the operation as a whole counts as done.
+  // As in systemd, an earlier success hides a later failure, as long as the operation as a whole succeeds.
   if (failed || (failure !== undefined && !happened)) {
     return refused(run, `Failed to enable unit: ${failure ?? systemWords.invalid}`)
   }
@@ -177,7 +177,7 @@ function isBusName(name: string): boolean {
   return parts.ok && (parts.value.kind === 'template' || isLoadableName(parts.value))
 }
 
-/** The object of a unit on the bus. */
+/** The D-Bus object path of a unit. */
 const busPath = (name: string): string =>
   `/org/freedesktop/systemd1/unit/${Array.from(encodeText(name), (byte, index) => {
     const character = String.fromCharCode(byte)
@@ -230,13 +230,13 @@ const nothingToInstall =
   'The unit files have no installation config (WantedBy=, RequiredBy=, Also= or Alias= in [Install], DefaultInstance= in a template), so there is nothing to enable.'
 
 type Run = InstallContext & {
-  /** Where links go. */
+  /** The directory in which symlinks are created. */
   readonly directory: string
   readonly links: Map<string, string>
   readonly messages: string[]
-  /** How many of the messages were said before anything was done. */
+  /** How many messages were printed before the operation itself began. */
   remarksSaid: number
-  /** In words; only the first is ever shown. */
+  /** Failure messages. systemctl shows only the first. */
   readonly failures: string[]
   readonly absentUnits: Set<string>
 }
@@ -266,7 +266,7 @@ const outcome = ({ links, messages, absentUnits }: Run, exit: 0 | 1): InstallOut
   absentUnits: [...absentUnits],
 })
 
-/** The manager answers with its first error only; what it has warned of before is lost with the answer. */
+/** The manager replies with its first error only, and its earlier warnings are lost. */
 const refused = (run: Run, ...reasons: readonly string[]): InstallOutcome => ({
   ...outcome(run, 1),
   messages: [...run.messages.slice(0, run.remarksSaid), ...reasons],
@@ -278,7 +278,7 @@ function ended(run: Run, verb: string): InstallOutcome {
   return { ...outcome(run, 1), messages: [...run.messages, `Failed to ${verb} unit: ${failure}`] }
 }
 
-/** What a person typed, as names and absolute paths; how names were changed is said. */
+/** Mangles the arguments into unit names and absolute paths, and records a message for each changed name. */
 function readNames(run: Run, names: readonly string[], operation: string): Result<readonly string[], string> {
   const read: string[] = []
   for (const typed of names) {
@@ -296,8 +296,8 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
 }
 
 /**
- * What systemctl finds wrong with services before it asks the manager: it looks whether they are there, to try scripts
- * of old otherwise.
+ * systemctl's own messages about services. Before it calls the manager, it checks whether they exist, in order to fall
+ * back to SysV init scripts.
  */
 function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   for (const name of names.filter((typed) => typed.endsWith('.service') && !typed.startsWith('/'))) {
@@ -329,7 +329,7 @@ const systemWords: Readonly<Record<InstallFailure, string>> = {
   'unit-directory': 'Text file busy',
 }
 
-/** What the manager says of a failure before and behind its subject, where it says more than the system's words. */
+/** For failures with a specific message: the text before and after the unit's name. */
 const managerWords: Readonly<Partial<Record<InstallFailure, readonly [before: string, behind: string]>>> = {
   'alias-or-link': ['Refusing to operate on alias name or linked unit file: ', ''],
   'bad-name': ['"', '" is not a valid unit name.'],
@@ -348,11 +348,11 @@ function failureText(failure: InstallFailure, subject: string): string {
   return before + subject + behind
 }
 
-/** Subjects are shown as paths are, without slashes that say nothing. */
+/** The subject is simplified like a path, without redundant slashes. */
 const note = (run: Run, failure: InstallFailure, subject: string): void =>
   void run.failures.push(failureText(failure, simplifyPath(subject)))
 
-/** Notes a unit that was asked for; why it cannot be enabled at all. */
+/** Registers a requested unit. Returns an error message if it cannot be enabled at all. */
 function discover(run: Run, nameOrPath: string): string | undefined {
   const info = addInfo(run, nameOrPath, 'named')
   const found = info.ok ? traverse(run, info.value, 'all') : info
@@ -367,10 +367,12 @@ function discover(run: Run, nameOrPath: string): string | undefined {
 const isInDirectories = ({ searchPath: { directories } }: Run, path: string): boolean =>
   directories.includes(parentPath(simplifyPath(path)))
 
-/** How many links a unit asks for; not ok: what went wrong counts. */
+/** The number of symlinks that a unit requests, or a failure. */
 type Applied = Result<number, 'failed'>
 
-/** The links of one unit: the file itself where it lies elsewhere, then aliases, then wants, then requires. */
+/**
+ * Creates one unit's symlinks: to the file itself if it is outside the search path, then aliases, wants and requires.
+ */
 function apply(run: Run, info: InstallInfo): Applied {
   const path = info.path ?? ''
   if (!isInDirectories(run, path) && !link(run, `${run.directory}/${info.name}`, path, 'kept')) return err('failed')
@@ -380,7 +382,7 @@ function apply(run: Run, info: InstallInfo): Applied {
     [info.requiredBy, 'requires'],
   ] as const) {
     const applied = applyDependencies(run, info, path, words, suffix)
-    // The first list that asks for anything decides for all.
+    // The first list that requests any symlink determines the result.
     if (result.ok && result.value === 0) result = applied
   }
   return result
@@ -437,7 +439,7 @@ function applyDependencies(
   return failed ? err('failed') : ok(1)
 }
 
-/** The alias with the unit's instance put in; absent for the unit itself. */
+/** The alias with the unit's instance filled in; undefined if the alias is the unit's own name. */
 function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<string | undefined, 'failed'> {
   const cannot = (shown: string): Result<never, 'failed'> => {
     run.failures.push(`Cannot alias ${name} as ${simplifyPath(shown)}.`)
@@ -445,7 +447,7 @@ function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<str
   }
   const slash = alias.lastIndexOf('/')
   if (slash !== -1) {
-    // An old form of WantedBy=: an alias in another unit's directory.
+    // A legacy form of WantedBy=: an alias inside another unit's `.wants/` directory.
     const wanting = parseUnitName(/^(.+)\.(?:wants|requires)\/*$/.exec(alias.slice(0, slash))?.[1] ?? '')
     if (!wanting.ok) {
       note(run, 'bad-reference', alias)
@@ -461,7 +463,9 @@ function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<str
   return refusal === undefined ? ok(filled) : cannot(filled)
 }
 
-/** Notes a link to make unless it is there; false, and why, where something else stands in its place. */
+/**
+ * Records a symlink to create unless it exists. Returns false and records the failure if another file is in the way.
+ */
 function link(run: Run, path: string, to: string, existing: 'kept' | 'replaced'): boolean {
   if (!isPathLength(path)) {
     note(run, 'too-long', path)
@@ -486,7 +490,7 @@ function link(run: Run, path: string, to: string, existing: 'kept' | 'replaced')
   return true
 }
 
-/** Whether two targets of one link are as good as the same: the same file, or of one name in unit directories. */
+/** Whether two symlink targets are equivalent: the same file, or files of the same name in the search path. */
 function isEquivalent({ tree, searchPath: { directories } }: Run, path: string, target: string, to: string): boolean {
   const absolute = target.startsWith('/') ? target : `${parentPath(path)}/${target}`
   if (simplifyPath(absolute) === simplifyPath(to)) return true
@@ -508,7 +512,7 @@ function stateOf(run: Run, name: string, info: InstallInfo): UnitFileState {
   const known = new Set([info.name, ...info.aliases, nameForSpecifiers(info)])
   const enabled = stateByLinks(run, info, (link) => known.has(link))
   if (enabled !== undefined) return enabled
-  // Links by names that [Install] does not know: somebody uses the unit in a way of their own.
+  // A symlink under a name that [Install] does not mention means that an administrator enabled the unit manually.
   if (stateByLinks(run, info, () => true) !== undefined) return 'indirect'
   if (info.aliases.length + info.wantedBy.length + info.requiredBy.length > 0) return 'disabled'
   return info.also.length > 0 ? 'indirect' : 'static'
@@ -537,7 +541,7 @@ function stateByLinks(
       if (directory === configDirectory) linked = 'linked'
       else if (isRuntime(run, directory)) linked ??= 'linked-runtime'
     }
-    // Below the file itself its own name means nothing any more.
+    // In directories of lower priority than the unit's file, a symlink with its own name no longer counts.
     if (path.startsWith(`${directory}/`)) isBelowFile = true
   }
   if (best !== undefined) return best
@@ -561,7 +565,7 @@ function linksTo(
       const links = tree
         .list(path)
         .filter((file) => !isIgnoredFile(file) && tree.look(`${path}/${file}`)?.kind === 'link')
-      // A template is in use where one of its instances is.
+      // A template counts as enabled if one of its instances is.
       names.push(...links.filter((file) => file === name || templateOf(file) === name))
     } else if (node?.kind === 'link') {
       const leadsToIt = baseName(node.target) === name

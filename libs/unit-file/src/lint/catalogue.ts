@@ -7,7 +7,7 @@
 /** `error`: refused, ignored or never works. `warning`: likely not what was meant. `info`: style or advice. */
 export type LintSeverity = 'error' | 'warning' | 'info'
 
-/** What is known of a finding before any file is read. */
+/** The static description of a kind of finding. */
 export type CatalogueEntry = {
   readonly id: string
   readonly severity: LintSeverity
@@ -29,7 +29,7 @@ const entry = <Id extends string>(
 
 /** Every finding there is, by id. */
 export const lintCatalogue = [
-  // the grammar of a file
+  // File syntax
   entry('UF001', 'E2', 'file without a unit: nothing in it, or no section'),
   entry('UF002', 'E2', 'section header not closed, followed by text, or taken into the value above'),
   entry('UF003', 'E2', 'line is not text in UTF-8, or holds a zero byte'),
@@ -50,7 +50,7 @@ export const lintCatalogue = [
   entry('UF018', 'W1', 'character that only looks like a blank, a quote or a hyphen; lone CR'),
   entry('UF019', 'I', 'plain key assigned twice in one file'),
   entry('UF020', 'I', 'quotes around a value that does not use them'),
-  // values
+  // Values
   entry('UF021', 'E1', 'boolean not understood'),
   entry('UF022', 'E1', 'time span not understood'),
   entry('UF023', 'W', 'suspicious time unit: M is months, or a bare large number'),
@@ -68,7 +68,7 @@ export const lintCatalogue = [
   entry('UF035', 'W', 'two paths in one EnvironmentFile='),
   entry('UF036', 'W', 'secret-looking value in Environment='),
   entry('UF037', 'W', 'unknown capability, system call or address family'),
-  // commands
+  // Commands
   entry('UF040', 'E2', 'service without a command'),
   entry('UF041', 'E2', 'several ExecStart= and not oneshot'),
   entry('UF042', 'E2', 'program path is relative'),
@@ -85,7 +85,7 @@ export const lintCatalogue = [
   entry('UF053', 'I', 'command daemonises or uses nohup, &, screen'),
   entry('UF054', 'W', 'docker or podman client with -d: the unit ends at once'),
   entry('UF055', 'I', 'kill/pkill in ExecStop='),
-  // the logic of a service
+  // Service logic
   entry('UF060', 'E2', 'Type=dbus without BusName='),
   entry('UF061', 'E2', 'Type=oneshot with Restart=always or on-success'),
   entry('UF062', 'W', 'Type=forking without PIDFile='),
@@ -100,7 +100,7 @@ export const lintCatalogue = [
   entry('UF071', 'W', 'template without %i or with WantedBy= and no DefaultInstance='),
   entry('UF072', 'W', 'PIDFile= below /var/run'),
   entry('UF073', 'I1', 'StandardOutput=syslog'),
-  // dependencies
+  // Dependencies
   entry('UF080', 'E1', 'name without or with unknown suffix in a dependency'),
   entry('UF081', 'E1', 'quotes or commas in a dependency list'),
   entry('UF082', 'W', 'Requires=/BindsTo= without After='),
@@ -112,7 +112,7 @@ export const lintCatalogue = [
   entry('UF088', 'W', 'empty dependency assignment resets nothing'),
   entry('UF089', 'W2', 'dependency on a unit that does not exist'),
   entry('UF090', 'W', 'multi-user or graphical target in After= of a unit it pulls in'),
-  // other types, names, drop-ins, the view of a fleet
+  // Other unit types, names, drop-ins and [X-Fleet]
   entry('UF100', 'E2', 'socket without Listen…='),
   entry('UF101', 'E2', 'timer without a trigger'),
   entry('UF102', 'E', 'socket, timer or path without a service to trigger'),
@@ -127,7 +127,7 @@ export const lintCatalogue = [
   entry('UF111', 'W', 'unit uses specifiers that the oldest machine does not know'),
   entry('UF112', 'E', 'unknown or contradicting [X-Fleet] option'),
   entry('UF113', 'W', 'unit needs a path of one machine but is not pinned'),
-  // several units of a fleet
+  // Several units in a cluster
   entry('UF114', 'E', 'MachineOf= forms a cycle: none of the units is ever placed'),
   entry('UF115', 'W', 'MachineOf= names a unit that does not exist'),
   entry('UF116', 'W', 'Conflicts= or Replaces= matches no unit'),
@@ -142,10 +142,10 @@ export const lintCatalogue = [
   entry('UF130', 'W', 'AtMostOne= in a unit that cannot be ended in time'),
 ] as const
 
-/** The name of a kind of finding. */
+/** The ID of a kind of finding, such as `UF001`. */
 export type LintId = (typeof lintCatalogue)[number]['id']
 
-/** What others find in files that lie among units: podman's Quadlet files, read by @cluster/quadlet. */
+/** Findings for podman's Quadlet files, which @cluster/quadlet produces. */
 export const quadletCatalogue = [
   { id: 'QL001', severity: 'error', title: 'Quadlet file of which no service can be made' },
   { id: 'QL002', severity: 'warning', title: 'Quadlet file with a line that may not do what it says' },

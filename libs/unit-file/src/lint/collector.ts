@@ -1,14 +1,14 @@
-/** Keeps of each file's findings the worst ones, and counts the others: a hostile file takes no more room than a bad one. */
+/** Keeps each file's most severe findings and counts the rest, so that a hostile file cannot exhaust memory. */
 import type { LintSeverity } from './catalogue.ts'
 import type { LintFinding } from './finding.ts'
 
-/** What was found in a file and left out. */
+/** The findings of a file that were left out of a report. */
 export type LintOmission = {
   /** The path as it was given. */
   readonly path: string
-  /** Findings beyond the limit, by severity; none of a file that was not looked at. */
+  /** The number of findings beyond the limit, by severity. All zero for a file that was skipped. */
   readonly counts: Readonly<Record<LintSeverity, number>>
-  /** Why looking ended before the end: there may be more findings, of any severity. Absent where it did not. */
+  /** Set if linting of the file stopped early, with the reason. There may then be more findings of any severity. */
   readonly why?: string | undefined
 }
 
@@ -16,11 +16,11 @@ export type LintOmission = {
 const severityRank: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, info: 2 }
 
 export type Collector = {
-  /** A finding; the same one twice counts once. */
+  /** Adds a finding. Duplicates are ignored. */
   readonly add: (finding: LintFinding) => void
-  /** Ends looking at a file. */
+  /** Stops linting a file. */
   readonly giveUp: (path: string, why: string) => void
-  /** Whether so much was found in a file that looking on is of no use. */
+  /** Whether a file has so many findings that linting it should stop. */
   readonly isFull: (path: string) => boolean
   readonly findings: () => readonly LintFinding[]
   /** Files of which findings were left out, in the order in which they came. */
@@ -31,18 +31,18 @@ type Collected = {
   kept: LintFinding[]
   readonly counts: Record<LintSeverity, number>
   found: number
-  /** Rule and place; numbers take less room than texts. */
+  /** The positions already reported, by rule. Positions are packed into numbers to save memory. */
   readonly seen: Map<string, Set<number>>
   why?: string
 }
 
-/** So much is found in one file before looking ends. */
+/** Linting of a file stops after this many findings. */
 const foundMax = 50_000
 
-/** Lines and columns are below this. */
+/** The upper bound of lines and columns, used to pack a position into one number. */
 const columnsMax = 2 ** 26
 
-/** @param findingsMax per file: the worst ones, and of these the first by place */
+/** @param findingsMax how many findings to keep per file: the most severe, then the earliest */
 export function createCollector(findingsMax: number): Collector {
   const files = new Map<string, Collected>()
   const of = (path: string): Collected => {
@@ -68,7 +68,7 @@ export function createCollector(findingsMax: number): Collector {
       file.seen.set(finding.id, places.add(place))
       file.found++
       file.kept.push(finding)
-      // Not with every finding: sorting twice the limit now and then is cheap.
+      // Prune in batches: sorting twice the limit occasionally is cheaper than sorting on every finding.
       if (isLimited && file.kept.length >= 2 * findingsMax + 100) prune(file)
     },
     giveUp(path, why) {

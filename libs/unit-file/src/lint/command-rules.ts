@@ -25,17 +25,17 @@ import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from '
 const commandsOf = ({ assignments }: LintedFile): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
 
-/** What systemd itself says of a command line. */
+/** Reports systemd's own messages about command lines. */
 function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
   for (const { block, key, value } of commandsOf(file)) {
     const first = placedCommands(block)[0]
     const { findings } = parseExecLine(value, unit.expand)
-    // there is one complaint for each word, and each escape has its own place
+    // systemd reports once per word, but each escape gets its own finding and position.
     if (findings.some(({ kind }) => kind === 'unknown-escape')) yield* unknownEscapes(block)
     for (const { kind, text } of findings) {
       if (kind === 'unknown-escape') continue
       if (kind === 'bad-specifier') {
-        // the rule about specifiers speaks of all others
+        // The rule for specifiers reports all other cases.
         if (unit.parts?.kind !== 'template' && placedSpecifiers(value).every(({ letter }) => 'IPJf'.includes(letter))) {
           yield {
             id: 'UF031',
@@ -153,7 +153,7 @@ function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
           range,
           message: `“${word.raw}” is one word: only a “;” between blanks separates commands`,
           remedy: 'put a blank before the “;”, or write another assignment',
-          // a service has one command, unless it is a oneshot
+          // Only a oneshot service may have more than one ExecStart= command.
           fix: isLast || key !== 'ExecStart' || serviceTypeOf(unit) === 'oneshot' ? separated : undefined,
         }
       }
@@ -164,13 +164,13 @@ function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
 const isOperator = (raw: string): boolean =>
   /^(?:\|\|?|&&|\d?>>?(?:&\d|[^=]*)|&>.*|<|<<.*)$/.test(raw) || /^(?:\$\(|`)/.test(raw)
 
-/** Variables that systemd sets for commands of its own accord. */
+/** Variables that systemd itself sets for commands. */
 const ownVariables =
   /^(?:MAINPID|HOME|USER|LOGNAME|SHELL|PATH|LANG|LC_\w+|TERM|TZ|TMPDIR|PWD|INVOCATION_ID|NOTIFY_SOCKET|JOURNAL_STREAM|SERVICE_RESULT|EXIT_CODE|EXIT_STATUS|MANAGERPID|SYSTEMD_\w+|LISTEN_\w+|WATCHDOG_\w+|MONITOR_\w+|TRIGGER_\w+|XDG_\w+|REMOTE_\w+|PIDFILE|FDSTORE|MEMORY_PRESSURE_\w+|DBUS_SESSION_BUS_ADDRESS|DISPLAY|WAYLAND_DISPLAY|(?:RUNTIME|STATE|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY)$/
 
 type Variables = { readonly has: (name: string) => boolean; readonly isWhole: boolean }
 
-/** The variables that a unit sets; not whole where files or sessions may set more. */
+/** The variables that a unit sets. The set is incomplete if environment files or PAM sessions may add more. */
 function variablesOf(unit: LintedUnit): Variables {
   const section = ownSection(unit.type)
   const names = new Set<string>()
@@ -253,7 +253,7 @@ function* wordVariables(
       remedy: `set it by Environment=${unset}=… or EnvironmentFile=`,
     }
   }
-  // a word with blanks is a script of some kind, and a shell looks at its $ itself
+  // A word with spaces is probably a script, whose `$` is meant for the shell.
   if (inShell || /\s/.test(text)) return
   const glued = /(?:^|[^\\])\$([A-Za-z_]\w*)/.exec(text)
   const name = glued?.[1]
@@ -268,17 +268,17 @@ function* wordVariables(
       ? `“${word.word}” is looked up as one variable, and removed`
       : `$${name} inside “${shortened(word.word)}” is not replaced`,
     remedy: `write \${${name}}, or $$${name} for the text`,
-    // another program may have a $ of its own
+    // No fix for other variables: the program may interpret `$` itself.
     fix: at === -1 || !isOfUnit ? undefined : fix(`write \${${name}}`, replaceRange(range, `\${${name}}`)),
   }
 }
 
-/** A part of a word that a program reads as a format. */
+/** A part of a word that the program reads as a format string. */
 type Format = { readonly word: PlacedWord; readonly from: number; readonly to: number }
 
 const quotedOrPlain = String.raw`(?:\\?"[^"]*"|'[^']*'|[^\s"'\x60);|&]+)`
 
-/** Where a shell script hands a format to a program. */
+/** Matches the format string arguments in a shell script. */
 const formatsInScript = new RegExp(
   [
     String.raw`\bdate\b[^|;&]*?\+${quotedOrPlain}`,
@@ -341,7 +341,7 @@ function* percentFormats(file: LintedFile): Iterable<Complaint> {
   }
 }
 
-/** Specifiers that no one would want in a format; unknown ones have a finding of their own. */
+/** Specifiers that are surely unintended in a format string. Unknown specifiers are reported by another rule. */
 const isTakenForSpecifier = (letter: string): boolean => 'aAbBCdgGHIjJLmMSsTuUVvwWyY'.includes(letter)
 
 function* backgrounds(file: LintedFile): Iterable<Complaint> {
@@ -401,10 +401,13 @@ function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<Compl
   }
 }
 
-/** Without the order a shutdown ends docker first: `ExecStop=` then finds nobody, and containers are killed. */
+/**
+ * Without `After=docker.service`, a shutdown may stop docker first: `ExecStop=` then fails, and the containers are
+ * killed.
+ */
 function* dockerWithoutOrder(unit: LintedUnit): Iterable<Complaint> {
   if (dependenciesOf(unit, 'After').some(({ loaded }) => loaded === 'docker.service')) return
-  // Docker waits for these, so the order would be a cycle, and systemd would skip one of the two.
+  // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.
   if ([unit.name, ...dependenciesOf(unit, 'Before').map(({ loaded }) => loaded)].some(isUnitOfDocker)) return
   for (const { block, option, path } of unit.assignments) {
     const client = option.type === 'command' ? placedCommands(block).find(isDocker) : undefined
@@ -426,7 +429,7 @@ const isUnitOfDocker = (name: string): boolean => /^(?:docker\.service|docker\.s
 
 const isDocker = ({ program }: PlacedCommand): boolean => baseName(program) === 'docker'
 
-/** What is said of commands. */
+/** The lint rules for commands. */
 export const commandRules: readonly LintRule[] = [
   { kind: 'file', ids: ['UF031', 'UF042', 'UF044', 'UF048', 'UF051'], check: unreadableCommands },
   { kind: 'file', ids: ['UF043'], check: missingPrograms },

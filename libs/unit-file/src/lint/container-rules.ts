@@ -1,4 +1,4 @@
-/** Containers that a unit runs: UF121 to UF124. What goes wrong with them on one machine goes wrong on each that gets the unit. */
+/** Lint rules for units that run containers: UF121 to UF124. */
 import { baseName } from '../names/path-text.ts'
 import { type ContainerRun, containerRuns, isContainerClient, runOption } from '../values/container-run.ts'
 import type { Complaint } from './finding.ts'
@@ -10,7 +10,7 @@ import { placedCommands, wordRange } from './words-in-place.ts'
 const commandsOf = ({ assignments }: LintedUnit): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
 
-/** systemd's limit of 90 seconds counts for the image, too. */
+/** systemd's default start timeout of 90 seconds also applies to pulling the image. */
 function* pullsWithLimit(unit: LintedUnit): Iterable<Complaint> {
   if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
   if (['TimeoutStartSec', 'TimeoutSec'].some((key) => settingOf(unit, 'Service', key) !== undefined)) return
@@ -36,7 +36,7 @@ type PlacedRun = { readonly run: ContainerRun; readonly assignment: LintedAssign
 const runsOf = (unit: LintedUnit): readonly PlacedRun[] =>
   commandsOf(unit).flatMap((assignment) => containerRuns(assignment.value).map((run) => ({ run, assignment })))
 
-/** Only `--rm` and a command of the unit free the name of a container that has ended. */
+/** The name of an exited container stays in use unless the unit has `--rm` or a command that removes it. */
 function* takenNames(unit: LintedUnit): Iterable<Complaint> {
   for (const { run, assignment } of runsOf(unit)) {
     const name = runOption(run, 'name')
@@ -57,7 +57,10 @@ function* takenNames(unit: LintedUnit): Iterable<Complaint> {
 
 const removes = (value: string, name: string): boolean => / rm\s/.test(value) && value.includes(name)
 
-/** A link is a line in /etc/hosts with an address of this machine's own bridge. */
+/**
+ * `--link` adds an /etc/hosts entry with a local bridge address, so it works only if both containers are on one
+ * machine.
+ */
 function* linksWithoutPeer(unit: LintedUnit): Iterable<Complaint> {
   if (unit.main?.source.blocks.some((block) => block.kind === 'assignment' && /MachineOf$/.test(block.key)) !== false)
     return
@@ -75,7 +78,7 @@ function* linksWithoutPeer(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** docker starts such a container at the boot, before fleetd can tell it that the unit has moved. */
+/** docker restarts a container with `--restart` at boot, before fleetd can tell that its unit has moved. */
 function* restartsByEngine(unit: LintedUnit): Iterable<Complaint> {
   for (const { run, assignment } of runsOf(unit)) {
     const [first] = placedCommands(assignment.block)
@@ -90,7 +93,7 @@ function* restartsByEngine(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** What is said of units that run containers. */
+/** The lint rules for units that run containers. */
 export const containerRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF121'], check: pullsWithLimit },
   { kind: 'unit', ids: ['UF122'], check: takenNames },

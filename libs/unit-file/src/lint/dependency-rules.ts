@@ -86,29 +86,29 @@ const inFile = ({ assignment, range }: PlacedName): Pick<Complaint, 'range' | 'p
   path: assignment.path,
 })
 
-/** Adds a name to an order or requirement: a new line below the one that asks for it. */
+/** A fix that adds an ordering or requirement on a new line below the given assignment. */
 const addBelow = (assignment: LintedAssignment, key: string, name: string): LintFix =>
   fix(`add ${key}=${name}`, insertBelow(assignment.block, `${key}=${name}`))
 
-/** Which names a list of dependencies holds. */
+/** The unit names in the given dependency lists. */
 const namesIn = (unit: LintedUnit, ...keys: readonly string[]): ReadonlySet<string> =>
   new Set(dependenciesOf(unit, ...keys).map(({ loaded }) => loaded))
 
-/** Units that systemd orders by itself before one that requires them. */
+/** Whether systemd implicitly orders `name` before a unit that requires it. */
 function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
   if (/\.(?:device|slice|mount|swap|automount|scope)$/.test(name) || /^(?:sysinit|basic)\.target$/.test(name))
     return true
-  // a target waits for what it pulls in
+  // A target is implicitly ordered after its dependencies.
   if (unit.type === 'target') return true
   const stem = unit.name.slice(0, unit.name.lastIndexOf('.'))
   const isTrigger = /\.(?:socket|timer|path)$/.test(name)
   if (unit.type === 'service' && isTrigger) {
     if (name.startsWith(`${stem}.`) || settingOf(unit, 'Service', 'Sockets')?.split(/\s+/).includes(name) === true)
       return true
-    // all sockets and paths come before basic.target, and that before the service
+    // Sockets and paths start before basic.target, which starts before the service.
     return !name.endsWith('.timer') && isOn(unit, 'Unit', 'DefaultDependencies', true)
   }
-  // a socket, timer or path comes before what it triggers
+  // A socket, timer or path is implicitly ordered before the unit that it activates.
   return /^(?:socket|timer|path)$/.test(unit.type) && name.startsWith(`${stem}.`)
 }
 
@@ -119,16 +119,16 @@ function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet):
   for (const dependency of dependenciesOf(unit, 'Requires', 'BindsTo')) {
     const { written, loaded, assignment } = dependency
     if (!isUnitName(loaded) || ordered.has(loaded) || isOrderedAnyway(unit, loaded)) continue
-    // a service comes after its socket, and so does what comes after the service
+    // A service starts after its socket, so ordering after the service implies ordering after the socket.
     if (ordered.has(loaded.replace(/\.socket$/, '.service'))) continue
-    // the other one waits for this one, or each needs the other: no order is missing
+    // No ordering is missing if the other unit starts after this one or the two require each other.
     if (needsFirst(set, loaded, own)) continue
     yield {
       id: 'UF082',
       ...inFile(dependency),
       message: `${assignment.key}=${written} without After=: both start at once, and a failure of ${written} is not noticed`,
       remedy: `add After=${written}`,
-      // of a unit that is not here nobody knows what it waits for
+      // No fix for a unit outside the linted files: its ordering is unknown, so the fix could create a cycle.
       fix: isHere(loaded) ? addBelow(assignment, 'After', written) : undefined,
     }
   }
@@ -142,7 +142,7 @@ function* networks(unit: LintedUnit): Iterable<Complaint> {
     ({ loaded }) => loaded === online,
   )
   const ordered = after.find(({ loaded }) => loaded === online)
-  // what makes the network comes before it
+  // A unit that sets up the network is ordered before it.
   const isBefore = [...namesIn(unit, 'Before')].some((name) => name.startsWith('network'))
   if (wanted !== undefined && ordered === undefined && !isBefore) {
     yield {
@@ -211,7 +211,7 @@ function* contradictions(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** The assignment without the name; without the assignment where it is the only one. */
+/** A fix that removes the name from its assignment, or the whole assignment if it is the only name. */
 function removeName({ assignment, range }: PlacedName): LintFix {
   const { block, value } = assignment
   const words = placedWords(block, plainRawWords)
@@ -231,7 +231,7 @@ function* cycles(set: LintedSet): Iterable<Complaint & { readonly path: string }
   for (const start of edges.keys()) {
     const cycle = cycleFrom(start, edges, done)
     const last = cycle?.at(-1)
-    // a unit by itself has a finding of its own
+    // A unit that is ordered after itself is reported by another rule.
     if (cycle === undefined || last === undefined || cycle.length < 2) continue
     const steps = cycle.map(({ unit, name }) => `${unit.name} ${name.assignment.key}=${name.written}`)
     yield {
@@ -244,7 +244,7 @@ function* cycles(set: LintedSet): Iterable<Complaint & { readonly path: string }
   }
 }
 
-/** A circle that is met on the way from a unit; each unit is walked through once in all. */
+/** Finds an ordering cycle that is reachable from a unit. Each unit is visited once across all calls. */
 function cycleFrom(
   start: string,
   edges: ReadonlyMap<string, readonly OrderEdge[]>,
@@ -315,7 +315,7 @@ function* triggered(
     const trigger = triggerOf(unit)
     if (main === undefined || trigger === undefined) continue
     const { written, loaded, given } = trigger
-    // what another kind of unit is triggered is not looked for
+    // Only triggered services are checked for existence.
     if (!loaded.endsWith('.service') || isAmong(loaded, names) || unitExists?.(loaded) === true) continue
     const accepts = trigger.isForEach
     const isMissing = unitExists?.(loaded) === false
@@ -329,23 +329,23 @@ function* triggered(
           ? `${unit.name} starts ${written}, and there is no such unit`
           : `${unit.name} starts ${written}, which is not here: the machine must have it`,
       remedy: accepts || unit.type === 'socket' ? `create ${written}` : `create ${written}, or name another by Unit=`,
-      // machines have units of their own, and only of some is it known
+      // The machines may have this unit installed, which lint can know only for well-known names.
       ...(accepts || isMissing ? {} : { severity: isOftenInstalled(loaded) ? 'info' : 'warning' }),
     }
   }
 }
 
-/** What a socket, timer or path starts. */
+/** The unit that a socket, timer or path activates. */
 export type Trigger = {
   readonly written: string
   readonly loaded: string
-  /** Where it is named; absent: by the name of the unit. */
+  /** The assignment that names it; absent if it follows from the trigger's own name. */
   readonly given?: LintedAssignment
-  /** There is an instance for each connection. */
+  /** `Accept=yes`: the socket starts one instance per connection. */
   readonly isForEach: boolean
 }
 
-/** The unit that this one is there to start; absent for most units, and where specifiers have no value. */
+/** The unit that this one activates. Undefined for other unit types and if a specifier cannot be expanded. */
 export function triggerOf(unit: LintedUnit): Trigger | undefined {
   const { parts, loadedName, type } = unit
   if (parts === undefined || loadedName === undefined || !/^(?:socket|timer|path)$/.test(type)) return undefined
@@ -369,7 +369,7 @@ function keyRangeOfFirst({ main }: LintedUnit): Complaint['range'] {
   return { start: { line, column: 1 }, end: { line, column: 1 + (block?.lines[0]?.text.length ?? 0) } }
 }
 
-/** What is said of dependencies, of one unit and of several. */
+/** The lint rules for dependencies, within one unit and across units. */
 export const dependencyRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF080', 'UF081', 'UF088'], check: badNames },
   { kind: 'unit', ids: ['UF082'], check: missingOrder },

@@ -13,12 +13,12 @@ function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable
     const remedy = 'rename the file; systemd-escape --mangle writes a name as systemd takes it'
     if (!name.ok) yield { id: 'UF106', range: startOfFile, message: name.error.message, remedy }
     if (!name.ok || isInstalled) return
-    // systemd would take it, and no cluster does
+    // systemd may accept a name that the cluster rejects.
     const taken = checkUnitName(unitName)
     if (!taken.ok) yield { id: 'UF106', range: startOfFile, message: taken.error.message, remedy: taken.error.remedy }
     return
   }
-  // `service.d` is for all services, `a-.service.d` for all whose names begin so
+  // `service.d` applies to all services, and `a-.service.d` to all whose names start with `a-`.
   const isType = unitTypes.some((type) => type === unitName)
   if (!isType && !parseUnitName(unitName).ok) {
     yield {
@@ -74,7 +74,7 @@ function* secondCommands(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** Where a directory is in the search path; higher ones have lower numbers. Unknown directories are not compared. */
+/** The priority of a directory in the search path; lower numbers win. Undefined for unknown directories. */
 function rankOf(path: string): number | undefined {
   const directory = path.replace(/\/?[^/]+\.d\/[^/]+$/, '')
   const rank = systemSearchPath.directories.findIndex(
@@ -103,7 +103,7 @@ function* hiddenDropIns({ files }: LintedSet): Iterable<Complaint & { readonly p
   }
 }
 
-/** What is said of files and their places. */
+/** The lint rules for file names, modes and locations. */
 export const fileRules: readonly LintRule[] = [
   { kind: 'file', ids: ['UF106', 'UF108'], check: names },
   { kind: 'file', ids: ['UF107'], check: modes },

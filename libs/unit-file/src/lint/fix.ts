@@ -11,8 +11,8 @@ export type FixedText = {
 }
 
 /**
- * The text with the fixes of findings in it. Of two fixes that touch the same place the first one is made: look again
- * for the others. A fix is made as a whole or not at all.
+ * Applies the fixes of the findings to a text. Of two overlapping fixes only the first is applied; lint again to get
+ * the other. Each fix is applied completely or not at all.
  */
 export function applyFixes(given: string | Uint8Array, findings: readonly LintFinding[]): FixedText {
   const text = typeof given === 'string' ? given : decodeBytes(given)
@@ -56,7 +56,7 @@ const offsetOf = ({ line, column }: Position, text: string, offsets: readonly nu
   return start === undefined ? text.length : Math.min(start + column - 1, text.length)
 }
 
-/** Two edits at one place would depend on their order. */
+/** Overlapping edits conflict, because the result would depend on their order. */
 const overlap = (one: Placed, other: Placed): boolean =>
   one.from === other.from ||
   (one.from < other.to && other.from < one.to) ||

@@ -1,4 +1,4 @@
-/** What fleet makes of units: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
+/** Lint rules for units in a cluster: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
 import { defaultGraceMs, graceMsOf, isStopTimeout, namedContainer } from '../fleet/at-most-one.ts'
 import { type FleetRequirements, fleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
@@ -18,10 +18,10 @@ import { needsFirst } from './order.ts'
 import { fix, insertBelow, keyRange, replaceRange, startOfFile, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
 
-/** An assignment of [X-Fleet], and the file that it stands in. */
+/** An assignment in [X-Fleet], and its file. */
 type Requirement = { readonly block: AssignmentBlock; readonly path: string }
 
-/** Those of a unit, drop-ins included: they are sent together. A machine's own units have none that count. */
+/** A unit's [X-Fleet] assignments, including those in drop-ins. They are ignored for units installed on a host. */
 const requirementsIn = ({ main, dropIns }: LintedUnit): readonly Requirement[] =>
   main === undefined || main.isInstalled
     ? []
@@ -34,10 +34,10 @@ const requirementsIn = ({ main, dropIns }: LintedUnit): readonly Requirement[] =
 const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] =>
   requirements.flatMap(({ block }) => optionOf(block) ?? [])
 
-/** The options of a unit that are about its machine. */
+/** The [X-Fleet] options of a unit. */
 export const fleetOptionsOf = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
 
-/** What the unit of that name asks for: of a template, an instance. */
+/** The unit's requirements when it has this name, which for a template is the name of an instance. */
 export const askedBy = (unit: LintedUnit, name: string): FleetRequirements =>
   readRequirements(name, fleetOptionsOf(unit))
 
@@ -67,7 +67,7 @@ function* requirements(unit: LintedUnit): Iterable<Complaint> {
 function* sizes({ main, dropIns, name }: LintedUnit): Iterable<Complaint> {
   if (main === undefined || main.isInstalled) return
   const files = [main, ...dropIns]
-  // most units are so much smaller that there is nothing to count
+  // Skip the exact size check for files far below the limit.
   if (files.reduce((sum, { text }) => sum + text.length, 0) < 200_000) return
   const options = files.flatMap(({ source }) => source.blocks.flatMap((block) => optionOf(block) ?? []))
   for (const { message, remedy } of sizeProblems(name, renderOptions(options))) {
@@ -121,7 +121,7 @@ function* atMostOne(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** Places that are on one machine only, as a rule. */
+/** Directories that usually hold data local to one machine. */
 const ownPlaces = /^\/(?:srv|mnt|media|home|data)\//
 
 function* unpinnedPaths(unit: LintedUnit): Iterable<Complaint> {
@@ -150,7 +150,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<Complaint> {
 }
 
 function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<Complaint> {
-  // who only wants it goes on without it, and means so
+  // A unit with only Wants= is meant to keep running without its peer.
   const bound = new Set(
     dependenciesOf(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds').map(
       ({ loaded }) => loaded,
@@ -159,7 +159,7 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
   const ordered = new Set(dependenciesOf(unit, 'After', 'Before').map(({ loaded }) => loaded))
   const anchor = unit.main?.source.blocks.findLast((other) => other.kind === 'header' && other.name === 'Unit')
   for (const { written, loaded, block, path } of peersOf(unit)) {
-    // a timer and its service do not end together
+    // A timer and its service are not meant to stop together.
     if (bound.has(loaded) || parseUnitName(loaded).ok === false || isOneTrigger(unit, loaded)) continue
     const lines = [`BindsTo=${written}`, ...(ordered.has(loaded) ? [] : [`After=${written}`])]
     const peer = set.units.find((other) => other.loadedName === loaded)
@@ -177,11 +177,11 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
   }
 }
 
-/** Whether a unit stays active: what is bound to one that ends would end with it. */
+/** Whether a unit stays active. BindsTo= on one that exits would stop the dependent unit too. */
 const goesOn = (unit: LintedUnit): boolean =>
   unit.type !== 'service' || serviceTypeOf(unit) !== 'oneshot' || isOn(unit, 'Service', 'RemainAfterExit', false)
 
-/** Whether one of the two is there to start the other. */
+/** Whether one of the two units activates the other. */
 function isOneTrigger(unit: LintedUnit, peer: string): boolean {
   const stemOf = (name = ''): string => name.slice(0, name.lastIndexOf('.'))
   return (
@@ -190,7 +190,7 @@ function isOneTrigger(unit: LintedUnit, peer: string): boolean {
   )
 }
 
-/** A unit of MachineOf=, as the file has it and as the unit or its instance `i` has it. */
+/** A MachineOf= peer: as written, and with specifiers expanded (for a template, with the instance `i`). */
 type Peer = Requirement & { readonly written: string; readonly loaded: string }
 
 function peersOf(unit: LintedUnit): readonly Peer[] {
@@ -236,7 +236,7 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
   }
 }
 
-/** The units on the way by MachineOf= from a unit back to itself. */
+/** The units of a MachineOf= cycle through `start`, if there is one. */
 function circleOf(start: LintedUnit, byName: ReadonlyMap<string, LintedUnit>): readonly LintedUnit[] | undefined {
   const seen = new Set<LintedUnit>()
   const walk: { readonly unit: LintedUnit; readonly way: readonly LintedUnit[] }[] = [{ unit: start, way: [start] }]
@@ -252,7 +252,7 @@ function circleOf(start: LintedUnit, byName: ReadonlyMap<string, LintedUnit>): r
   return undefined
 }
 
-/** Whether a glob is about instances of the unit: its file may be started under their names. */
+/** Whether a glob targets instances of this unit's own prefix. */
 const isOfItsKind = (glob: string, { parts }: LintedUnit): boolean => glob.startsWith(`${parts?.prefix ?? ''}@`)
 
 function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Iterable<Found> {
@@ -279,7 +279,7 @@ function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Ite
   }
 }
 
-/** Whether a glob matches a unit, or an instance that there may be of it. */
+/** Whether a glob matches the unit, or a possible instance of it. */
 function matches(glob: string, { name, parts }: LintedUnit): boolean {
   if (matchGlob(glob, name)) return true
   if (parts?.kind !== 'template') return false
@@ -306,7 +306,7 @@ function* unusedTemplates({ units, files }: LintedSet): Iterable<Found> {
   }
 }
 
-/** A socket makes instances for its connections, and DefaultInstance= names one. */
+/** Whether a template is instantiated by a socket with Accept=yes or by DefaultInstance=. */
 const isStartedOtherwise = (unit: LintedUnit, units: readonly LintedUnit[]): boolean =>
   unit.assignments.some(({ key }) => key === 'DefaultInstance') ||
   units.some(({ name }) => name === `${unit.parts?.prefix}.socket`)
@@ -320,7 +320,7 @@ function instancesIn(block: LintedFile['source']['blocks'][number]): readonly st
   )
 }
 
-/** What is said of [X-Fleet] and of units in a cluster. */
+/** The lint rules for [X-Fleet] and for units in a cluster. */
 export const fleetRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF016'], check: sizes },
   { kind: 'unit', ids: ['UF112'], check: requirements },

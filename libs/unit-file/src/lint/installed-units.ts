@@ -1,4 +1,4 @@
-/** Services that machines mostly have without a cluster: a distribution, or the image of a machine, brings them. */
+/** Services that distributions and machine images commonly install. */
 
 const names = new Set(
   `apache2 apparmor auditd autofs avahi-daemon bind9 bluetooth caddy ceph chrony chronyd cloud-init collectd consul
@@ -11,7 +11,7 @@ const names = new Set(
    update-engine varnish vault vsftpd wpa_supplicant zabbix-agent zookeeper`.split(/\s+/),
 )
 
-/** Whether a machine may well have a unit of that name already. */
+/** Whether machines commonly have a unit of this name installed. */
 export function isOftenInstalled(name: string): boolean {
   const stem = name.replace(/(?:@.*)?\.[a-z]+$/, '')
   return stem.startsWith('systemd-') || names.has(stem)

@@ -1,4 +1,4 @@
-/** Since which systemd there is a key: from its release notes, so at the latest since then. */
+/** The systemd version that introduced each key, according to its release notes. A key may be older than listed. */
 import { wordList } from '../syntax/words.ts'
 
 const byVersion: readonly (readonly [version: number, keys: string])[] = [
@@ -128,7 +128,7 @@ const newerSince = new Map(
   ),
 )
 
-/** The first version that has a key, where that is not always; older than 229 is always. */
+/** The first systemd version with this key; undefined if it predates version 229. */
 export const keySince = (section: string, key: string): number | undefined =>
   newerSince.get(`${section}.${key}`) ?? since.get(key)
 

@@ -1,6 +1,6 @@
 /**
- * What is wrong, doubtful or unusual in unit files? Reads each file once, lets every rule look at it, at the unit that
- * it is a part of, and at all units together. Rules: docs/rules/unit-lint.md; catalogue.ts has the list.
+ * The linter. It parses each file once and runs the rules per file, per unit, and over all units. Rules:
+ * docs/rules/unit-lint.md; catalogue.ts has the list.
  */
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
 import { catalogueEntry } from './catalogue.ts'
@@ -35,45 +35,42 @@ export const lintRules: readonly LintRule[] = [
 ]
 
 /**
- * The findings in one file by itself, by place. Nothing is said of other units: whether they exist, order, peers.
- * Of a drop-in nothing is said that takes the unit's own file.
+ * Lints one file in isolation and returns the findings by position. Checks that need other units, or a drop-in's main
+ * file, are skipped.
  */
 export const lintUnit = (file: LintFile, context: LintContext = {}): readonly LintFinding[] =>
   reportOn([lintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
 
 /**
- * The findings in several files, by file and place: those of each with its drop-ins applied, and those of all together
- * (a timer without its service, `MachineOf=` in a circle, a glob that matches nothing).
+ * Lints several files and returns the findings by file and position. Each unit is checked with its drop-ins applied,
+ * and then all units together (a timer without its service, a `MachineOf=` cycle, a glob that matches nothing).
  *
- * All of them: for files of strangers see {@link lintReport}.
+ * There is no limit on size or findings; use {@link lintReport} for untrusted input.
  *
- * @param files units and drop-ins; of two units with the same name the first counts for the others
+ * @param files units and drop-ins; if two units have the same name, references resolve to the first
  */
 export const lintUnits = (files: readonly LintFile[], context: LintContext = {}): readonly LintFinding[] =>
   reportOn(files.map(lintedFile), context, { together: true, findingsMax: Infinity }).findings
 
-/** How much lint reads and reports; the defaults are right for a service that takes files of strangers. */
+/** Limits on what lint reads and reports. The defaults suit a service that accepts untrusted files. */
 export type LintLimits = {
   /** At most this many findings per file, worst first. Default 200; `Infinity` for all. */
   readonly findingsMax?: number
-  /** Files of more bytes are not looked at. Default 4 MiB. */
+  /** Larger files are skipped. Default 4 MiB. */
   readonly sizeBytesMax?: number
-  /** Files of more lines are not looked at. Default 20,000. */
+  /** Files with more lines are skipped. Default 20,000. */
   readonly linesMax?: number
 }
 
-/** Findings, and what is not among them. */
+/** The findings, and a summary of those that the limits left out. */
 export type LintReport = {
-  /** By file and place, as `lintUnits` has them. */
+  /** Sorted by file and position, like the result of `lintUnits`. */
   readonly findings: readonly LintFinding[]
   /** Files of which something was left out. An error is always reported if one was found. */
   readonly omissions: readonly LintOmission[]
 }
 
-/**
- * The findings in several files as `lintUnits` has them, within limits: time and memory grow with the number of files, and
- * with the size of each up to a limit. What was left out is in `omissions`.
- */
+/** Like `lintUnits`, but with limits that bound time and memory per file. `omissions` says what was left out. */
 export function lintReport(files: readonly LintFile[], context: LintContext = {}, limits: LintLimits = {}): LintReport {
   const { findingsMax = 200, sizeBytesMax = 4 * 1024 * 1024, linesMax = 20_000 } = limits
   const tooLarge = files.flatMap((file): LintOmission[] => {
@@ -184,24 +181,24 @@ function unitsOf(files: readonly LintedFile[]): Units {
   return { all, byFile }
 }
 
-/** Files after as many rounds of fixing as it took. */
+/** The files after all rounds of fixing. */
 export type FixedFiles = {
-  /** Every file with its text after the fixes: of the type that was given, the very same where nothing was fixed. */
+  /** Every file after the fixes, as bytes or string like its input. An unchanged file is the same object. */
   readonly files: readonly LintFile[]
-  /** What was fixed, by file and round. Places are those of the text that the round began with. */
+  /** The fixed findings, by file and round. Positions refer to the text at the start of their round. */
   readonly fixed: readonly LintFinding[]
 }
 
-/** One fix may make room for the next; two that undo each other must end too. */
+/** One fix may enable another, so fixing runs in rounds. The limit ends fixes that undo each other. */
 const roundsMax = 10
 
-/** So much is repaired of one file in a round, and files beyond the limits of a report are left alone. */
+/** The limit on fixes per file and round. Files beyond the limits of a report are not fixed. */
 const fixesMax = 10_000
 
 /**
- * The text of one file with all fixes made, of the type that was given, and the findings that they were for.
+ * Applies all fixes to one file. Returns the text, as bytes or string like the input, and the fixed findings.
  *
- * @param isWanted which findings may be fixed; all unless given
+ * @param isWanted selects the findings to fix; default: all
  */
 export function fixUnit(
   file: LintFile,
@@ -213,10 +210,9 @@ export function fixUnit(
 }
 
 /**
- * The files with all fixes made that findings have: only the lines that are at fault change, comments and order stay.
- * Fixes are made until there is none left.
+ * Applies all available fixes, repeatedly until none is left. Only the offending lines change; comments and order stay.
  *
- * @param isWanted which findings may be fixed; all unless given
+ * @param isWanted selects the findings to fix; default: all
  */
 export function fixUnits(
   files: readonly LintFile[],

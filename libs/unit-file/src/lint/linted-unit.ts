@@ -1,4 +1,4 @@
-/** What rules look at: a file with its assignments, and a unit made of a main file and drop-ins. */
+/** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
 import { baseName } from '../names/path-text.ts'
 import { anyMachine, expandSpecifiers } from '../names/specifiers.ts'
@@ -23,7 +23,7 @@ export type LintedAssignment = {
   readonly key: string
   readonly value: string
   readonly option: KnownOption
-  /** Of the file that it stands in. */
+  /** The path of the file that contains the assignment. */
   readonly path: string
 }
 
@@ -38,15 +38,15 @@ export type LintedFile = {
   readonly fileName: string
   /** The directory without its `.d` for a drop-in, the file's name for a unit. */
   readonly unitName: string
-  /** It lies where a machine has its own units, which do not belong to a cluster. */
+  /** The file is in one of systemd's own directories, so it is a host unit, not a cluster unit. */
   readonly isInstalled: boolean
   readonly type: UnitType
-  /** Absent where the name is none. */
+  /** Absent if the name is not a valid unit name. */
   readonly parts?: UnitNameParts | undefined
   readonly assignments: readonly LintedAssignment[]
 }
 
-/** A unit as its files among those given make it. */
+/** A unit, assembled from its main file and drop-ins among the linted files. */
 export type LintedUnit = {
   readonly name: string
   readonly type: UnitType
@@ -54,13 +54,13 @@ export type LintedUnit = {
   /** Absent where only drop-ins are given. */
   readonly main?: LintedFile | undefined
   readonly dropIns: readonly LintedFile[]
-  /** Of all files, in order of application. */
+  /** The assignments of all files, in the order in which they apply. */
   readonly assignments: readonly LintedAssignment[]
-  /** The same by `Section.Key`. */
+  /** The assignments by `Section.Key`. */
   readonly byKey: ReadonlyMap<string, readonly LintedAssignment[]>
-  /** Replaces specifiers as an instance `i` of the unit would have them: to compare by, never to write into a file. */
+  /** Expands specifiers as for an instance named `i`. Use the result only for comparison, never in a fix. */
   readonly expand: ExpandWord
-  /** The name that the unit has, or that its instance `i` would have; absent where the name is none. */
+  /** The unit's name, with the instance `i` for a template; absent if the name is invalid. */
   readonly loadedName?: string | undefined
 }
 
@@ -70,10 +70,10 @@ const typeOf = (name: string): UnitType =>
 /** The unit whose drop-in a path is; absent for a unit itself. */
 export const dropInOwner = (path: string): string | undefined => /(?:^|\/)([^/]+)\.d\/[^/]+$/.exec(path)?.[1]
 
-/** Folders of systemd's search path, wherever the root of the machine is. */
+/** Matches the directories of systemd's search path, under any root. */
 const machineFolder = /(?:^|\/)(?:etc|run|lib)\/systemd\/(?:system|user)(?:\.\w+)?\/(?:[^/]+\.d\/)?[^/]+$/
 
-/** Reads a file; whatever is in it, there is something to look at. */
+/** Parses a file for linting. Never fails, whatever the content. */
 export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
   const text = typeof given === 'string' ? given : decodeBytes(given)
   const source = parseUnitFile(text)
@@ -133,17 +133,17 @@ export function lintedUnit(name: string, main: LintedFile | undefined, dropIns: 
   }
 }
 
-/** What systemd says of a value. */
+/** The value as systemd parses it, with its messages. */
 export const readingOf = (
   { section, key, value, option }: LintedAssignment,
   { loadedName, type, expand }: LintedUnit,
 ): ValueReading => readValue({ unitName: loadedName ?? `a.${type}`, section, key, value, option, isSet: false, expand })
 
-/** Whether systemd takes a value. */
+/** Whether systemd accepts the value. */
 export const isUnderstood = (assignment: LintedAssignment, unit: LintedUnit): boolean =>
   readingOf(assignment, unit).findings.length === 0
 
-/** All assignments to a key that count: those behind its last reset, of a plain key the last one. */
+/** The effective assignments to a key: for a list those after the last reset, otherwise the last one. */
 export function valuesOf(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
   const all = unit.byKey.get(`${section}.${key}`)
   const last = all?.at(-1)
@@ -163,7 +163,7 @@ export const settingOf = (unit: LintedUnit, section: string, key: string): strin
 export const isOn = (unit: LintedUnit, section: string, key: string, byDefault: boolean): boolean =>
   parseBoolean(settingOf(unit, section, key) ?? '') ?? byDefault
 
-/** `Type=`, as far as it matters here. */
+/** The service's effective `Type=`. */
 export const serviceTypeOf = (unit: LintedUnit): string => {
   const given = settingOf(unit, 'Service', 'Type')
   if (given !== undefined) return given
@@ -171,11 +171,11 @@ export const serviceTypeOf = (unit: LintedUnit): string => {
   return valuesOf(unit, 'Service', 'ExecStart').length > 0 ? 'simple' : 'oneshot'
 }
 
-/** A name in a dependency list and where it stands. */
+/** A name in a dependency list, with its position. */
 export type PlacedName = {
-  /** As the file has it: what texts and fixes say. */
+  /** The name as written, for messages and fixes. */
   readonly written: string
-  /** As the unit, or its instance `i`, has it: what is compared. */
+  /** The name with specifiers expanded (for a template, with the instance `i`), for comparisons. */
   readonly loaded: string
   readonly assignment: LintedAssignment
   readonly range: LintRange
@@ -193,13 +193,13 @@ export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): re
   )
 }
 
-/** The names that `[Install]` asks to be pulled in by. */
+/** The units in `WantedBy=` and `RequiredBy=`. */
 export const installedInto = (unit: LintedUnit): readonly string[] =>
   ['WantedBy', 'RequiredBy'].flatMap((key) =>
     valuesOf(unit, 'Install', key).flatMap(({ value }) => wordsUntilError(value, plainRawWords).words),
   )
 
-/** Where to point for what a unit as a whole lacks: its section of that name, else its first line. */
+/** The position for a finding about a missing setting: the section's header, or else the first line. */
 export function sectionRange({ source }: LintedFile, section: string): LintRange {
   const header = source.blocks.find((block): block is HeaderBlock => block.kind === 'header' && block.name === section)
   return header === undefined ? startOfFile : textRange(header)

@@ -1,7 +1,7 @@
-/** Which known word was meant? The nearest one by typing errors, if it is near enough and alone there. */
+/** "Did you mean" suggestions: the known word with the smallest edit distance, if it is close enough and unique. */
 import { editDistance } from '@cluster/prelude'
 
-/** The known word that a text was probably meant to be: one or two errors away, or all but its end. */
+/** The known word that `text` is probably a typo of: within one or two edits, or differing only at its end. */
 export function meantWord(text: string, known: Iterable<string>): string | undefined {
   const lower = text.toLowerCase()
   const limit = text.length < 4 ? 1 : text.length < 8 ? 2 : 3

@@ -1,10 +1,12 @@
-/** What was left out, in words. */
+/** Describes the findings that a report left out. */
 import type { LintSeverity } from './catalogue.ts'
 import type { LintOmission } from './collector.ts'
 
 const severities: readonly LintSeverity[] = ['error', 'warning', 'info']
 
-/** `300 more findings are not shown: 12 errors, 288 warnings`, or why a file was left alone; without its path. */
+/**
+ * For example `300 more findings are not shown: 12 errors, 288 warnings`, or why a file was skipped. Without the path.
+ */
 export function omissionText({ counts, why }: LintOmission): string {
   const some = severities.filter((severity) => counts[severity] > 0)
   const total = some.reduce((sum, severity) => sum + counts[severity], 0)

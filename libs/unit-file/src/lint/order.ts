@@ -1,8 +1,8 @@
-/** Who waits for whom among the units that are looked at. */
+/** The ordering graph (After= and Before=) of the linted units. */
 import { dependenciesOf, type LintedUnit, type PlacedName } from './linted-unit.ts'
 import type { LintedSet } from './rule.ts'
 
-/** `from` starts after `to`, as `unit` says by a name in its own file. */
+/** `from` starts after `to`, as declared in the file of `unit`. */
 export type OrderEdge = {
   readonly from: string
   readonly to: string
@@ -12,7 +12,7 @@ export type OrderEdge = {
 
 type Edges = ReadonlyMap<string, readonly OrderEdge[]>
 
-/** Every After= and Before= of a set, by the unit that waits. */
+/** All ordering edges of a set, indexed by the unit that starts later. */
 export const orderOf = (set: LintedSet): Edges => cached(orders, set, edgesOf)
 
 const orders = new WeakMap<LintedSet, Edges>()
@@ -39,12 +39,12 @@ function edgesOf({ units }: LintedSet): Edges {
   return edges
 }
 
-/** Looking further than this takes longer than the answer is worth. */
+/** Bounds the graph search. */
 const stepsMax = 10_000
 
 /**
- * Whether a unit waits for another one, through others too, or needs it and so ought to: then the other one must not wait for
- * it.
+ * Whether `unit` is transitively ordered after `other`, or requires it. In both cases `other` must not be ordered after
+ * `unit`.
  */
 export function needsFirst(set: LintedSet, unit: string, other: string): boolean {
   const units = cached(unitsByName, set, ({ units: all }) => new Map(all.map((each) => [each.loadedName, each])))

@@ -1,4 +1,7 @@
-/** UF018 within the lines: what web pages and word processors make of blanks, quotes and dashes, and systemd does not. */
+/**
+ * UF018: typographic spaces, quotes and dashes pasted from web pages or word processors, which systemd does not
+ * recognize.
+ */
 import { characterNumber } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
@@ -30,24 +33,24 @@ const names: Readonly<Record<string, string>> = {
 
 const isQuote = (character: string): boolean => /[\u2018-\u201f\u00ab\u00bb]/.test(character)
 
-/** `an en dash (U+2013)`. */
+/** Names a character for a message: `an en dash (U+2013)`. */
 export const nameOfCharacter = (character: string): string => {
   const code = characterNumber(character)
   const name = names[character] ?? (isQuote(character) ? 'a typographic quote' : undefined)
   return name === undefined ? code : `${name} (${code})`
 }
 
-/** Looks like a blank, or like nothing at all. */
+/** Characters that look like a space or are invisible. */
 const blank = /[\u00a0\u00ad\u1680\u2000-\u200d\u202f\u205f\u2060\u3000\ufeff]/g
-/** Where a quote would be one, or a dash would begin an option; elsewhere they are text. */
+/** Typographic quotes and dashes in positions where a real quote or an option's hyphen was probably meant. */
 const quoteOrDash = /^[\u2018-\u201f\u00ab\u2010-\u2015\u2212]|(?<=[=:])[\u2018-\u201f\u00ab]|[\u2018-\u201f\u00bb]$/g
 
-/** A character that is not what it looks like. */
+/** A look-alike character and its position. */
 type Pasted = { readonly character: string; readonly at: number; readonly word: string }
 
 function pastedIn({ raw, from }: PlacedWord, isScript: boolean): readonly Pasted[] {
   const isQuoted = /^["']/.test(raw)
-  // what is quoted is a text for people, unless a shell reads it
+  // Quoted text may contain any typography, unless it is a shell script.
   const patterns = isQuoted ? (isScript ? [blank] : []) : [blank, quoteOrDash]
   return patterns.flatMap((pattern) =>
     [...raw.matchAll(pattern)].map(({ 0: character, index }) => ({ character, at: from + index, word: raw })),
@@ -77,7 +80,7 @@ function* pastedCharacters({ source, type }: LintedFile): Iterable<Complaint> {
     if (!sections.has(block.section) && block.section !== 'X-Fleet') continue
     const [inKey] = block.key.match(blank) ?? []
     if (inKey !== undefined) yield complaint(keyRange(block), inKey, block.key)
-    // a description may hold what it likes
+    // A description may contain any character.
     if (block.key === 'Description') continue
     const pasted = pastedInValue(block)
     const repair = repairOf(block, pasted)
@@ -97,7 +100,9 @@ const complaint = (range: LintRange, character: string, word: string): Complaint
 const looksLike = (character: string): string =>
   isQuote(character) ? 'a quote' : /[\u2010-\u2015\u2212]/.test(character) ? 'a hyphen, or two' : 'a blank'
 
-/** Quotes in pairs and blanks between words; how many hyphens a dash was, only a person can tell. */
+/**
+ * Fixes paired quotes and spaces between words. Dashes are not fixed, because a dash may stand for one hyphen or two.
+ */
 function repairOf(block: AssignmentBlock, pasted: readonly Pasted[]): LintFix | undefined {
   const type = knownOption(block.section ?? '', block.key)?.type
   if (type !== 'command' && type !== 'unit names' && block.section !== 'X-Fleet') return undefined
@@ -112,5 +117,5 @@ function repairOf(block: AssignmentBlock, pasted: readonly Pasted[]): LintFix | 
   }
 }
 
-/** What is said of pasted text. */
+/** The lint rules for look-alike characters. */
 export const pastedTextRules: readonly LintRule[] = [{ kind: 'file', ids: ['UF018'], check: pastedCharacters }]

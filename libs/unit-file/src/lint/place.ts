@@ -1,4 +1,4 @@
-/** Where in a file something stands, and edits of it. */
+/** Maps offsets in logical lines to file positions, and builds edits. */
 import {
   type AssignmentBlock,
   type HeaderBlock,
@@ -13,10 +13,10 @@ type LogicalBlock = AssignmentBlock | HeaderBlock | JunkBlock
 
 const byteOrderMark = '\ufeff'
 
-/** One physical line of a block's text: where in the text it begins, where in the file, and how long it is. */
+/** One physical line of a block: its offset in the joined text, its position in the file, and its length. */
 type Part = { readonly start: number; readonly at: Position; readonly length: number }
 
-/** A block of very many lines may have a finding in each: its lines are walked once. */
+/** Cached, because a block with very many lines may have a finding on each. */
 const partsByBlock = new WeakMap<LogicalBlock, readonly Part[]>()
 
 function partsOf(block: LogicalBlock): readonly Part[] {
@@ -32,7 +32,7 @@ function partsOf(block: LogicalBlock): readonly Part[] {
     const length = line.text.length - cut
     const at = { line: block.line + index, column: cut + 1 }
     if (skipped === undefined) {
-      // white space before the text, which may be whole lines
+      // Skip leading white space, which may span whole lines.
       if (at.line < block.at.line) {
         start += length
         continue
@@ -46,10 +46,10 @@ function partsOf(block: LogicalBlock): readonly Part[] {
   return parts
 }
 
-/** Where a character of the joined, stripped text of a block stands. */
+/** The file position of an offset in a block's joined, stripped text. */
 export function positionIn(block: LogicalBlock, offset: number): Position {
   const parts = partsOf(block)
-  // the last part that begins at or before the character
+  // Binary search for the last part that starts at or before the offset.
   let low = 0
   let high = parts.length
   while (low < high) {
@@ -62,7 +62,7 @@ export function positionIn(block: LogicalBlock, offset: number): Position {
   return { line: part.at.line, column: part.at.column + Math.min(offset - part.start, part.length) }
 }
 
-/** A part of the text of a block. */
+/** The file range of a part of a block's text. */
 export const rangeIn = (block: LogicalBlock, from: number, to: number): LintRange => {
   const start = positionIn(block, from)
   if (to <= from) return { start, end: start }
@@ -75,7 +75,7 @@ export const valueOffset = (block: AssignmentBlock): number => block.text.length
 
 export const keyRange = (block: AssignmentBlock): LintRange => rangeIn(block, 0, block.key.length)
 
-/** The value of an assignment, or a part of it. Of an empty one: the key. */
+/** The range of an assignment's value, or of a part of it. For an empty value, the range of the key. */
 export function valueRange(block: AssignmentBlock, from = 0, to = block.value.length): LintRange {
   if (block.value === '') return keyRange(block)
   const offset = valueOffset(block)
@@ -84,43 +84,43 @@ export function valueRange(block: AssignmentBlock, from = 0, to = block.value.le
 
 export const textRange = (block: LogicalBlock): LintRange => rangeIn(block, 0, block.text.length)
 
-/** A physical line without what ends it, by its number in the block. */
+/** The range of a block's physical line at `index`, without its line ending. */
 export function lineRange(block: UnitFileBlock, index: number, from = 0): LintRange {
   const text = block.lines[index]?.text ?? ''
   const line = block.line + index
   return { start: { line, column: from + 1 }, end: { line, column: Math.max(text.length, from) + 1 } }
 }
 
-/** The first character of a file, for what has no other place. */
+/** The start of the file, for findings without a better position. */
 export const startOfFile: LintRange = { start: { line: 1, column: 1 }, end: { line: 1, column: 1 } }
 
-/** All lines of a block with what ends them. */
+/** An edit that removes all lines of a block, with their line endings. */
 export const removeBlock = (block: UnitFileBlock): TextEdit => ({
   range: { start: { line: block.line, column: 1 }, end: { line: block.line + block.lines.length, column: 1 } },
   text: '',
 })
 
-/** A remedy of these edits. @param title what it does, as an imperative */
+/** Builds a fix from edits. @param title what it does, as an imperative */
 export const fix = (title: string, ...edits: readonly TextEdit[]): LintFix => ({ title, edits })
 
 export const replaceRange = (range: LintRange, text: string): TextEdit => ({ range, text })
 
-/** A value, or a part of it, written anew. A part over several lines becomes one line. */
+/** An edit that replaces a value or a part of it. A part that spans several lines becomes one line. */
 export const replaceValue = (block: AssignmentBlock, text: string, from = 0, to = block.value.length): TextEdit =>
   replaceRange(valueRange(block, from, to), text)
 
-/** New lines above a block. */
+/** An edit that inserts lines above a block. */
 export const insertAbove = (block: UnitFileBlock, text: string): TextEdit => ({
   range: { start: { line: block.line, column: 1 }, end: { line: block.line, column: 1 } },
   text: `${text}\n`.replaceAll('\n', lineEndOf(block)),
 })
 
-/** New lines below a block. */
+/** An edit that inserts lines below a block. */
 export function insertBelow(block: UnitFileBlock, text: string): TextEdit {
   const index = block.lines.length - 1
   const line = block.line + index
   const column = (block.lines[index]?.text.length ?? 0) + 1
-  // what a backslash leaves open at the end of the file would take the new lines in: a blank one ends it
+  // A dangling backslash at the end of the file would swallow the new lines, so a blank line must end it first.
   const isOpen = 'lastLine' in block && block.lastLine > line
   const at = { line, column }
   return { range: { start: at, end: at }, text: `${isOpen ? '\n' : ''}\n${text}`.replaceAll('\n', lineEndOf(block)) }

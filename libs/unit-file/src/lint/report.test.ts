@@ -30,7 +30,7 @@ describe('a report', () => {
     expect(omissions.map(({ path }) => path)).toEqual(['x.service', 'y.service'])
   })
 
-  it('ends looking at a file with more findings than anybody reads, and says so', () => {
+  it('stops linting a file with too many findings, and says so', () => {
     const text = `[Service]\nExecStart=/bin/a ${'$x %z '.repeat(60_000)}\n`
     const { findings, omissions } = lintReport([{ path: 'x.service', text }])
     expect(findings).toHaveLength(200)

@@ -1,4 +1,4 @@
-/** What a rule is: which findings it can make, and of what. */
+/** The type of a lint rule: the findings that it can report, and whether it checks a file, a unit or all units. */
 import type { LintId } from './catalogue.ts'
 import type { Complaint, LintContext } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
@@ -12,19 +12,19 @@ export type LintedSet = {
 }
 
 export type LintRule =
-  /** Of one file; `unit` is what it is a part of. */
+  /** Checks one file; `unit` is the unit that the file belongs to. */
   | {
       readonly kind: 'file'
       readonly ids: readonly LintId[]
       readonly check: (file: LintedFile, unit: LintedUnit, context: LintContext) => Iterable<Complaint>
     }
-  /** Of a unit, drop-ins applied; `set` is what is known of others. */
+  /** Checks one unit with its drop-ins applied; `set` gives access to the other units. */
   | {
       readonly kind: 'unit'
       readonly ids: readonly LintId[]
       readonly check: (unit: LintedUnit, context: LintContext, set: LintedSet) => Iterable<Complaint>
     }
-  /** Of all files together; complaints name their file. */
+  /** Checks all files together; each finding must name its file. */
   | {
       readonly kind: 'set'
       readonly ids: readonly LintId[]

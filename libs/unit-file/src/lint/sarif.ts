@@ -54,7 +54,7 @@ export type SarifLog = {
     }
     readonly columnKind: 'utf16CodeUnits'
     readonly results: readonly SarifResult[]
-    /** What was left out, file by file. */
+    /** Notifications about omitted findings, one per file. */
     readonly invocations?: readonly {
       readonly executionSuccessful: true
       readonly toolExecutionNotifications: readonly {
@@ -66,13 +66,13 @@ export type SarifLog = {
   }[]
 }
 
-/** Who found it, for the head of the log. */
+/** The tool that is named in the log. */
 export type SarifTool = { readonly name: string; readonly version: string }
 
 /**
  * The findings as a SARIF log, to be written as JSON. Paths become relative URIs, absolute ones `file:` URIs.
  *
- * @param omissions of a report: each becomes a notification of the run
+ * @param omissions the omissions of a report; each becomes a notification of the run
  */
 export const sarifLog = (
   findings: readonly LintFinding[],
@@ -143,7 +143,7 @@ const regionOf = ({ start, end }: LintRange): SarifRegion => ({
   endColumn: end.column,
 })
 
-/** Backslashes are part of unit names, and no part of a URI. */
+/** Unit names may contain backslashes, which must be escaped in a URI. */
 function uriOf(path: string): string {
   const escaped = path.replace(/^\.\//, '').split('/').map(encodeURIComponent).join('/')
   return path.startsWith('/') ? `file://${escaped}` : escaped

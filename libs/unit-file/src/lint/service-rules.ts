@@ -1,4 +1,4 @@
-/** The logic of a service, and what units of other types need: UF040, UF041, UF060 to UF071, UF100 to UF104. */
+/** Lint rules for the consistency of a unit's settings: UF040, UF041, UF060 to UF071, UF100 to UF104. */
 import { assert } from '@cluster/prelude'
 import { escapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
@@ -24,10 +24,10 @@ import { fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, tex
 import type { LintRule } from './rule.ts'
 import { placedSpecifiers } from './specifiers-in-place.ts'
 
-/** What lint says of a unit that systemd refuses as a whole. */
+/** The finding for a unit that systemd refuses to load. */
 type Verdict = {
   readonly id: LintId
-  /** Keys of which the last one is to blame; else the unit's own section. */
+  /** The finding points at the last of these keys, or else at the unit's own section. */
   readonly keys: readonly string[]
   readonly message: Sentence
   readonly remedy: Sentence
@@ -137,7 +137,7 @@ function* refusals(unit: LintedUnit): Iterable<Complaint> {
   const { main, loadedName } = unit
   if (main === undefined || main.text === '' || loadedName === undefined) return
   const { refusal } = evaluateUnit(main.text, { unitName: loadedName, dropIns: unit.dropIns })
-  // what ended the reading of the file has a finding of its own
+  // A parse error that stopped loading is reported by another rule.
   if (refusal === undefined) return
   const { id, keys, message, remedy } = verdicts[refusal]
   const section = ownSection(unit.type)
@@ -167,7 +167,7 @@ const secondsOf = (unit: LintedUnit, section: string, keys: readonly string[], b
   return span === 'infinity' ? Number.POSITIVE_INFINITY : Number(span) / 1_000_000
 }
 
-/** The start limit, wherever it is written. */
+/** The effective start limit, from [Unit] or [Service]. */
 function startLimit(unit: LintedUnit): { readonly seconds: number; readonly burst: number } {
   const keys = ['StartLimitIntervalSec', 'StartLimitInterval']
   const seconds = secondsOf(unit, 'Unit', keys, secondsOf(unit, 'Service', keys, 10))
@@ -208,7 +208,7 @@ function* serviceTypes(unit: LintedUnit): Iterable<Complaint> {
   const type = serviceTypeOf(unit)
   const given = lastOf(unit, 'Service', 'Type')
   if (type === 'forking' && given !== undefined && settingOf(unit, 'Service', 'PIDFile') === undefined) {
-    // a script that starts things and ends has no main process
+    // A script that starts daemons and exits has no main process.
     const isScript = isOn(unit, 'Service', 'RemainAfterExit', false) || !isOn(unit, 'Service', 'GuessMainPID', true)
     yield {
       id: 'UF062',
@@ -261,7 +261,7 @@ function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): It
       message: `${key}= belongs to [Unit]`,
       remedy: `write ${instead}= in [Unit]`,
       fix:
-        // [Unit] has them since 230
+        // The start limit keys have been in [Unit] since systemd 230.
         header === undefined || isSet || systemdVersion < 230
           ? undefined
           : fix(`move it to [Unit]`, removeBlock(block), insertBelow(header, `${instead}=${value}`)),
@@ -282,7 +282,7 @@ function* installs(unit: LintedUnit): Iterable<Complaint> {
   }
   const { main, parts } = unit
   if (parts?.kind !== 'template' || main === undefined || main.text === '') return
-  /** Of a plain key only the last one does. */
+  /** For a key that is not a list, only the last assignment counts. */
   const counts = (block: AssignmentBlock): boolean =>
     knownOption(block.section ?? '', block.key)?.list !== false ||
     lastOf(unit, block.section ?? '', block.key)?.block === block
@@ -292,7 +292,7 @@ function* installs(unit: LintedUnit): Iterable<Complaint> {
       placedSpecifiers(block.value).some(({ letter }) => 'iIfnNjJ'.includes(letter)) &&
       counts(block),
   )
-  // a socket hands each connection to an instance, whatever the instance is called
+  // A socket passes each connection to an instance whose name does not matter.
   const isPerConnection = /^(?:socket|fd)$/.test(settingOf(unit, 'Service', 'StandardInput') ?? '')
   if (!usesInstance && !isPerConnection) {
     yield {
@@ -312,7 +312,7 @@ function* installs(unit: LintedUnit): Iterable<Complaint> {
     ...at(wanted),
     message: `systemctl enable ${unit.name} fails: there is no instance to enable`,
     remedy: `add DefaultInstance=, or enable ${parts.prefix}@INSTANCE.${parts.type}`,
-    // the usual way is to enable instances by name
+    // Only a note, because instances are usually enabled by name.
     severity: 'info',
   }
 }
@@ -321,7 +321,7 @@ function* timers(unit: LintedUnit): Iterable<Complaint> {
   const persistent = lastOf(unit, 'Timer', 'Persistent')
   if (persistent === undefined || !isOn(unit, 'Timer', 'Persistent', false)) return
   if (valuesOf(unit, 'Timer', 'OnCalendar').length > 0) return
-  // without any trigger there is a worse finding
+  // A timer without any trigger gets a more severe finding elsewhere.
   if (!unit.assignments.some(({ section, key }) => section === 'Timer' && /^On/.test(key))) return
   yield {
     id: 'UF104',
@@ -332,7 +332,7 @@ function* timers(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-/** What is said of a unit as a whole. */
+/** The lint rules for a unit as a whole. */
 export const serviceRules: readonly LintRule[] = [
   { kind: 'unit', ids: ['UF040', 'UF041', 'UF060', 'UF061', 'UF063', 'UF100', 'UF101', 'UF103'], check: refusals },
   { kind: 'unit', ids: ['UF062', 'UF067', 'UF069'], check: serviceTypes },

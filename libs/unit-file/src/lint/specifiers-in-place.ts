@@ -1,9 +1,9 @@
-/** Specifiers as they stand in a value. */
+/** A specifier and its position in a value. */
 
 export type PlacedSpecifier = {
   /** Without its `%`. */
   readonly letter: string
-  /** Where the `%` stands. */
+  /** The offset of the `%`. */
   readonly from: number
 }
 
@@ -17,10 +17,10 @@ export function placedSpecifiers(text: string): readonly PlacedSpecifier[] {
   return found
 }
 
-/** Those that systemd 252 knows. */
+/** The specifiers that systemd 252 knows. */
 export const knownSpecifiers: ReadonlySet<string> = new Set('aAbBCdEfgGhHiIjJlLmMnNopPqsStTuUvVwWyYcrR')
 
-/** The first systemd that knows a specifier, of those that came after 229. docs/rules/unit-files.md §6. */
+/** The systemd version that introduced each specifier newer than 229. docs/rules/unit-files.md §6. */
 export const specifiersSince: ReadonlyMap<string, number> = new Map(
   (
     [

@@ -51,11 +51,11 @@ const idOfProblem: Readonly<Record<TextProblem['kind'], LintId>> = {
   'overlong-line': 'UF016',
 }
 
-/** What submitting refuses or warns of, in its words; here with a place and a fix. */
+/** The errors and warnings of `fleetctl submit`, with the same messages plus a position and a fix. */
 function* asSubmitted(file: LintedFile): Iterable<Complaint> {
   for (const problem of textProblems(file.source)) {
     const { kind, severity, message, remedy } = problem
-    // a drop-in is not a unit by itself
+    // A drop-in need not be a complete unit.
     if (kind === 'no-unit' && file.role === 'drop-in') continue
     yield {
       id: idOfProblem[kind],
@@ -82,7 +82,7 @@ function rangeOf({ kind, block, line }: TextProblem): LintRange {
   return isLine ? lineRange(block, index) : textRange(block)
 }
 
-/** How much of a text stands before its first bad character. */
+/** The length of a text up to its first invalid character. */
 function cleanLength(text: string): number {
   let length = 0
   for (const character of text) {
@@ -122,7 +122,7 @@ function wholeHeader(block: JunkBlock, own: ReadonlySet<string>): LintFix | unde
     : fix(`write [${name}]`, replaceRange(textRange(block), `[${name}]`))
 }
 
-/** An assignment with its lines below the last header of another section; only where there is one. */
+/** A fix that moves an assignment below the last header of `section`, if the file has that section. */
 function movedTo(section: string, block: AssignmentBlock, { blocks }: UnitFile): LintFix | undefined {
   const header = blocks.findLast((other) => other.kind === 'header' && other.name === section)
   if (header === undefined) return undefined
@@ -185,7 +185,7 @@ function* longLines({ source }: LintedFile): Iterable<Complaint> {
   }
 }
 
-/** Finding the word that was meant takes time: only this many unknown keys per file get a suggestion. */
+/** Suggestions are slow to compute, so only this many unknown keys per file get one. */
 const suggestionsMax = 500
 
 function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): Iterable<Complaint> {
@@ -297,7 +297,7 @@ function* continuations({ source }: LintedFile): Iterable<Complaint> {
   }
 }
 
-/** Whether a part of a file was meant to continue the one above it: it is not a setting by itself. */
+/** Whether a block is not a valid setting and so was probably meant to continue the previous line. */
 const goesOn = (block: UnitFileBlock | undefined): boolean =>
   (block?.kind === 'junk' && block.reason === 'no-equals-sign') ||
   (block?.kind === 'assignment' &&
@@ -323,7 +323,7 @@ function commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Compla
   }
 }
 
-/** fleet 1.0 continues comments; what it swallows does no harm as long as that is another comment. */
+/** fleet 1.0 continues a comment that ends in a backslash. That is harmless if the next line is a comment too. */
 function swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined): Complaint | undefined {
   const lines = [...block.lines, ...(next?.lines ?? [])]
   for (const [index, { text }] of block.lines.entries()) {
@@ -436,9 +436,9 @@ function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<
     const name = `${section}.${key}`
     const before = seen.get(name)
     seen.set(name, assignment)
-    // of a value that is not understood nothing counts, and the one before it stays
+    // systemd ignores an invalid value, so it does not override the previous one.
     if (before === undefined || value === '' || before.value === '' || !isUnderstood(assignment, unit)) continue
-    // reading ends at what is not text, and that is another finding
+    // Parsing stops at invalid UTF-8, which another rule reports.
     if (!isCleanText(before.block.text)) continue
     yield {
       id: 'UF019',
@@ -450,7 +450,7 @@ function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<
   }
 }
 
-/** What is said of lines and blocks. */
+/** The lint rules for file syntax. */
 export const syntaxRules: readonly LintRule[] = [
   { kind: 'file', ids: [...new Set(Object.values(idOfProblem))], check: asSubmitted },
   { kind: 'file', ids: ['UF002', 'UF006', 'UF007'], check: headers },

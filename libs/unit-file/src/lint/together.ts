@@ -1,6 +1,6 @@
 /**
- * UF119: systemd looks for a unit on the machine of the one that names it, and fleet may put it on another one. Only
- * MachineOf= and MachineID= keep units together; Global= has them everywhere.
+ * UF119: systemd resolves a dependency on the local machine, but fleet may schedule the two units on different
+ * machines. Only MachineOf=, MachineID= and Global= ensure that they are co-located.
  */
 
 import { hasFleetUnitType } from '../fleet/fleet-name.ts'
@@ -15,17 +15,17 @@ import { dependenciesOf, type LintedFile, type LintedUnit, sectionRange } from '
 import { fix, insertBelow, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
 
-/** A unit that another one counts on. */
+/** A dependency that must be on the same machine. */
 type Need = {
   readonly written: string
   readonly loaded: string
   readonly path: string
   readonly range: LintRange
-  /** What names it: `Requires=db.service`. */
+  /** The assignment that declares it: `Requires=db.service`. */
   readonly by: string
-  /** What becomes of the unit where the other one is not. */
+  /** What happens to the unit if the dependency is missing. */
   readonly loss: string
-  /** It has to be there, too, as an instance: systemd would make it from a template. */
+  /** The dependency is an instance that systemd would create from a template on that machine. */
   readonly isMade: boolean
 }
 
@@ -77,7 +77,7 @@ function* separated({ units }: LintedSet): Iterable<Found> {
   const unitOf = (name: string): LintedUnit | undefined => byName.get(name) ?? byName.get(templateOf(name) ?? '')
   const groups = createGroups()
   const askedFor = new Map<string, FleetRequirements>()
-  /** What a unit asks for; the first look joins it with its peers. */
+  /** A unit's requirements. The first call for a unit also joins it to the group of its peers. */
   const asks = (name: string, unit: LintedUnit): FleetRequirements => {
     const known = askedFor.get(name)
     if (known !== undefined) return known
@@ -98,13 +98,13 @@ function* separated({ units }: LintedSet): Iterable<Found> {
     if (needed === undefined || !hasFleetUnitType(need.loaded) || groups.areJoined(name, need.loaded)) continue
     const [mine, theirs] = [asks(name, unit), asks(need.loaded, needed)]
     if (theirs.global && isWithin(mine, theirs)) continue
-    // the other one may need this one in turn: one finding, and one remedy, is enough for the two
+    // Join the two, so that mutual dependencies get only one finding and one fix.
     groups.join(name, need.loaded)
     yield { id: 'UF119', range: need.range, path: need.path, ...wordsFor(unit, need, needed, mine, theirs) }
   }
 }
 
-/** Whether every machine that fits the one fits the other. */
+/** Whether every machine that satisfies `inner` also satisfies `outer`. */
 const isWithin = (inner: FleetRequirements, outer: FleetRequirements): boolean =>
   outer.conflicts.length === 0 &&
   [...outer.metadata].every(
@@ -136,11 +136,11 @@ function wordsFor(
   return { message, remedy: `add MachineOf=${written} in [X-Fleet]`, fix: peerFix(unit, written) }
 }
 
-/** How a template names the unit that its instance is for. */
+/** The MachineOf= value with which a template refers to the peer of each instance. */
 const peerFor = (unit: string, instance: string): string =>
   unit === instance ? '%i' : unit === `${instance}.service` ? '%i.service' : unit
 
-/** MachineOf= in the unit's own file, unless something there excludes it. */
+/** A fix that adds MachineOf= to the main file, unless an existing requirement forbids it. */
 function peerFix(unit: LintedUnit, written: string): LintFix | undefined {
   const { main } = unit
   const option = { section: 'X-Fleet', name: 'MachineOf', value: written }
@@ -163,7 +163,7 @@ type Groups = {
   readonly areJoined: (one: string, other: string) => boolean
 }
 
-/** Names that are on one machine, whatever machine that is. */
+/** Tracks groups of units that are always on the same machine. */
 function createGroups(): Groups {
   const heads = new Map<string, string>()
   const headOf = (name: string): string => {
@@ -181,5 +181,5 @@ function createGroups(): Groups {
   }
 }
 
-/** What is said of units that belong together. */
+/** The lint rules for units that must be co-located. */
 export const togetherRules: readonly LintRule[] = [{ kind: 'set', ids: ['UF119'], check: separated }]

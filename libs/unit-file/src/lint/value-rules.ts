@@ -1,4 +1,4 @@
-/** Values: UF021 to UF037. What systemd itself says of a value is read from its own readers (read-value.ts). */
+/** Lint rules for values: UF021 to UF037. systemd's own messages come from the value parsers (read-value.ts). */
 
 import type { OptionType } from '../syntax/known-options.ts'
 import { escapedWords, quotedWords } from '../syntax/words.ts'
@@ -16,10 +16,10 @@ import { knownSpecifiers, placedSpecifiers, specifiersSince } from './specifiers
 import { capabilityNames, choicesOf } from './value-words.ts'
 import { placedWords, wordRange } from './words-in-place.ts'
 
-/** Some faults are the same for keys of all types. */
+/** Faults that have the same finding for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
 
-/** Which finding a bad value of a type is; any other is UF025. */
+/** The finding for an invalid value of each type. The default is UF025. */
 const idOfType: Readonly<Partial<Record<OptionType, LintId>>> = {
   boolean: 'UF021',
   'time span': 'UF022',
@@ -62,10 +62,10 @@ const idOfType: Readonly<Partial<Record<OptionType, LintId>>> = {
   'variable names or assignments': 'UF029',
 }
 
-/** Types that rules of their own speak of. */
+/** Types of values that other rules check. */
 const elsewhere: ReadonlySet<OptionType> = new Set(['command', 'unit names', 'socket names'])
 
-/** Other keys' values that name an instance cannot be judged before there is one. */
+/** Values with instance specifiers cannot be validated in a template. */
 const instanceSpecifiers = /%[iIfnNjJpP]/
 
 function* badValues(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
@@ -74,7 +74,7 @@ function* badValues(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
     if (section === 'Install' || elsewhere.has(option.type) || (value === '' && (option.reset || option.list))) continue
     if (option.specifiers && unit.parts?.kind === 'template' && instanceSpecifiers.test(value)) continue
     for (const finding of readingOf(assignment, unit).findings) {
-      // rules of their own speak of these
+      // Other rules report these.
       if (finding.kind === 'bad-specifier' || finding.kind === 'obsolete') continue
       yield complaintOf(assignment, finding)
     }
@@ -93,7 +93,7 @@ function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFi
     }
   }
   const id = idOfKind[kind] ?? (key === 'OnCalendar' ? 'UF027' : idOfType[option.type]) ?? 'UF025'
-  // specifiers and quotes may have changed the part: then it is not found, and all of the value is shown
+  // If unquoting or expansion changed the part, it is not found, and the finding covers the whole value.
   const from = part === undefined || part === '' ? -1 : value.indexOf(part)
   const range = from === -1 || part === undefined ? valueRange(block) : valueRange(block, from, from + part.length)
   return { id, range, ...wordsFor(id, assignment, text) }
@@ -170,7 +170,7 @@ function wordsFor(
   }
 }
 
-/** systemd's words, to be put behind our own. */
+/** Lower-cases systemd's message so that it can be appended to ours. */
 const said = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1)
 
 const remedyOfRange: Readonly<Partial<Record<OptionType, string>>> = {
@@ -202,7 +202,7 @@ const calendarWords: Readonly<Record<string, string>> = {
   year: 'yearly',
 }
 
-/** What was meant, where that is plain. */
+/** The intended value, if it is obvious. */
 function betterValue(id: LintId, { key, value, option }: LintedAssignment): string | undefined {
   switch (id) {
     case 'UF021': {
@@ -237,7 +237,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
   }
 }
 
-/** Keys of which a plain number is often meant as milliseconds. */
+/** A plain number this large was probably meant as milliseconds, but systemd reads it as seconds. */
 const restartDelayMax = 500n * 1_000_000n
 const timeMax = 100_000n * 1_000_000n
 
@@ -320,7 +320,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
   }
 }
 
-/** Why known specifiers have no value; absent where they have, or where another finding says it. */
+/** Why a known specifier cannot be expanded; undefined if it can, or if another rule reports it. */
 function noValue(value: string, unit: LintedUnit): string | undefined {
   const letters = placedSpecifiers(value).map(({ letter }) => letter)
   if (letters.length === 0 || unit.parts?.kind === 'template') return undefined
@@ -381,7 +381,7 @@ function* capabilities({ assignments }: LintedFile): Iterable<Complaint> {
   }
 }
 
-/** Keys of the same meaning, of which only the name has changed. */
+/** Reports obsolete keys. Those that were only renamed get a fix. */
 function* obsoleteKeys(
   { assignments }: LintedFile,
   unit: LintedUnit,
@@ -391,7 +391,7 @@ function* obsoleteKeys(
     const { replacedBy } = option
     if (replacedBy !== undefined && !replacedBy.endsWith(' in [Unit]')) {
       const isKey = /^\w+$/.test(replacedBy)
-      // the weights of BlockIO and CPUShares are on other scales
+      // BlockIO weights and CPUShares use other scales than their replacements.
       const isSame =
         isKey &&
         !/Weight|Shares/.test(key) &&
@@ -404,7 +404,7 @@ function* obsoleteKeys(
         message: `${key}= is an old name`,
         remedy: isKey ? `write ${replacedBy}=` : `use the ${replacedBy}`,
         fix: isSame ? fix(`write ${replacedBy}=`, replaceRange(keyRange(block), replacedBy)) : undefined,
-        // systemd takes these as their new names, without a word
+        // systemd silently accepts these as aliases of the new names.
         severity: isWarned ? undefined : 'info',
       }
     }
@@ -423,9 +423,9 @@ function* obsoleteKeys(
         id: 'UF063',
         range: valueRange(block),
         message: `KillMode=${value} leaves processes of the ${section.toLowerCase()} behind when it stops`,
-        // no fix: what is left behind may be meant to be
+        // No fix, because leaving processes behind may be intended.
         remedy: 'write KillMode=mixed or control-group, unless they must outlive it',
-        // what serves sessions of people means it so, and systemd says nothing of it
+        // KillMode=process is intentional for services with login sessions, and systemd does not warn about it.
         severity: value === 'process' ? 'info' : undefined,
       }
     }
@@ -442,7 +442,7 @@ function* obsoleteKeys(
   }
 }
 
-/** What is said of values by themselves. */
+/** The lint rules for individual values. */
 export const valueRules: readonly LintRule[] = [
   {
     kind: 'file',

@@ -1,4 +1,4 @@
-/** Words that keys take, for advice. */
+/** The allowed values of keys, for suggestions. */
 
 import type { OptionType } from '../syntax/known-options.ts'
 import { wordList } from '../syntax/words.ts'
@@ -10,7 +10,7 @@ const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
   input: wordList('null tty tty-force tty-fail socket data'),
 }
 
-/** The words that a key takes, where they are few; absent where they are not known. */
+/** The allowed values of a key that has a small fixed set; otherwise undefined. */
 export const choicesOf = (type: OptionType, key: string): readonly string[] | undefined =>
   byType[type] ?? enumerationWords(key)
 

@@ -1,4 +1,4 @@
-/** The words of a value with their places: as they mean, and as they are written. */
+/** Splits a value into words, each with its unquoted text, raw text and position. */
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { behindBlanks, firstWord, relaxedWords, type WordSyntax } from '../syntax/words.ts'
 import type { LintRange } from './finding.ts'
@@ -6,17 +6,17 @@ import { valueRange } from './place.ts'
 
 /** A word of a value. */
 export type PlacedWord = {
-  /** Quotes and escapes undone. */
+  /** The word after unquoting and unescaping. */
   readonly word: string
   /** As written. */
   readonly raw: string
-  /** Where `raw` stands in the value. */
+  /** The offset of `raw` in the value. */
   readonly from: number
   readonly to: number
   readonly block: AssignmentBlock
 }
 
-/** Where a word stands in its file. */
+/** The range of a word in its file. */
 export const wordRange = ({ block, from, to }: PlacedWord): LintRange => valueRange(block, from, to)
 
 /** The words up to the end or the first one that cannot be read. */
@@ -37,11 +37,11 @@ export function placedWords(block: AssignmentBlock, syntax: WordSyntax, start = 
 export type PlacedCommand = {
   /** The first word without its prefixes. */
   readonly program: string
-  /** Characters before it: `-`, `@`, `:`, `+`, `!`. */
+  /** The prefix characters of the command: `-`, `@`, `:`, `+`, `!`. */
   readonly prefixes: string
   /** The first word. */
   readonly first: PlacedWord
-  /** Those behind it, without an own zeroth one. */
+  /** The arguments, without the `argv[0]` of an `@` command. */
   readonly args: readonly PlacedWord[]
 }
 

@@ -1,9 +1,9 @@
-/** Any text as part of a unit name and back, as `systemd-escape` does it. docs/rules/unit-files.md §5. */
+/** Escapes text for use in a unit name and back, like `systemd-escape`. docs/rules/unit-files.md §5. */
 import { err, ok, type Result } from '@cluster/prelude'
 import { byteStringOfText, textOfByteString } from '../syntax/byte-text.ts'
 import { isNormalizedPath, isPathLength, simplifyPath } from './path-text.ts'
 
-/** Why a text cannot be escaped or read back; `message` says it for a person. */
+/** Why a text cannot be escaped or unescaped, with a human-readable `message`. */
 export type EscapeError = {
   readonly kind: 'bad-escape' | 'not-normalized' | 'empty' | 'hashed'
   readonly message: string
@@ -40,10 +40,10 @@ export function unescapeName(escaped: string): Result<string, EscapeError> {
 const badEscape = (escaped: string): string => `in “${escaped}” a \\ is not followed by x and two hexadecimal digits`
 
 /**
- * A path as the name of a device, mount, swap or automount, without its type: `/dev/sda` becomes `dev-sda`, the root
- * `-`. Slashes that say nothing and `.` parts vanish; a path with `..` is refused.
+ * Escapes a path for the name of a device, mount, swap or automount unit: `/dev/sda` becomes `dev-sda`, the root `-`.
+ * Redundant slashes and `.` components are dropped; a path with `..` is refused.
  *
- * @see pathRemark for paths that are taken but do not come back
+ * @see pathRemark for paths that are accepted but do not round-trip
  */
 export function escapePath(path: string): Result<string, EscapeError> {
   const simple = simplifyPath(path)
@@ -54,10 +54,7 @@ export function escapePath(path: string): Result<string, EscapeError> {
   return ok(escapeName(simple.replace(/^\//, '')))
 }
 
-/**
- * Why `unescapePath(escapePath(path))` is not the path, or why there is no `escapePath(path)`; absent for a clean
- * absolute path.
- */
+/** Why a path cannot be escaped or does not round-trip; undefined for a normalized absolute path. */
 export function pathRemark(path: string): 'empty' | 'too-long' | 'relative' | 'not-normalized' | undefined {
   if (path === '') return 'empty'
   if (!isPathLength(path)) return 'too-long'
@@ -81,10 +78,10 @@ export function unescapePath(escaped: string): Result<string, EscapeError> {
 /** `escapeName` as go-systemd does it: bytes below 16 get one digit only. */
 export const goEscapeName = (text: string): string => escapeBytes(byteStringOfText(text), goHexEscape)
 
-/** `unescapeName` as go-systemd does it: what cannot be undone stays, also `\x80` and above; nothing is refused. */
+/** `unescapeName` as go-systemd does it: invalid escapes, and `\x80` and above, stay as written. Never fails. */
 export const goUnescapeName = (escaped: string): string => textOfByteString(goUnescapeBytes(byteStringOfText(escaped)))
 
-/** `escapePath` as go-systemd does it: slashes are joined, `.` and `..` are parts like others. */
+/** `escapePath` as go-systemd does it: repeated slashes are merged, and `.` and `..` get no special treatment. */
 export function goEscapePath(path: string): string {
   const joined = path
     .split('/')
@@ -119,7 +116,7 @@ function goUnescapeBytes(bytes: string): string {
   let text = ''
   for (let index = 0; index < bytes.length; index++) {
     const char = bytes.charAt(index)
-    // Go reads the two characters as a signed number of 8 bits, so a sign counts as a digit and 0x80 is too much.
+    // Go parses the two characters as a signed 8-bit number, so a sign is accepted and 0x80 and above overflow.
     const digits = /^\\x([0-7][0-9a-fA-F]|[+-][0-9a-fA-F])/.exec(bytes.slice(index, index + 4))?.[1]
     if (digits !== undefined) {
       text += String.fromCharCode(Number.parseInt(digits, 16) & 0xff)

@@ -1,6 +1,6 @@
 /**
- * Names of paths that are too long for a unit name: the beginning of the escaped path, and a hash of all of it. Rules:
- * systemd 252, which took this up in 251. The hash is SipHash-2-4 (Aumasson and Bernstein, 2012) under a fixed key.
+ * Unit names for paths that are too long: a prefix of the escaped path plus a hash of all of it, as systemd does since
+ * version 251. The hash is SipHash-2-4 (Aumasson and Bernstein, 2012) with a fixed key.
  */
 import { encodeText } from '../syntax/byte-text.ts'
 
@@ -10,7 +10,7 @@ const mask = 0xffffffffffffffffn
 /** The 128 bits of systemd's key, as two little-endian words. */
 const key = [0x324a3258fb37f2ecn, 0x9aeb210d9b069f84n] as const
 
-/** The name that stands for a too long one, of the same type. */
+/** Shortens an overlong unit name with a hash, keeping its type suffix. */
 export function hashedName(name: string): string {
   const type = name.slice(name.lastIndexOf('.'))
   const bytes = encodeText(name)
@@ -26,7 +26,7 @@ function littleEndianHex(value: bigint): string {
   return (digits.match(/../g) ?? []).reverse().join('')
 }
 
-/** SipHash-2-4 of the bytes and the zero that ends them in systemd's memory. */
+/** SipHash-2-4 of the bytes plus a terminating NUL, which systemd includes. */
 function sipHash(text: Uint8Array): bigint {
   const bytes = new Uint8Array(text.length + 1)
   bytes.set(text)

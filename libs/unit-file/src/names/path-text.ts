@@ -1,4 +1,4 @@
-/** Paths as text, by systemd's rules; nothing is looked up. */
+/** Path manipulation by systemd's rules, without file system access. */
 import { byteLength } from '../syntax/byte-text.ts'
 
 const componentBytesMax = 255
@@ -15,14 +15,14 @@ export function simplifyPath(path: string): string {
   return parts.length === 0 ? '.' : parts.join('/')
 }
 
-/** Whether the path has no `.`, `..` or empty parts inside and is no longer than the kernel takes. */
+/** Whether the path has no `.`, `..` or empty components and is within the kernel's length limits. */
 export function isNormalizedPath(path: string): boolean {
   if (path === '' || path === '.' || path.startsWith('./') || path.endsWith('/.')) return false
   if (path.includes('/./') || path.includes('//') || byteLength(path) > pathBytesMax) return false
   return path.split('/').every((part) => part !== '..' && byteLength(part) <= componentBytesMax)
 }
 
-/** Whether the path and each of its parts are no longer than the kernel takes. */
+/** Whether the path and each of its components are within the kernel's length limits. */
 export const isPathLength = (path: string): boolean =>
   byteLength(path) <= pathBytesMax && path.split('/').every((part) => byteLength(part) <= componentBytesMax)
 
@@ -32,5 +32,5 @@ export function parentPath(path: string): string {
   return slash === 0 ? '/' : path.slice(0, Math.max(slash, 0))
 }
 
-/** Everything behind the last slash. */
+/** Everything after the last slash. */
 export const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)

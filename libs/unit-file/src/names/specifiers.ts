@@ -4,10 +4,10 @@ import { type EscapeError, unescapeName, unescapePath } from './escape.ts'
 import { parentPath } from './path-text.ts'
 import { parseUnitName, pathOfUnitName, type UnitNameParts } from './unit-name.ts'
 
-/** Everything about a machine and its manager that a specifier may ask for. */
+/** The facts about a machine and its service manager that specifiers expand to. */
 export type SpecifierContext = {
   readonly scope: 'system' | 'user'
-  /** systemd's word: `x86-64`, `arm64` … */
+  /** In systemd's spelling: `x86-64`, `arm64` … */
   readonly architecture: string
   /** 32 hexadecimal digits. */
   readonly machineId: string
@@ -38,7 +38,7 @@ export type SpecifierContext = {
   readonly fragmentPath?: string
 }
 
-/** A machine that is like no other, with something for every specifier: for answers that do not depend on one. */
+/** A placeholder machine with a value for every specifier, for results that do not depend on a real machine. */
 export const anyMachine: SpecifierContext = {
   scope: 'system',
   architecture: 'x86-64',
@@ -69,15 +69,15 @@ export type SpecifierError = {
   readonly kind: 'unknown-specifier' | 'no-value' | 'invalid-unit-name'
   /** The specifier without its `%`. */
   readonly specifier: string
-  /** systemd's word for it: `Invalid slot` for an unknown specifier, `Invalid argument` for one without a value. */
+  /** systemd's error text: `Invalid slot` for an unknown specifier, `Invalid argument` for one without a value. */
   readonly message: string
 }
 
 /**
- * The text with specifiers replaced, once, from left to right; what is put in is not looked at again. `%%` is `%`. A `%`
- * at the end or before something that is neither letter nor digit stays.
+ * Expands specifiers in one pass from left to right; the inserted text is not expanded again. `%%` is `%`. A `%` at the
+ * end, or before a character that is neither letter nor digit, stays.
  *
- * @param unitName of the loaded unit: the target's where the text stands in an alias
+ * @param unitName the name of the loaded unit; for an alias, that of its target
  */
 export function expandSpecifiers(
   unitName: string,
@@ -104,7 +104,7 @@ export function expandInstallSpecifiers(
 type Value = Result<string, { readonly kind: keyof typeof noValueMessages }> | typeof unknown
 const unknown = 'unknown-specifier'
 
-/** The system's words for why a specifier has no value. */
+/** The errno texts for a specifier without a value. */
 const noValueMessages = {
   'bad-escape': 'Invalid argument',
   'not-normalized': 'Invalid argument',
@@ -163,7 +163,10 @@ function lookUp(specifier: string, unit: UnitNameParts, context: SpecifierContex
 
 const shortHostName = ({ hostName }: SpecifierContext): string => hostName.replace(/\..*/s, '')
 
-/** Those that always have a value. `%c`, `%r` and `%R` are deprecated; systemd still takes them, and nobody can use them. */
+/**
+ * The specifiers that always have a value. `%c`, `%r` and `%R` are deprecated and useless, but systemd still accepts
+ * them.
+ */
 const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitNameParts) => string>> = {
   n: (_machine, unit) => unit.name,
   N: (_machine, unit) => unit.stem,
@@ -203,7 +206,7 @@ const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitName
 }
 
 /**
- * What stands behind the last dash of the prefix. Empty when the prefix ends in a dash, also for `%J`, where systemd
- * 252 aborts (trap 26).
+ * The part of the prefix after its last dash. Empty if the prefix ends in a dash, also for `%J`, on which systemd 252
+ * aborts (trap 26).
  */
 const lastComponent = ({ prefix }: UnitNameParts): string => prefix.slice(prefix.lastIndexOf('-') + 1)

@@ -1,4 +1,4 @@
-/** Names of units as systemd takes them: `prefix[@instance].type`. docs/rules/unit-files.md §5. */
+/** Parses and validates systemd unit names: `prefix[@instance].type`. docs/rules/unit-files.md §5. */
 import { type Brand, err, ok, type Result } from '@cluster/prelude'
 import { byteLength, byteStringOfText } from '../syntax/byte-text.ts'
 import { type EscapeError, escapeName, escapePath, hexEscape, unescapePath } from './escape.ts'
@@ -34,7 +34,7 @@ export type UnitNameParts = {
   readonly stem: string
   /** Before the first `@`, or the whole stem. */
   readonly prefix: string
-  /** Behind the first `@`; `''` unless it is an instance. Still escaped. */
+  /** After the first `@`, still escaped; `''` unless the name is an instance. */
   readonly instance: string
 }
 
@@ -92,11 +92,14 @@ const unknownType = (input: string): UnitNameError => ({
   message: `unit name “${input}” does not end in a known type; known are ${unitTypes.join(', ')}`,
 })
 
-/** Whether systemd loads units of this name: templates never, instances of services, sockets, targets, timers, paths. */
+/**
+ * Whether systemd can load this name: never a template, and instances only of services, sockets, targets, timers and
+ * paths.
+ */
 export const isLoadableName = ({ kind, type }: UnitNameParts): boolean =>
   kind === 'plain' || (kind === 'instance' && instantiableTypes.has(type))
 
-/** The absolute path that the name before its `@` or type stands for. */
+/** The absolute path that is encoded in the prefix of a unit name. */
 export function pathOfUnitName({ name, prefix }: UnitNameParts): Result<string, EscapeError> {
   if (isHashedName(name)) return err({ kind: 'hashed', message: `“${name}” holds a hash in place of a path` })
   return unescapePath(prefix)
@@ -128,10 +131,7 @@ export function instanceName(
   return ok(full)
 }
 
-/**
- * The slice that a unit lies in unless it says otherwise; for a slice its parent. Absent for the root slice, and for
- * slices with empty parts, which systemd refuses.
- */
+/** A unit's default slice, or a slice's parent. Undefined for the root slice and for invalid slice names. */
 export function defaultSlice(parts: UnitNameParts): string | undefined {
   if (parts.type !== 'slice')
     return parts.kind === 'instance' ? `system-${escapeName(parts.prefix)}.slice` : 'system.slice'
@@ -148,8 +148,8 @@ export const isSliceName = ({ type, kind, stem }: UnitNameParts): boolean =>
 export type MangleOptions = { readonly globs?: 'allowed' | 'refused' }
 
 /**
- * What a person typed, as a unit name: a valid name stays; a path becomes a device or a mount; everything else is
- * escaped where needed and gets `.service` unless it is a name then.
+ * Converts a command line argument to a unit name as systemctl does. A valid name is unchanged, a path becomes a device
+ * or mount unit, and anything else is escaped and gets `.service` if it has no suffix.
  *
  * @see systemctl(1), "Parameter Syntax"
  */
@@ -172,7 +172,7 @@ export function mangleUnitName(text: string, { globs = 'refused' }: MangleOption
 const isGlob = (text: string): boolean => /[*?[]/.test(text)
 
 /**
- * What systemctl says when it has to change what a person typed.
+ * The messages that systemctl prints when it mangles a name.
  *
  * @param operation as in “to enable”
  */
@@ -186,7 +186,7 @@ export function mangleRemarks(text: string, operation: string): readonly string[
   return [...(isPattern ? [pattern] : []), ...(escaped === text ? [] : [change])]
 }
 
-/** The device or mount of a path; absent where the path cannot be escaped, and its text is taken like any other. */
+/** The device or mount unit for a path. Undefined if the path cannot be escaped; it is then mangled like other text. */
 function nameOfPath(path: string): string | undefined {
   const escaped = escapePath(path)
   if (!escaped.ok) return undefined

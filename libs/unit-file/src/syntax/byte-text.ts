@@ -45,11 +45,11 @@ export function encodeText(text: string): Uint8Array {
   return bytes.slice(0, length)
 }
 
-/** The byte string of a text. */
+/** Encodes a text as a string with one character per UTF-8 byte. */
 export const byteStringOfText = (text: string): ByteString =>
   isAscii(text) ? text : byteStringOfBytes(encodeText(text))
 
-/** The byte string of bytes. */
+/** Converts bytes to a string with one character per byte. */
 export const byteStringOfBytes = (bytes: Uint8Array): ByteString => pureLatin1.latin1Slice(bytes, 0, bytes.length)
 
 /** Order of two texts by their bytes, which is not the order of UTF-16. */
@@ -69,10 +69,10 @@ export const replacedTextOfByteString = (byteString: ByteString): string =>
 /** What systemd's `utf8_is_valid` refuses: bytes that are not UTF-8, surrogates, the 66 non-characters. */
 const uncleanCharacters = /\p{Cs}|\p{Noncharacter_Code_Point}/u
 
-/** Whether systemd takes a text for UTF-8. */
+/** Whether systemd accepts the text as valid UTF-8. */
 export const isCleanText = (text: string): boolean => !uncleanCharacters.test(text)
 
-/** A text for people: each byte of what systemd does not take for UTF-8 is shown as U+FFFD. */
+/** Makes a text printable: each byte that systemd does not accept as UTF-8 becomes U+FFFD. */
 export const showText = (text: string): string =>
   text.replaceAll(new RegExp(uncleanCharacters.source, 'gu'), (character) =>
     '\ufffd'.repeat(character >= '\udc80' && character <= '\udcff' ? 1 : byteLength(character)),

@@ -1,7 +1,6 @@
 /**
- * Changing a unit file as its author would: only the lines that must change, everything else byte for byte. Works on
- * the source text; systemd's reading of the result is the old one with just that change. Rules:
- * docs/rules/unit-files.md §13.
+ * Edits a unit file's source text: only the affected lines change, and everything else is preserved byte for byte.
+ * systemd reads the result as the old file plus exactly that change. Rules: docs/rules/unit-files.md §13.
  */
 import { UnitFileError, type UnitFileErrorCode } from '../errors.ts'
 import { byteLength } from './byte-text.ts'
@@ -10,14 +9,14 @@ import { isComment, parseUnitFile, type UnitFile, type UnitFileBlock } from './s
 import { quoteWord } from './words.ts'
 
 /**
- * The file with this value as the one that counts.
+ * Returns the file with `value` as the effective value of a key.
  *
- * A plain key: its last assignment is changed. A list: the first one behind its last reset takes the value, the rest of
- * the list goes. A key that is not there comes behind the last assignment of the last section of that name, a section
- * that is not there to the end, but before `[Install]` and closing `X-` sections. Comments inside a continued value move
+ * For a single-valued key, the last assignment is changed. For a list, the first assignment after the last reset is
+ * changed and the others are removed. A new key goes after the last assignment of the last section of that name. A new
+ * section goes at the end, but before `[Install]` and trailing `X-` sections. Comments inside a continued value move
  * above it.
  *
- * @throws UnitFileError when it would not be read back as given: a line end, a blank at an end, a key with “=” …
+ * @throws UnitFileError if the value would not parse back: a line break, surrounding spaces, a key with “=” …
  */
 export function setValue(file: UnitFile, section: string, key: string, value: string): UnitFile {
   const assignment = checked({ section, key, value })
@@ -31,7 +30,7 @@ export function setValue(file: UnitFile, section: string, key: string, value: st
 }
 
 /**
- * The file with one more assignment of a list: below the last one of the same key, as far in.
+ * Returns the file with one more assignment to a list, below the key's last assignment and with the same indentation.
  *
  * @throws UnitFileError as {@link setValue} does
  */
@@ -42,8 +41,8 @@ export function addValue(file: UnitFile, section: string, key: string, value: st
 }
 
 /**
- * The file without the assignments of a key; with `value`, without those of exactly this one. Comments and an empty
- * section stay, two runs of blank lines that meet become one.
+ * Returns the file without the assignments to a key, or only without those of `value`. Comments and empty sections
+ * stay; adjacent runs of blank lines are merged.
  */
 export function removeValue(file: UnitFile, section: string, key: string, value?: string): UnitFile {
   const found = indexesOf(file, section, key).filter((index) => value === undefined || valueAt(file, index) === value)
@@ -51,8 +50,8 @@ export function removeValue(file: UnitFile, section: string, key: string, value?
 }
 
 /**
- * The text as a value that means exactly this text: quoted where the key undoes quotes, `%` doubled where it expands
- * specifiers. For keys that are not known it is taken as it is.
+ * Escapes a text so that systemd reads it literally for this key: quoted if the key unquotes, with `%` doubled if it
+ * expands specifiers. The text is unchanged for an unknown key.
  */
 export function literalValue(section: string, key: string, text: string): string {
   const option = knownOption(section, key)
@@ -62,7 +61,7 @@ export function literalValue(section: string, key: string, text: string): string
 
 type Assignment = { readonly section: string; readonly key: string; readonly value: string }
 
-/** The assignment, if it would be read back as it is given. */
+/** Returns the assignment, or throws if it would not parse back unchanged. */
 function checked(assignment: Assignment): Assignment {
   const { section, key, value } = assignment
   if (section === '' || /[\0-\x1f"'\\\]\x7f\ud800-\udfff]/u.test(section)) {
@@ -94,7 +93,7 @@ function valueProblem(value: string): Reason | undefined {
   return undefined
 }
 
-/** Keys of [X-Fleet] are lists for fleet, but for the last one of `Global=`. */
+/** fleet treats the keys of [X-Fleet] as lists, except `Global=`, of which the last value wins. */
 const isList = (section: string, key: string): boolean =>
   section === 'X-Fleet' ? key !== 'Global' : (knownOption(section, key)?.list ?? false)
 
@@ -112,12 +111,14 @@ function valueAt({ blocks }: UnitFile, index: number): string | undefined {
 
 const textOf = (block: UnitFileBlock): string => block.lines.map(({ text, end }) => text + end).join('')
 
-/** The new text of a block. `hasMark`: the file's byte order mark stands in it. */
+/** Produces the new text of a block. `hasMark` is true if the block contains the file's byte order mark. */
 type Change = (block: UnitFileBlock, hasMark: boolean) => string
 
 const byteOrderMark = '\ufeff'
 
-/** A mark that was taken off stays as an otherwise empty line: systemd takes off only one, and it would be the next. */
+/**
+ * Keep the byte order mark on an empty line: systemd strips only the first one, and would otherwise strip a later one.
+ */
 const removed: Change = (block, hasMark) => (hasMark ? `${byteOrderMark}${block.lines[0]?.end || '\n'}` : '')
 
 const replaced =
@@ -128,7 +129,7 @@ const replaced =
     const comments = rest.filter(({ text }) => isComment(text))
     const indent = /^\ufeff?([ \t]*)/.exec(first?.text ?? '')?.[1] ?? ''
     const head = block.text.slice(0, block.text.length - block.value.length)
-    // “Key =” has lost the blank behind it with its value.
+    // An empty “Key =” has no space after the “=”, so add one to match.
     const gap = block.value === '' && / =$/.test(head) && value !== '' ? ' ' : ''
     const end = block.lines.at(-1)?.end ?? ''
     const line = `${indent}${head}${gap}${value}`.trimEnd() + end
@@ -136,11 +137,11 @@ const replaced =
     return `${hasMark ? `${byteOrderMark}${above === '' ? '' : '\n'}` : ''}${above}${line}`
   }
 
-/** The block with the mark that systemd takes off: that of the first line which begins with one. -1: there is none. */
+/** The index of the block with the byte order mark that systemd strips (the first one at a line start), or -1. */
 const markedBlock = (blocks: readonly UnitFileBlock[]): number =>
   blocks.findIndex((block) => block.lines.some(({ text }) => text.startsWith(byteOrderMark)))
 
-/** The file with some blocks changed; blank runs that meet where a block has gone become one. */
+/** Applies changes to blocks. Runs of blank lines that become adjacent after a removal are merged. */
 function withBlocks({ blocks }: UnitFile, changes: ReadonlyMap<number, Change>): UnitFile {
   let text = ''
   let previous: UnitFileBlock | undefined
@@ -162,7 +163,7 @@ function withBlocks({ blocks }: UnitFile, changes: ReadonlyMap<number, Change>):
   return parseUnitFile(text)
 }
 
-/** Puts the assignment below block `index`, as far in as that one. */
+/** Inserts the assignment below block `index`, with the same indentation. */
 function insertAfter(file: UnitFile, index: number, { key, value }: Assignment): UnitFile {
   const neighbour = file.blocks[index]
   const indent =
@@ -194,7 +195,9 @@ function insertSection(file: UnitFile, { section, key, value }: Assignment): Uni
   )
 }
 
-/** Before [Install] and the X- sections at the end, and before the comments directly above those. */
+/**
+ * Where a new section goes: before a trailing [Install] or X- sections, and before the comments directly above them.
+ */
 function newSectionIndex(blocks: readonly UnitFileBlock[], section: string): number {
   if (section.startsWith('X-')) return blocks.length
   const isLater = (block: UnitFileBlock): boolean =>
@@ -214,7 +217,7 @@ function insertText(file: UnitFile, at: number, text: string): UnitFile {
   return parseUnitFile(`${before}${missingEnd(blocks[at - 1], lineEndOf(file))}${text}${after}`)
 }
 
-/** What must come first where a file ends without a line end, or in the middle of a continued line. */
+/** The text to insert first if the file lacks a final newline or ends in a continuation. */
 function missingEnd(block: UnitFileBlock | undefined, lineEnd: string): string {
   const last = block?.lines.at(-1)
   if (block === undefined || last === undefined) return ''
@@ -223,7 +226,7 @@ function missingEnd(block: UnitFileBlock | undefined, lineEnd: string): string {
       ? block.lastLine > block.line + block.lines.length - 1
       : block.kind === 'blank' && /\\$/.test(last.text)
   if (last.end === '') return isContinued ? lineEnd + lineEnd : lineEnd
-  // The blank keeps the two line ends from being read as one.
+  // The space keeps the two line endings from being read as one.
   return isContinued ? ` ${lineEnd}` : ''
 }
 

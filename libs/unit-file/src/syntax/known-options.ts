@@ -22,7 +22,7 @@ type Traits = {
   readonly specifiers?: boolean
 }
 
-/** What the types of value have in common; a group below may differ. */
+/** The default traits of each type of value. A group of keys below may override them. */
 const typeTraits = {
   'unit names': { split: 'plain-raw', list: true, specifiers: true },
   boolean: {},
@@ -129,7 +129,7 @@ export type OptionType = keyof typeof typeTraits
 export type KnownOption = {
   readonly type: OptionType
   readonly split?: OptionSplit | undefined
-  /** Repeats add up; else the last one wins. */
+  /** True if repeated assignments accumulate; otherwise the last one wins. */
   readonly list: boolean
   /** An empty value is accepted and restores the default or clears the list. */
   readonly reset: boolean
@@ -479,7 +479,7 @@ const removedOptions: ReadonlySet<string> = new Set(
   ),
 )
 
-/** Whether systemd once had this key and now passes over it, with a word of its own. */
+/** Whether the key was removed from systemd, which now ignores it with a specific message. */
 export const isRemovedOption = (section: string, key: string): boolean => removedOptions.has(`${section}.${key}`)
 
 /** Section → key → what is known about it. */

@@ -1,7 +1,6 @@
 /**
- * The source text of a unit file as blocks of physical lines, without loss: what an editor works on and what the
- * systemd reading walks over. Lines are cut and joined as systemd 252 does it. Rules: docs/rules/unit-files.md §1.1,
- * §1.2, §13.
+ * A lossless parser that splits a unit file into blocks of physical lines. Both the editing functions and the
+ * evaluation use it. Lines are split and joined as in systemd 252. Rules: docs/rules/unit-files.md §1.1, §1.2, §13.
  */
 import { byteLength, decodeBytes } from './byte-text.ts'
 
@@ -26,9 +25,9 @@ type LogicalLine = BlockLines & {
   readonly at: Position
 }
 
-/** Comment lines that stand together. */
+/** A run of consecutive comment lines. */
 export type CommentBlock = BlockLines & { readonly kind: 'comment' }
-/** Lines with nothing but white space that stand together. */
+/** A run of consecutive blank lines. */
 export type BlankBlock = BlockLines & { readonly kind: 'blank' }
 /** A line longer than systemd reads (1 MiB): PID 1 stops here and refuses the file. */
 export type OverlongBlock = BlockLines & { readonly kind: 'overlong' }
@@ -37,13 +36,13 @@ export type HeaderBlock = LogicalLine & { readonly kind: 'header'; readonly name
 /** `Key=value`, with the lines that continue it. */
 export type AssignmentBlock = LogicalLine & {
   readonly kind: 'assignment'
-  /** Name of the section it stands in, as written; absent before the first header. */
+  /** The name of the enclosing section, as written; absent before the first header. */
   readonly section?: string | undefined
   readonly key: string
   readonly value: string
   readonly valueAt: Position
 }
-/** A line that is neither: a broken header, no `=`, or nothing before it. */
+/** An invalid line: a malformed header, a line without `=`, or one with an empty key. */
 export type JunkBlock = LogicalLine & {
   readonly kind: 'junk'
   readonly section?: string | undefined
@@ -61,7 +60,7 @@ export const longLineBytesMax = 1_048_576
 const byteOrderMark = '\ufeff'
 
 /**
- * The blocks of a unit file. Takes every input: what systemd would refuse is a block too.
+ * Splits a unit file into blocks. Never fails: lines that systemd would reject become blocks too.
  *
  * @param text bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8
  */
@@ -112,9 +111,12 @@ export function renderUnitFile(file: UnitFile): string {
   return text
 }
 
-/** Cuts a text at LF, CR and NUL as systemd's `read_line` does: different ends side by side are one, NUL closes. */
+/**
+ * Splits at LF, CR and NUL like systemd's `read_line`: different adjacent terminators form one ending, which a NUL
+ * closes.
+ */
 export function splitLines(text: string): readonly PhysicalLine[] {
-  // nearly every file has LF alone, and looking for one character is many times faster than looking at each
+  // Fast path: nearly all files use only LF, and searching for one character is much faster than testing each.
   return text.includes('\r') || text.includes('\0') ? splitAtAnyEnd(text) : splitAtLineFeeds(text)
 }
 
@@ -194,10 +196,10 @@ function runEnd(lines: readonly PhysicalLine[], from: number, kind: LineKind): n
   return end
 }
 
-/** Whether a physical line is a logical line as it stands: nothing continues it and it starts with no mark. */
+/** Whether a physical line is a complete logical line: no continuation and no byte order mark. */
 const isWhole = (text: string): boolean => !endsEscaped(text) && text.charCodeAt(0) !== 0xfeff
 
-/** A logical line and, for each part, where the part stands; no parts for one physical line that is all of it. */
+/** A joined logical line with the position of each part. `parts` is omitted if it is a single physical line. */
 type LogicalText = {
   readonly text: string
   readonly lastLine: number
@@ -219,7 +221,7 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
   for (let index = from; ; index += 1) {
     const line = lines[index]
     if (line === undefined) {
-      // what is pending at the end of the file counts, under the number of the line that is not there
+      // A continuation at the end of the file still counts; systemd reports it with the next line number.
       return { text: texts.join(''), parts, count: index - from, lastLine: index + 1, markSeen, overlong: false }
     }
     if (isOverlong(line.text)) {
@@ -243,7 +245,7 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
   }
 }
 
-/** Whether a line ends in a backslash that no other backslash undoes. */
+/** Whether a line ends in an unescaped backslash. */
 function endsEscaped(text: string): boolean {
   let count = 0
   while (count < text.length && text.charCodeAt(text.length - 1 - count) === 0x5c) count += 1

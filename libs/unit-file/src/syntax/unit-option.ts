@@ -13,7 +13,7 @@ export type UnitOption = {
  */
 export function renderOptions(options: readonly UnitOption[]): string {
   const texts = new Map<string, string>()
-  // options of a section mostly stand together: the map is asked once per run
+  // Options of a section are usually consecutive, so the map is consulted only when the section changes.
   let section: string | undefined
   let text = ''
   for (const option of options) {

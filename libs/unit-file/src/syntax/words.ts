@@ -5,50 +5,50 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import { decodeBytes, encodeText } from './byte-text.ts'
 
-/** Which quotes and backslashes count; each key has one of these (`knownOption(...).split`). */
+/** How quotes and backslashes are interpreted. Each key has one syntax (`knownOption(...).split`). */
 export type WordSyntax = {
-  /** Quotes group and vanish; else they are text. */
+  /** `undone`: quotes group words and are removed. `text`: they are ordinary characters. */
   readonly quotes: 'undone' | 'text'
-  /** `c`: `\n`, `\x20` … are undone; `dropped`: the backslash vanishes; `kept`: it is text. */
+  /** `c`: C escapes such as `\n` and `\x20` are decoded. `dropped`: the backslash is removed. `kept`: it is literal. */
   readonly escapes: 'c' | 'dropped' | 'kept'
   /** What an unknown escape does under `c`: the value is refused, or it stays with its backslash. */
   readonly unknownEscape?: 'refuse' | 'keep'
   /** What an open quote does: the value is refused, or the text counts as quoted to its end. */
   readonly openQuote?: 'refuse' | 'allow'
-  /** What ends a word, instead of blanks. Several of them side by side are one. */
+  /** The separator characters, instead of white space. Consecutive separators count as one. */
   readonly separators?: string
 }
 
-/** `Environment=` and its like. */
+/** The syntax of `Environment=` and similar keys. */
 export const escapedWords: WordSyntax = { quotes: 'undone', escapes: 'c' }
-/** Commands, second try: unknown escapes stay. */
+/** The fallback syntax for commands, in which unknown escapes are kept. */
 export const relaxedWords: WordSyntax = { quotes: 'undone', escapes: 'c', unknownEscape: 'keep' }
-/** `ReadWritePaths=` and its like. */
+/** The syntax of `ReadWritePaths=` and similar keys. */
 export const quotedWords: WordSyntax = { quotes: 'undone', escapes: 'dropped' }
-/** `Documentation=`. */
+/** The syntax of `Documentation=`. */
 export const quotedRawWords: WordSyntax = { quotes: 'undone', escapes: 'kept' }
-/** `SuccessExitStatus=` and its like. */
+/** The syntax of `SuccessExitStatus=` and similar keys. */
 export const plainWords: WordSyntax = { quotes: 'text', escapes: 'dropped' }
-/** Dependency lists. */
+/** The syntax of dependency lists. */
 export const plainRawWords: WordSyntax = { quotes: 'text', escapes: 'kept' }
-/** Values of variables put in for `$NAME`. */
+/** The syntax for splitting the value of a `$NAME` variable in a command. */
 export const variableWords: WordSyntax = { quotes: 'undone', escapes: 'dropped', openQuote: 'allow' }
 
-/** Parts of a word between colons, as images and directories have them; a backslash protects a colon. */
+/** The syntax of colon-separated fields, as in image and directory options. A backslash escapes a colon. */
 export const colonParts: WordSyntax = { quotes: 'text', escapes: 'c', separators: ':' }
 
-/** A word and where the text goes on; `rest` is the length of the text when it is used up. */
+/** A word, and in `rest` the offset at which parsing continues (the text's length at the end). */
 export type Word = { readonly word: string; readonly rest: number }
 
 /** Why no word could be read: a quote that does not end, a backslash at the end, an unknown escape. */
 export type WordError = { readonly kind: 'open-quote' | 'trailing-backslash' | 'unknown-escape' }
 
-/** The words of a table that is written as one text. */
+/** Splits a white-space-separated list, for tables written as one string. */
 export const wordList = (text: string): readonly string[] => text.split(/\s+/).filter((word) => word !== '')
 
 const blanks = ' \t\n\r'
 
-/** Where the next word begins. */
+/** The offset of the first character after the separators at `from`. */
 export function behindBlanks(text: string, from: number, separators = blanks): number {
   let index = from
   while (index < text.length && separators.includes(text[index] ?? '')) index += 1
@@ -68,7 +68,7 @@ export function firstWord(text: string, start: number, syntax: WordSyntax): Resu
 /** A word that may be empty; `separator` is what ended it, absent at the end of the text. */
 export type Field = Word & { readonly separator?: string }
 
-/** What stands from `start` to the next separator, each of which counts; two side by side have an empty word between. */
+/** Reads from `start` to the next separator. Unlike words, two adjacent separators enclose an empty field. */
 export function nextField(text: string, start: number, syntax: WordSyntax): Result<Field, WordError> {
   const { separators = blanks } = syntax
   let index = start
@@ -99,7 +99,7 @@ export function nextField(text: string, start: number, syntax: WordSyntax): Resu
   return ok({ word: whole(word), rest: text.length })
 }
 
-/** All words; what came before an error is lost with it, see {@link wordsUntilError}. */
+/** Splits a text into words. On an error no words are returned; see {@link wordsUntilError}. */
 export function splitWords(text: string, syntax: WordSyntax): Result<readonly string[], WordError> {
   const { words, error } = wordsUntilError(text, syntax)
   return error === undefined ? ok(words) : err(error)
@@ -134,7 +134,7 @@ export function quoteWord(word: string): string {
   return `"${text}"`
 }
 
-/** The text with C escapes undone, nothing split; `undefined` if one is unknown. `zero`: what `\\x00` and its like do. */
+/** Decodes C escapes without splitting; `undefined` if one is unknown. `zero` says whether `\x00` is allowed. */
 export function unescapeText(text: string, zero: 'refused' | 'allowed' = 'refused'): string | undefined {
   let result = ''
   for (let index = 0; index < text.length; ) {
@@ -185,7 +185,7 @@ const simpleEscapes: Readonly<Record<string, string>> = {
   "'": "'",
 }
 
-/** systemd's `cunescape_one`; `at` is behind the backslash. Zero, and numbers without a character, are unknown. */
+/** systemd's `cunescape_one`; `at` is the offset after the backslash. NUL and invalid code points count as unknown. */
 function cEscape(text: string, at: number): Escape | undefined {
   const character = text[at] ?? ''
   const simple = simpleEscapes[character]
@@ -229,5 +229,5 @@ export const isCharacter = (code: number): boolean =>
   !(code >= 0xfdd0 && code <= 0xfdef) &&
   (code & 0xfffe) !== 0xfffe
 
-/** Bytes made by escapes side by side may be characters after all. */
+/** Adjacent byte escapes may together form valid UTF-8, so decode the word again. */
 const whole = (word: string): string => (/[\udc80-\udcff]/.test(word) ? decodeBytes(encodeText(word)) : word)

@@ -12,9 +12,9 @@ import { isMask, type UnitTree } from './unit-tree.ts'
 export type NamesOfUnit = { readonly id: string; readonly names: readonly string[] }
 
 /**
- * Paths of the drop-ins of a unit in the order in which they apply: by file name, whatever their directory. Of those
- * with the same file name only the first counts: own name before aliases, higher directory before lower, and the type's
- * own (`service.d`) last of all. Masks are listed too: they hide, and change nothing.
+ * The paths of a unit's drop-ins in the order in which they apply: by file name, regardless of directory. For equal
+ * file names only one counts: the unit's own name beats aliases, a higher directory beats a lower one, and the type's
+ * directory (`service.d`) comes last. Masks are listed too; they hide other files and set nothing.
  */
 export const findDropIns = (tree: UnitTree, path: UnitSearchPath, unit: NamesOfUnit): readonly string[] =>
   findEntries(tree, path, unit, '.d', '.conf')
@@ -56,8 +56,8 @@ export function findDependencyLinks(
 }
 
 /**
- * Whether a link by this name may lead to a file by that name without raising eyebrows: the same name, an instance's
- * template, or, where an instance is handed on, the same template.
+ * Whether systemd accepts a symlink `name` to `target` without a warning: the same name, the instance's template, or
+ * the same template if the instance is propagated.
  */
 export function isCompatibleLink(name: string, target: string, handsOnInstance: boolean): boolean {
   const [link, file] = [parseUnitName(name), parseUnitName(target)]
@@ -93,8 +93,8 @@ function findEntries(
 }
 
 /**
- * Names whose directories count for a unit name, in systemd's order: the name, its template with that one's cuts, then
- * the name cut after each dash of its prefix, longest first, each again with its template.
+ * The names whose drop-in directories apply to a unit, in systemd's order: the name, its template and the template's
+ * prefixes, then the name truncated after each dash, longest first, each with its template.
  */
 function levelsOf(name: string): readonly string[] {
   if (unitTypes.some((type) => type === name)) return [name]
@@ -104,12 +104,12 @@ function levelsOf(name: string): readonly string[] {
   const template = kind === 'instance' ? templateOf(name) : undefined
   const cut = cutPrefix(prefix)
   const levels = [name, ...(template === undefined ? [] : levelsOf(template))]
-  // A template is cut to a plain name: `a-b@.service` has `a-.service.d`.
+  // Truncating a template gives a plain name: `a-b@.service` uses `a-.service.d`.
   if (cut !== undefined) levels.push(...levelsOf(kind === 'instance' ? `${cut}@${instance}.${type}` : `${cut}.${type}`))
   return [...new Set(levels)]
 }
 
-/** The prefix up to and with its last dash; a dash at the end is passed over once, one at the start is none. */
+/** The prefix up to and including its last dash. One trailing dash is skipped, and a leading dash does not count. */
 function cutPrefix(prefix: string): string | undefined {
   const dash = prefix.lastIndexOf('-')
   if (dash <= 0) return undefined

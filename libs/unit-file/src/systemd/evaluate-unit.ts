@@ -1,7 +1,6 @@
 /**
- * What systemd 252 makes of a unit's files: settings after repeats and resets, messages in the order of the journal, and
- * whether the unit loads. Which files in which order is the caller's (load-unit.ts). Rules:
- * docs/rules/unit-files.md §1.4, §4.4.
+ * Evaluates a unit's files as systemd 252 does: the effective settings, the journal messages, and whether the unit
+ * loads. The caller chooses the files and their order (load-unit.ts). Rules: docs/rules/unit-files.md §1.4, §4.4.
  */
 import { assert } from '@cluster/prelude'
 import { UnitFileError } from '../errors.ts'
@@ -18,15 +17,15 @@ import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
 import { ownSection, type ReadingStop, readSections, type SystemdAssignment, type SystemdFile } from './read-systemd.ts'
 import { defaultDescription, judgeUnit } from './verdict.ts'
 
-/** `bad-setting`: refused by a rule about the unit. `error`: reading stopped. */
+/** `bad-setting`: the unit's settings are invalid as a whole. `error`: parsing was aborted. */
 export type LoadState = 'loaded' | 'masked' | 'bad-setting' | 'error'
 
 /** One `Condition…=` or `Assert…=`. */
 export type UnitCondition = {
   readonly name: string
-  /** `|`: one of those that have it must hold. */
+  /** The `|` prefix: at least one of the triggering conditions must hold. */
   readonly trigger: boolean
-  /** `!`: must not hold. */
+  /** The `!` prefix: the condition is negated. */
   readonly negate: boolean
   readonly parameter: string
 }
@@ -40,12 +39,12 @@ export type UnitEvaluation = {
   /** `stopped`: reading ended inside the main file, and drop-ins were not read. */
   readonly mainFile: 'read' | 'stopped'
   readonly loadState: LoadState
-  /** Why not `loaded`, as the bus says it. */
+  /** The message of the `LoadError` D-Bus property, unless the unit is `loaded`. */
   readonly loadError?: string
-  /** Why the unit as a whole is refused, where each of its settings is good. */
+  /** Why the unit is refused although each setting is valid by itself. */
   readonly refusal?: UnitRefusal | undefined
   readonly messages: readonly UnitMessage[]
-  /** Absent: systemd shows the unit's name. */
+  /** If absent, systemd shows the unit's name. */
   readonly description?: string
   readonly documentation: readonly string[]
   readonly conditions: readonly UnitCondition[]
@@ -57,27 +56,33 @@ export type UnitEvaluation = {
   readonly commands: ReadonlyMap<string, readonly ExecCommand[]>
   /** Key (`Wants` …, obsolete spellings replaced) → names in the order given, each once; implicit ones are not in it. */
   readonly dependencies: ReadonlyMap<string, readonly string[]>
-  /** `Section.Key` → what was kept of every key that is set, these included: one entry, or the words of a list. */
+  /**
+   * The effective value of every key that is set, by `Section.Key`, including those above: one entry, or the words of a
+   * list.
+   */
   readonly settings: ReadonlyMap<string, readonly string[]>
-  /** The assignments that count, as they are written: {@link effectiveText} has them as a unit file. */
+  /** The effective assignments as written. {@link effectiveText} renders them as a unit file. */
   readonly options: readonly UnitOption[]
 }
 
-/** The files of a unit put together: one unit file that means the same. */
+/** Merges a unit's main file and drop-ins into one equivalent unit file. */
 export const effectiveText = ({ options }: UnitEvaluation): string => renderOptions(options)
 
-/** What a unit is evaluated with, beside its text. */
+/** Options for `evaluateUnit`. */
 export type EvaluateOptions = {
-  /** Complete: `web@1.service`. Unless given, a name of the type that the sections of the text are for. */
+  /** The full name, such as `web@1.service`. Default: a name whose type matches the sections in the text. */
   readonly unitName?: string | undefined
-  /** In order of application: texts, or files whose paths messages name. An error ends only the one it is in. */
+  /**
+   * Drop-ins in the order in which they apply: texts, or files with a path for messages. An error aborts only that
+   * drop-in.
+   */
   readonly dropIns?: readonly (string | SystemdFile)[] | undefined
-  /** The machine that specifiers such as `%H` ask about; {@link anyMachine} unless given. */
+  /** The values of specifiers such as `%H`. Default: {@link anyMachine}. */
   readonly specifiers?: SpecifierContext | undefined
 }
 
 /**
- * What systemd makes of the text of a unit, with drop-ins on top of it.
+ * Evaluates a unit file and its drop-ins as systemd would load them.
  *
  * @throws UnitFileError `unit-file/bad-name`
  */
@@ -91,32 +96,32 @@ export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions
   return evaluateFiles({ unitName, main: { text }, dropIns: files, specifiers })
 }
 
-/** The type whose own section comes first; a service where there is none. */
+/** Guesses the unit type from the first type-specific section. Default: service. */
 function typeOfText(text: string | Uint8Array): UnitType {
   const sections = parseUnitFile(text).blocks.flatMap((block) => (block.kind === 'header' ? [block.name] : []))
   return unitTypes.find((type) => sections.includes(ownSection(type))) ?? 'service'
 }
 
-/** What a unit is evaluated from: its name, its files, and the machine that specifiers speak of. */
+/** The input of an evaluation: the unit's name, its files, and the values of specifiers. */
 export type UnitSources = {
-  /** A complete, valid name, not of a template; `%n` and messages have it. */
+  /** A full, valid name that is not a template. It is used for `%n` and in messages. */
   readonly unitName: string
-  /** Its names; a dependency on one of them is dropped. */
+  /** The unit's names. A dependency on one of them is dropped as a self-dependency. */
   readonly aliases?: readonly string[] | undefined
   /** Absent for units that exist without a file, as slices do. Empty: masked, drop-ins are read all the same. */
   readonly main?: SystemdFile | undefined
-  /** The name that the main file's specifiers see, where it is not `unitName`: the alias that was asked for. */
+  /** The name for specifiers in the main file, if the unit was requested by an alias instead of `unitName`. */
   readonly mainName?: string | undefined
-  /** What is said about links to other units, between the main file and the drop-ins. */
+  /** Messages about dependency symlinks, which are logged between the main file and the drop-ins. */
   readonly linkMessages?: readonly UnitMessage[] | undefined
   readonly dropIns?: readonly SystemdFile[] | undefined
   readonly specifiers: SpecifierContext
 }
 
 /**
- * Reads a main file and drop-ins on top of it, and judges the result.
+ * Applies a main file and its drop-ins, then verifies the result.
  *
- * @throws InvariantError when the name is not a valid unit name
+ * @throws InvariantError if the name is not a valid unit name
  */
 export function evaluateFiles(sources: UnitSources): UnitEvaluation {
   const { unitName, aliases = [], main, mainName = unitName, linkMessages = [], dropIns = [], specifiers } = sources
@@ -127,7 +132,7 @@ export function evaluateFiles(sources: UnitSources): UnitEvaluation {
   const isMasked = main?.text.length === 0
 
   const stop = main && state.read(main, parts.value, (word: string) => expandSpecifiers(mainName, word, specifiers))
-  // What stands for a path is called by it as soon as its file is open.
+  // A unit that represents a path gets that path as its description as soon as its file is opened.
   if (stop !== undefined && parts.value.type !== 'slice')
     state.describe(defaultDescription(parts.value, state.settings))
   if (stop === 'bad-setting') {
@@ -163,27 +168,27 @@ const resetTogether: readonly RegExp[] = [
   /^Path\.(?:Path|DirectoryNotEmpty)/,
 ]
 
-/** Dependencies on the unit itself that are dropped with a word; others vanish silently. */
+/** Self-dependencies of these types are dropped with a warning; others are dropped silently. */
 const warnedDependencies = new Set(['After', 'Before', 'Conflicts', 'OnFailure', 'OnSuccess'])
 
-/** The other end of those that are warned of. */
+/** The inverse of each dependency type that causes a warning. */
 const inverseDependencies: Readonly<Record<string, string>> = {
   After: 'Before',
   Before: 'After',
   Conflicts: 'ConflictedBy',
 }
 
-/** What grows while files are read, one assignment after the other. */
+/** The settings accumulated while a unit's files are applied. */
 class EvaluationState {
   readonly messages: UnitMessage[] = []
   readonly settings = new Map<string, string[]>()
   readonly commands = new Map<string, ExecCommand[]>()
-  /** Setting → identity of an entry → its place, for lists that hold each thing once. */
+  /** For lists without duplicates: the index of each entry, by setting and entry key. */
   readonly #places = new Map<string, Map<string, number>>()
   #conditions: { readonly setting: string; readonly condition: UnitCondition }[] = []
-  /** As written; absent where a later assignment has taken one back. */
+  /** The assignments as written; undefined where a later assignment has overridden one. */
   readonly #options: (UnitOption | undefined)[] = []
-  /** Setting → its places among the options. */
+  /** For each setting, the indexes of its assignments in `#options`. */
   readonly #written = new Map<string, number[]>()
   #unitName: string
   #names: ReadonlySet<string>
@@ -196,7 +201,9 @@ class EvaluationState {
     this.#expand = expand
   }
 
-  /** The unit gets its other names, and `main` as its own; dependencies on one of them are now on itself. */
+  /**
+   * Merges the unit's aliases and makes `main` its primary name. Dependencies on those names become self-dependencies.
+   */
   merge(main: string, aliases: readonly string[]): void {
     const asked = this.#unitName
     for (const other of new Set([main, ...aliases])) {
@@ -229,7 +236,7 @@ class EvaluationState {
     }
   }
 
-  /** Applies a file; tells why reading stopped before its end. */
+  /** Applies a file. Returns the reason if parsing stopped early. */
   read(file: SystemdFile, parts: UnitNameParts, expand = this.#expand): ReadingStop | 'bad-setting' | undefined {
     const { events, stop } = readSections(file, parts.type)
     for (const event of events) {
@@ -267,7 +274,7 @@ class EvaluationState {
     if (reading.commands !== undefined) {
       const commands = this.commands.get(key) ?? []
       this.commands.set(key, commands)
-      // one by one, here and below: a line may hold more than a call takes as arguments
+      // No spread, here and below: a line may have more items than a call accepts as arguments.
       for (const command of reading.commands) commands.push(command)
     }
     const values = reading.commands !== undefined && reading.commands.length > 0 ? [value] : reading.values
@@ -278,7 +285,7 @@ class EvaluationState {
     return reading.stop
   }
 
-  /** PID 1 reads [Install] for its syntax only: what is in it is for `enable`, and nothing is said of it here. */
+  /** PID 1 only checks the syntax of [Install]. Its values are for `systemctl enable` and cause no messages here. */
   #install(name: string, { section, key, value }: SystemdAssignment): void {
     if (value === '') {
       this.#forget(name)
@@ -314,7 +321,7 @@ class EvaluationState {
       this.#conditions = this.#conditions.filter(({ setting }) => !group.test(setting))
     }
     this.commands.delete(name.slice(name.indexOf('.') + 1))
-    // here empty is a value of its own: no capability at all
+    // For this key an empty value is not a reset; it means no capabilities.
     if (name.endsWith('.CapabilityBoundingSet')) {
       this.settings.set(name, [])
       this.#write(name, { section: name.slice(0, name.indexOf('.')), name: 'CapabilityBoundingSet', value: '' }, true)
@@ -331,7 +338,7 @@ class EvaluationState {
     if (option.type === 'unit names') {
       for (const unit of values) this.#depend(name, list, unit)
     } else if (name.endsWith('.Environment')) {
-      // a later value takes the place of an earlier one of the same name
+      // A later assignment replaces an earlier one to the same variable.
       for (const assignment of values) this.#putOnce(name, list, variableName(assignment), assignment)
     } else for (const value of values) list.push(value)
     if (option.type !== 'condition' && option.type !== 'condition path') return
@@ -360,7 +367,7 @@ class EvaluationState {
     this.messages.push({ kind: 'dropped-dependency', priority: 'warning', text })
   }
 
-  /** A description for a unit that has none of its own. */
+  /** Sets the description unless the unit has one. */
   describe(description: string | undefined): void {
     if (description !== undefined && !this.settings.has('Unit.Description')) this.#defaultDescription = description
   }
@@ -395,7 +402,7 @@ class EvaluationState {
   }
 }
 
-/** Lists of which an empty value clears nothing. */
+/** Whether the option is a list that an empty value does not reset. */
 const adds = (option: KnownOption): boolean =>
   option.type === 'unit names' || option.type === 'socket names' || option.type === 'paths'
 

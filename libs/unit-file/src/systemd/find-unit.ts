@@ -7,7 +7,7 @@ import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
 
-/** All unit files of a tree by name: read once, asked for many units. */
+/** An index of all unit files in a tree by name. Build it once to load many units. */
 export type UnitFileMap = {
   /** Name → path of its file, or the name it is an alias of. */
   readonly targets: ReadonlyMap<string, string>
@@ -19,7 +19,7 @@ export type UnitFileMap = {
 
 /** Where a unit is, and all the names it goes by. */
 export type FoundUnit = {
-  /** Path of the main file; absent: nothing found. It may be a mask. */
+  /** The path of the main file, which may be a mask; absent if none was found. */
   readonly fragment?: string
   /** The name that the file gives the unit: its own, with the instance put in. */
   readonly id: string
@@ -54,13 +54,13 @@ export function mapUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): U
 }
 
 export type LinkTarget =
-  /** The link's end is in a unit directory: another name of that unit. */
+  /** The symlink's target is in the search path, so the link is an alias of that unit. */
   | { readonly kind: 'alias'; readonly name: string; readonly path: string }
-  /** The link's end is elsewhere: the file has the link's name. */
+  /** The symlink's target is outside the search path, so the unit has the link's name. */
   | { readonly kind: 'linked'; readonly path: string }
   | { readonly kind: 'refused'; readonly reason: AliasRefusal['kind']; readonly message?: string }
 
-/** What a link in a unit directory is. */
+/** Classifies a symlink in a unit directory. */
 export function linkTarget(
   tree: UnitTree,
   directories: readonly string[],
@@ -78,10 +78,13 @@ export function linkTarget(
     : { kind: 'refused', reason: refusal.kind, message: refusal.message }
 }
 
-/** `circle`: an alias of itself. `bad-name`: nothing of that name can be an alias. `mismatch`: not of that unit. */
+/**
+ * `circle`: an alias of itself. `bad-name`: this name cannot be an alias. `mismatch`: it cannot be an alias of that
+ * unit.
+ */
 export type AliasRefusal = {
   readonly kind: 'circle' | 'bad-name' | 'mismatch'
-  /** In systemd's words. */
+  /** systemd's message. */
   readonly message: string
 }
 
@@ -159,8 +162,8 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
     const other = name === alias ? undefined : lookUp(targets, name)
     if (other?.kind !== 'found' || baseName(other.path) === file) known.add(name)
   }
-  // A template gives its instance a name, but the main one only where the map knows it: not when it is masked, nor when
-  // the instance has a file of its own.
+  // An instance gets a name from its template, but that is the primary name only if the map knows it: not if the
+  // template is masked or the instance has its own file.
   const names = new Set([...known].map((name) => filled(name, unit)))
   return { fragment: found.path, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }
@@ -175,7 +178,7 @@ function withInstanceOf(file: string, name: string): string | undefined {
   return instantiate(file, unit.value.instance)
 }
 
-/** A template's name with an instance; absent when `template` is none, or the result too long. */
+/** Instantiates a template's name; undefined if `template` is not a template or the result is too long. */
 export function instantiate(template: string, instance: string): UnitName | undefined {
   const parts = parseUnitName(template)
   if (!parts.ok || parts.value.kind !== 'template') return undefined

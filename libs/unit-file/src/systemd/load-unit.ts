@@ -1,6 +1,6 @@
 /**
- * A unit as systemd loads it from a tree of files: main file, names, drop-ins in their order, links to other units, and
- * what all of them add up to. docs/rules/unit-files.md §5 (aliases), §7.
+ * Loads a unit from a file tree as systemd does: finds its main file, names, drop-ins and dependency symlinks, and
+ * evaluates them. docs/rules/unit-files.md §5 (aliases), §7.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
@@ -14,17 +14,17 @@ import type { SystemdFile } from './read-systemd.ts'
 import { systemSearchPath, type UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
 
-/** What a unit is loaded with, beside its files. */
+/** Options for `loadUnit`. */
 export type LoadOptions = {
   /** The machine, for specifiers; `fragmentPath` is filled in by the loader. */
   readonly specifiers?: SpecifierContext | undefined
-  /** The system manager's unless given. */
+  /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
   /** `mapUnitFiles(tree, searchPath)`, for callers that load many units of one tree. */
   readonly files?: UnitFileMap | undefined
 }
 
-/** A unit of a tree as systemd loads it: its state, its names, its files and what they come to. */
+/** A loaded unit: its load state, names, files and evaluation. */
 export type LoadedUnit = {
   readonly loadState: LoadState | 'not-found'
   /** The main name: that of the file at the end of all aliases, with the instance put in. */
@@ -35,13 +35,13 @@ export type LoadedUnit = {
   readonly fragment?: string | undefined
   /** Paths in order of application, masked ones included. */
   readonly dropIns: readonly string[]
-  /** By assignments and by links in `.wants/`, sorted; without those that systemd adds by itself. */
+  /** The units in `Wants=` and in `.wants/` directories, sorted. Implicit dependencies are not included. */
   readonly wants: readonly string[]
-  /** By assignments and by links in `.requires/`, and a slice's parent, sorted. */
+  /** The units in `Requires=` and in `.requires/` directories, and a slice's parent, sorted. */
   readonly requires: readonly string[]
-  /** What is said while the unit is looked for and read, in this order. */
+  /** systemd's messages while it finds and reads the unit, in order. */
   readonly messages: readonly UnitMessage[]
-  /** What the files add up to; absent when there are none. */
+  /** The evaluation of the unit's files; absent if it has none. */
   readonly evaluation?: UnitEvaluation
 }
 
@@ -51,7 +51,7 @@ export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instan
 /**
  * Loads a unit by one of its names.
  *
- * @param name complete; refused if it is none, a template, or an instance of a type that has no instances
+ * @param name a full unit name; refused if it is invalid, a template, or an instance of a type without instances
  */
 export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}): Result<LoadedUnit, LoadError> {
   const {
@@ -83,7 +83,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
     main,
   }
 
-  // A main file that cannot be read to its end ends the loading: drop-ins and other names do not come into play.
+  // If parsing of the main file is aborted, loading ends before drop-ins and aliases are considered.
   const alone = evaluateFiles({ ...sources, unitName: name, aliases: [] })
   if (alone.mainFile === 'stopped') {
     return ok({
@@ -101,7 +101,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
   const dropIns = findDropIns(tree, searchPath, found)
   const wants = findDependencyLinks(tree, searchPath, found, 'wants')
   const requires = findDependencyLinks(tree, searchPath, found, 'requires')
-  // A link to the unit itself says nothing.
+  // A dependency symlink to the unit itself is ignored.
   const others = (units: readonly string[]): readonly string[] => units.filter((name) => !found.names.includes(name))
   const evaluation = evaluateFiles({
     ...sources,
@@ -125,14 +125,14 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
 
 type File = SystemdFile & { readonly path: string }
 
-/** Absent: a link that leads nowhere, or something that is not a file. A mask is an empty text. */
+/** Reads a main file. Undefined for a dangling symlink or a non-file; a mask reads as empty text. */
 function readMain(tree: UnitTree, path: string): File | undefined {
   const node = tree.follow(path)
   if (isMask(node)) return { path, text: '' }
   return node?.kind === 'file' ? { path, text: node.content } : undefined
 }
 
-/** What cannot be read counts as empty: it hides the same name in lower places and changes nothing. */
+/** An unreadable drop-in counts as empty: it still hides files of the same name in lower directories. */
 const readDropIn = (tree: UnitTree, path: string): File => readMain(tree, path) ?? { path, text: '' }
 
 function notFound(name: string, { messages }: UnitFileMap, fragment: string | undefined): LoadedUnit {
@@ -157,7 +157,7 @@ function notFound(name: string, { messages }: UnitFileMap, fragment: string | un
   }
 }
 
-/** Verdicts name the unit; what is said about a line names its file. */
+/** Messages about the whole unit name the unit; messages about a line name its file. */
 const messagesOf = ({ messages, unitName }: UnitEvaluation): readonly UnitMessage[] =>
   messages.map(({ unit = unitName, ...message }) =>
     message.line === undefined ? { ...message, text: `${unit}: ${message.text}` } : message,

@@ -1,6 +1,6 @@
 /**
- * One file as systemd 252 reads it: assignments by section, and what PID 1 says about the lines in between.
- * What the assignments mean is the business of evaluate-unit.ts. Rules: docs/rules/unit-files.md §1.
+ * Parses one file as systemd 252 does: the assignments by section, and PID 1's messages about invalid lines.
+ * evaluate-unit.ts interprets the assignments. Rules: docs/rules/unit-files.md §1.
  */
 
 import type { UnitType } from '../names/unit-name.ts'
@@ -30,15 +30,15 @@ export type SystemdAssignment = {
   readonly file?: string | undefined
 }
 
-/** What a file holds, in file order. */
+/** An item of a parsed file: an assignment or a message. */
 export type SystemdEvent =
   | { readonly kind: 'assignment'; readonly assignment: SystemdAssignment }
   | { readonly kind: 'message'; readonly message: UnitMessage }
 
-/** Why reading ended before the end of the file, as the system names it. */
+/** The errno text with which parsing was aborted. */
 export type ReadingStop = 'Invalid argument' | 'Bad message' | 'No buffer space available'
 
-/** What was read, in order; `stop`: why nothing after it was. */
+/** The parsed items in order, and in `stop` the reason if parsing was aborted. */
 export type SectionedReading = { readonly events: readonly SystemdEvent[]; readonly stop?: ReadingStop }
 
 /** The section that is named after the type. */
@@ -47,7 +47,9 @@ export const ownSection = (type: UnitType): string => `${type.charAt(0).toUpperC
 /** Sections that a unit of a type may have; those of targets and devices have no keys. */
 export const sectionsOf = (type: UnitType): ReadonlySet<string> => new Set(['Unit', ownSection(type), 'Install'])
 
-/** The assignments of one file, with messages for all that is not one. A file starts outside of any section. */
+/**
+ * Parses the assignments of one file, with a message for each invalid line. Every file starts outside of any section.
+ */
 export function readSections(file: SystemdFile, type: UnitType): SectionedReading {
   const known = sectionsOf(type)
   const events: SystemdEvent[] = []

@@ -1,20 +1,20 @@
 /** Where systemd looks for unit files, highest first. docs/rules/unit-files.md §7.1. */
 
-/** The directories of one manager, and what `enable` and `is-enabled` take them for. */
+/** The unit directories of one service manager, and their roles for `enable` and `is-enabled`. */
 export type UnitSearchPath = {
-  /** Highest first. */
+  /** In order of priority, highest first. */
   readonly directories: readonly string[]
   /** Where `enable` makes its links. */
   readonly configDirectory: string
-  /** Where `enable --runtime` makes them. */
+  /** Where `enable --runtime` creates its symlinks. */
   readonly runtimeDirectory: string
-  /** All that vanish with a reboot; what is in them is “runtime” for `is-enabled`. */
+  /** The directories that a reboot clears. `is-enabled` reports their contents as “runtime”. */
   readonly runtimeDirectories: readonly string[]
   readonly generatorDirectories: readonly string[]
   readonly transientDirectory: string
 }
 
-/** The system manager's, on a machine where `/lib` is `/usr/lib`. */
+/** The system manager's search path, on a machine where `/lib` is `/usr/lib`. */
 export const systemSearchPath: UnitSearchPath = {
   directories: [
     '/etc/systemd/system.control',

@@ -1,8 +1,8 @@
-/** A tree of files as values: what systemd would find on a machine, without a disk. */
+/** An in-memory file tree with symlinks, standing in for a machine's unit directories. */
 import { baseName, parentPath, simplifyPath } from '../names/path-text.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 
-/** A file with its content, or a symbolic link. Directories are those of the paths. */
+/** A file with its content, or a symlink. Directories are implied by the paths. */
 export type UnitTreeEntry =
   | { readonly path: string; readonly content: string | Uint8Array }
   | { readonly path: string; readonly link: string }
@@ -16,13 +16,13 @@ export type UnitTreeNode =
 
 /** Look-ups in a tree; paths are absolute. */
 export type UnitTree = {
-  /** What is at the path itself; links in the middle of the path are followed, one at its end is not. */
+  /** Like lstat: follows symlinks in the parent directories, but not in the last component. */
   readonly look: (path: string) => UnitTreeNode | undefined
-  /** What is at the end of all links; absent when something on the way is missing or goes round in circles. */
+  /** Like stat: follows all symlinks. Undefined if a component is missing or the symlinks form a loop. */
   readonly follow: (path: string) => UnitTreeNode | undefined
-  /** The path without links, also where its end does not exist; absent for circles. */
+  /** The path with all symlinks resolved, even if the last component does not exist; undefined for a loop. */
   readonly realPath: (path: string) => string | undefined
-  /** The path without links in its middle, and without `.` and `..`; absent for circles. */
+  /** The path with symlinks, `.` and `..` resolved except in the last component; undefined for a loop. */
   readonly realParentPath: (path: string) => string | undefined
   /** Names in a directory, sorted by bytes; empty when it is none. */
   readonly list: (path: string) => readonly string[]
@@ -95,6 +95,6 @@ export function createUnitTree(entries: readonly UnitTreeEntry[]): UnitTree {
   }
 }
 
-/** Whether a file masks what it stands for: a link to `/dev/null`, or nothing in it at all. */
+/** Whether the node masks a unit: a symlink to `/dev/null`, or an empty file. */
 export const isMask = (node: UnitTreeNode | undefined): boolean =>
   node?.kind === 'null-device' || (node?.kind === 'file' && node.content.length === 0)

@@ -1,5 +1,5 @@
 /**
- * Whether systemd 252 loads a unit after all of its files are read. First rule that hits decides. Rules:
+ * Verifies a unit after all its files are read, as systemd 252 does. The first failing check decides. Rules:
  * docs/rules/unit-files.md §4.4.
  */
 import { escapePath } from '../names/escape.ts'
@@ -10,11 +10,11 @@ import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
 import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
 
 export type UnitVerdict = {
-  /** Absent: the unit loads. */
+  /** The load state of a refused unit; absent if the unit loads. */
   readonly refused?: 'bad-setting' | 'error'
-  /** Why, for `bad-setting`. */
+  /** The reason for `bad-setting`. */
   readonly refusal?: UnitRefusal
-  /** Why, for `error`, where it is not an invalid argument. */
+  /** The errno text for `error`, unless it is "Invalid argument". */
   readonly error?: string
   readonly messages: readonly UnitMessage[]
 }
@@ -22,7 +22,7 @@ export type UnitVerdict = {
 type Settings = ReadonlyMap<string, readonly string[]>
 export type JudgedUnit = { readonly settings: Settings; readonly commands: ReadonlyMap<string, readonly ExecCommand[]> }
 
-/** `Type=`, or what it is when it is not given. */
+/** The service's `Type=`, or its default. */
 export function serviceType({ settings, commands }: JudgedUnit): string {
   const given = settings.get('Service.Type')?.[0]
   if (given !== undefined) return given
@@ -30,7 +30,7 @@ export function serviceType({ settings, commands }: JudgedUnit): string {
   return count(commands, 'ExecStart') > 0 ? 'simple' : 'oneshot'
 }
 
-/** The verdict on a unit of any type. */
+/** Verifies a unit of any type. */
 export function judgeUnit(parts: UnitNameParts, unit: JudgedUnit): UnitVerdict {
   if (parts.type === 'slice' && !isSliceName(parts)) return { refused: 'error', messages: [] }
   if (lacksPath(parts, unit.settings)) return { refused: 'error', messages: [] }
@@ -42,7 +42,7 @@ export function judgeUnit(parts: UnitNameParts, unit: JudgedUnit): UnitVerdict {
   return { refused: 'bad-setting', refusal, messages: [{ kind: refusal, priority: 'error', text }] }
 }
 
-/** What systemd says of them, for some by the type of the unit. */
+/** systemd's message for each refusal; some depend on the unit type. */
 const sentences: Readonly<Record<UnitRefusal, string | Readonly<Partial<Record<UnitType, string>>>>> = {
   'no-command': 'Service has no ExecStart=, ExecStop=, or SuccessAction=. Refusing.',
   'no-start-command': 'Service has no ExecStart= setting, which is only allowed for Type=oneshot services. Refusing.',
@@ -133,7 +133,7 @@ function judgeSocket(_parts: UnitNameParts, { settings }: JudgedUnit): UnitRefus
   return killsTooLittle(settings, 'Socket') ? 'pam-kill-mode' : undefined
 }
 
-/** Whether a socket is at a path with `..`, below which no mounts can be asked for. */
+/** Whether a socket listens on a path with `..`, for which systemd cannot add mount dependencies. */
 const listensAboveParent = (settings: Settings): boolean =>
   ['Stream', 'Datagram', 'SequentialPacket'].some((kind) =>
     settings.get(`Socket.Listen${kind}`)?.some((address) => /^\/(?:.*\/)?\.\.(?:\/|$)/s.test(address)),
@@ -163,20 +163,20 @@ function judgeSwap(parts: UnitNameParts, { settings }: JudgedUnit): UnitRefusal 
   return what !== undefined && isNameOf(what, parts) ? undefined : 'other-path'
 }
 
-/** Where mounts, automounts and swaps say what path they stand for; not given, it is their name's. */
+/** The setting that holds the path of a mount, automount or swap unit. It defaults to the path in the unit's name. */
 const pathSettings: Readonly<Record<string, string>> = {
   mount: 'Mount.Where',
   automount: 'Automount.Where',
   swap: 'Swap.What',
 }
 
-/** Whether the unit must stand for a path and has none: not given, and the name does not stand for a path. */
+/** Whether the unit needs a path but has none, neither in its settings nor in its name. */
 function lacksPath(parts: UnitNameParts, settings: Settings): boolean {
   const setting = pathSettings[parts.type]
   return setting !== undefined && value(settings, setting) === undefined && pathOfName(parts) === undefined
 }
 
-/** What systemd calls a loaded unit that has no `Description=`; absent where that is its name. */
+/** systemd's description of a unit without `Description=`; undefined if that is just the unit's name. */
 export function defaultDescription(parts: UnitNameParts, settings: Settings): string | undefined {
   if (parts.name === '-.slice') return 'Root Slice'
   if (parts.name === 'system.slice') return 'System Slice'

@@ -40,7 +40,7 @@ export function isPortRange(text: string): boolean {
   return number(first) <= number(last)
 }
 
-/** A path or abstract name must fit into what the system has for it. */
+/** The length limit of a Unix socket path or abstract name (`sun_path`). */
 const unixNameBytesMax = 107
 
 export type ListenAddress = 'unix' | 'vsock' | 'internet'

@@ -1,6 +1,4 @@
-/**
- * Calendar expressions of `OnCalendar=`: which texts systemd 252 takes for one. Rules: docs/rules/unit-files.md §3.2.
- */
+/** Validates the calendar expressions of `OnCalendar=` as systemd 252 does. Rules: docs/rules/unit-files.md §3.2. */
 
 const shorthands = new Set(
   `minutely hourly daily monthly weekly yearly annually anually quarterly biannually bi-annually semiannually
@@ -30,7 +28,7 @@ export function isCalendarExpression(text: string): boolean {
   return given > 0 && parts.length === 0
 }
 
-/** Zones are known by their form only: `UTC`, `Area/City`. */
+/** Time zones are recognized by their form only: `UTC`, `Area/City`. */
 const isTimeZone = (text: string): boolean => /^(?:UTC|[A-Z][A-Za-z_]+(?:\/[A-Z][A-Za-z_+-]+)+|[A-Z]{3,4})$/.test(text)
 
 const isWeekdays = (text: string): boolean =>

@@ -1,13 +1,13 @@
-/** The commands of a unit that run containers: `docker run` and its like, as people write them. */
+/** Recognizes `docker run` and the equivalents of other container clients in a unit's commands. */
 import { relaxedWords, wordsUntilError } from '../syntax/words.ts'
 
 /** A container that a command starts. */
 export type ContainerRun = {
-  /** As written: `/usr/bin/docker`. */
+  /** The client program as written: `/usr/bin/docker`. */
   readonly client: string
   /** The options ahead of the image, with their values. */
   readonly options: readonly string[]
-  /** As written; empty where it is missing. */
+  /** The image as written; empty if it is missing. */
   readonly image: string
 }
 
@@ -36,7 +36,7 @@ export function containerRuns(value: string): readonly ContainerRun[] {
     if (!isContainerClient(client)) return []
     const more = words.slice(index + 1)
     const run = more.indexOf('run')
-    // "docker --host X container run": nothing else stands between.
+    // Only global options and "container" may precede "run", as in "docker --host X container run".
     const isRun = more.slice(0, Math.max(run, 0)).every((part, at, all) => {
       return part.startsWith('-') || part === 'container' || all[at - 1]?.startsWith('-') === true
     })
@@ -47,7 +47,7 @@ export function containerRuns(value: string): readonly ContainerRun[] {
   })
 }
 
-/** What an option of `run` is set to last: `--name web` or `--name=web`, with one hyphen or two. */
+/** The last value of a `run` option: `--name web` or `--name=web`, with one hyphen or two. */
 export function runOption({ options }: ContainerRun, name: string): string | undefined {
   const at = options.findLastIndex((word) => word.replace(/^--?/, '').split('=')[0] === name)
   const word = options[at] ?? ''

@@ -1,6 +1,6 @@
 /**
- * What a process gets when systemd starts it: variables in its arguments, environment files. Rules:
- * docs/rules/unit-files.md §4.2.
+ * Variable expansion in command arguments, and environment files, as systemd does them. Rules: docs/rules/unit-files.md
+ * §4.2.
  */
 import { decodeBytes, isCleanText } from '../syntax/byte-text.ts'
 import { stripText } from '../syntax/source.ts'
@@ -18,7 +18,7 @@ export type EnvironmentFile = {
   readonly invalid: readonly string[]
 }
 
-/** Whether systemd takes a name for a variable: letters, digits and `_`, no digit first. */
+/** Whether the name is a valid variable name: letters, digits and `_`, not starting with a digit. */
 export const isVariableName = (name: string): boolean => /^[A-Za-z_][A-Za-z0-9_]*$/.test(name)
 
 /** Whether systemd takes a `NAME=value`: the value is UTF-8 and has no control characters but tab and newline. */
@@ -44,7 +44,7 @@ export function mergeEnvironments(...environments: readonly Environment[]): Envi
   return new Map(environments.flatMap((environment) => [...environment]))
 }
 
-/** The arguments that the process of a command gets; all as they are under the `:` prefix. */
+/** A command's arguments with variables expanded, unless it has the `:` prefix. */
 export const commandArguments = (command: ExecCommand, environment: Environment): readonly string[] =>
   command.flags.includes('no-env-expand') ? command.argv : expandArguments(command.argv, environment)
 
@@ -71,7 +71,7 @@ function expandBraces(word: string, environment: Environment): string {
       copied = index + 2
       index += 1
     } else if (next === '{') {
-      // a colon is of a form that commands do not have: the text stays, and is looked through from there
+      // `${NAME:…}` is not supported in commands, so the text stays and scanning continues at the colon.
       const end = word.slice(index).search(/[}:]/)
       if (end === -1) break
       if (word[index + end] === '}') {
@@ -80,7 +80,7 @@ function expandBraces(word: string, environment: Environment): string {
       }
       index += end
     } else {
-      // what follows a lone `$` starts nothing
+      // The character after a lone `$` cannot start a variable.
       index += 1
     }
   }

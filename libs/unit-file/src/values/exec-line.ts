@@ -5,7 +5,7 @@ import { byteLength } from '../syntax/byte-text.ts'
 import { behindBlanks, escapedWords, firstWord, relaxedWords, type Word } from '../syntax/words.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
 
-/** In the order in which the bus shows them. */
+/** The flags of a command's prefixes, in the order in which D-Bus lists them. */
 export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient' | 'no-env-expand'
 
 /** One command: specifiers expanded, variables not. */
@@ -17,12 +17,12 @@ export type ExecCommand = {
   readonly flags: readonly ExecFlag[]
 }
 
-/** The commands of one `Exec…=` value, and what systemd says about it. */
+/** The commands of one `Exec…=` value, and systemd's messages about it. */
 export type ExecLine = {
   /** Commands read before the first error included, as systemd keeps them. */
   readonly commands: readonly ExecCommand[]
   readonly findings: readonly ValueFinding[]
-  /** The unit is refused. */
+  /** The error is fatal: systemd refuses the unit. */
   readonly fatal: boolean
 }
 
@@ -53,7 +53,7 @@ const ended: Outcome = { kind: 'end' }
 
 function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcome {
   const first = nextWord(line, 0, line, reading)
-  // an unreadable first word loses the line, not the unit
+  // If the first word cannot be parsed, systemd ignores the line but still loads the unit.
   if (first === undefined || first === 'unreadable') return ended
   if (first.word === ';') return { kind: 'more', rest: line.slice(first.rest) }
   const { flags, ownArgv0, path: written } = readPrefixes(first.word)
@@ -123,7 +123,7 @@ function nextWord(line: string, start: number, shown: string, reading: Reading):
   return relaxed.value
 }
 
-/** `;` or `\;` standing alone: looked for in the written text, so that quoted ones are words. */
+/** Detects a lone `;` or `\;`. It looks at the raw text, so that a quoted semicolon is an ordinary word. */
 function separatorAt(line: string, index: number): ';' | '\\;' | undefined {
   const separator = line[index] === ';' ? ';' : line.startsWith('\\;', index) ? '\\;' : undefined
   if (separator === undefined) return undefined

@@ -1,8 +1,8 @@
-/** What systemd 252 says of keys that are obsolete or that a type of unit does not have, whatever their values are. */
+/** systemd 252's messages for keys that are obsolete, or unsupported for a unit type, regardless of their value. */
 import type { ValueFinding } from './unit-message.ts'
 import { warning } from './value-reading.ts'
 
-/** Keys about which systemd says that they are obsolete, whatever their value is, and what it names instead. */
+/** The keys that systemd reports as obsolete, each with its replacement. */
 const obsoleteKeys: Readonly<Record<string, string>> = {
   BlockIODeviceWeight: 'IO*= settings',
   BlockIOReadBandwidth: 'IO*= settings',
@@ -21,7 +21,7 @@ const obsoleteDependencies: Readonly<Record<string, string>> = {
 export const isUnsupported = (section: string, key: string): boolean =>
   /^ManagedOOM(?:Swap|MemoryPressure)/.test(key) && /^(?:Socket|Mount|Swap)$/.test(section)
 
-/** What systemd says about an assignment even if it only resets a key. */
+/** The messages that systemd logs for a key even if the assignment is only a reset. */
 export function resetFindings(key: string, section = ''): readonly ValueFinding[] {
   if (isUnsupported(section, key)) return [warning(`${key}= is not supported for this unit type, ignoring.`)]
   const dependency = obsoleteDependencies[key]

@@ -1,4 +1,4 @@
-/** Values that are one or some of a fixed set of words, as systemd 252 takes them. Messages are systemd's. */
+/** Parsers for booleans, enumerations and sets of names, as in systemd 252 and with its messages. */
 
 import { plainWords, quotedWords, wordsUntilError } from '../syntax/words.ts'
 import { parseBoolean, parseInteger } from './scalars.ts'
@@ -18,7 +18,7 @@ import {
 /** Yes or no; a bad `DynamicUser=` refuses the unit. */
 const boolean: Reader = ({ key, value }) => {
   if (parseBoolean(value) !== undefined) return kept(value)
-  // where the user is not known, it must not become root
+  // Fatal, because ignoring the value would run the service as root.
   if (key === 'DynamicUser') return refused(error(`Failed to parse boolean value: ${value}`))
   return ignored(`Failed to parse boolean value, ignoring: ${value}`)
 }
@@ -28,7 +28,7 @@ const emergencyActions = `none reboot reboot-force reboot-immediate poweroff pow
 
 const jobModes = `fail replace replace-irreversibly isolate flush ignore-dependencies ignore-requirements triggering`
 
-/** Words of the keys that take one of a few, and what systemd calls them. */
+/** For each enumerated key: systemd's error message and the allowed values. */
 const enumerations: Readonly<Record<string, readonly [complaint: string, words: string]>> = {
   Type: ['Failed to parse service type', 'simple forking exec oneshot dbus notify idle'],
   Restart: [
@@ -68,16 +68,16 @@ const enumerations: Readonly<Record<string, readonly [complaint: string, words: 
   RuntimeDirectoryPreserve: ['Failed to parse runtime directory preserve mode', 'restart'],
 }
 
-/** Words that may be given by their number instead, and the largest one. */
+/** Enumerations that also accept a number, with its maximum. */
 const enumerationNumbers: Readonly<Record<string, number>> = {
   CPUSchedulingPolicy: 2_147_483_647,
   IOSchedulingClass: 8,
 }
 
-/** Words of which a boolean may stand in for one, though not by their type. */
+/** Enumerations that also accept a boolean, although their type does not say so. */
 const booleanEnumerations = new Set(['BindIPv6Only', 'Timestamping'])
 
-/** The words that a key takes of which it must be one; absent for other keys. */
+/** The allowed values of an enumerated key; undefined for other keys. */
 export const enumerationWords = (key: string): readonly string[] | undefined => enumerations[key]?.[1].split(/\s+/)
 
 /** One of the words that the key takes. */
@@ -102,7 +102,7 @@ const enumeration: Reader = ({ key, value, option }) => {
 
 const logLevels = new Set(['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'])
 
-/** A level of the log by name or number. */
+/** A syslog level by name or number. */
 const logLevel: Reader = single(
   'Failed to parse log level',
   (value) => logLevels.has(value) || parseInteger(value, { min: 0, max: 7 }).ok,
@@ -113,19 +113,19 @@ const logFacilities = new Set(
    local7`.split(/\s+/),
 )
 
-/** A facility of the log by name or number. */
+/** A syslog facility by name or number. */
 const logFacility: Reader = single(
   'Failed to parse log facility',
   (value) => logFacilities.has(value) || parseInteger(value, { min: 0, max: 127 }).ok,
 )
 
-/** A type of service of IP packets by name or number. */
+/** An IP type of service (`IPTOS=`) by name or number. */
 const typeOfService: Reader = ({ value }) =>
   /^(?:low-delay|throughput|reliability|low-cost)$/.test(value) || parseInteger(value, { min: 0, max: 255 }).ok
     ? kept(value)
     : ignored(`Failed to parse IP TOS value, ignoring: ${value}`)
 
-/** Names of capabilities; of unknown ones and open quotes systemd says nothing. */
+/** Capability names. systemd silently ignores unknown names and unclosed quotes. */
 const capabilities: Reader = ({ value }) => ({ values: wordsUntilError(value, quotedWords).words, findings: [] })
 
 const addressFamilies = new Set(
@@ -158,7 +158,7 @@ const controllers = new Set(
    bpf-restrict-network-interfaces`.split(/\s+/),
 )
 
-/** Whether control groups are handed over, or which controllers are. */
+/** `Delegate=`: a boolean or a list of cgroup controllers. */
 const delegation: Reader = (input) => {
   const { section, key, value } = input
   if (section !== 'Service' && section !== 'Scope') {
@@ -170,9 +170,9 @@ const delegation: Reader = (input) => {
   )
 }
 
-/** Controllers of control groups. */
+/** A list of cgroup controllers. */
 const controllerNames: Reader = ({ value }) => {
-  // unknown names are passed over as long as one is known
+  // Unknown names are ignored as long as one is known.
   const names = wordsUntilError(value, plainWords).words.filter((name) => controllers.has(name))
   return names.length > 0 ? { values: names, findings: [] } : ignored(`Invalid cgroup string: ${value}, ignoring`)
 }
@@ -194,7 +194,7 @@ const fileSystems: Reader = (input) =>
         : warning(`bpf-lsm: Unknown filesystem group, ignoring: ${word}`),
   )
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const choiceReaders: Readers = {
   boolean,
   enum: enumeration,

@@ -1,7 +1,4 @@
-/**
- * Values that name other units, and conditions: what must be there for a unit to start, as systemd 252 takes them.
- * Messages are systemd's.
- */
+/** Parsers for dependencies, unit references and conditions, as in systemd 252 and with its messages. */
 import { err } from '@cluster/prelude'
 import { isUnitName, parseUnitName } from '../names/unit-name.ts'
 import { plainRawWords, plainWords } from '../syntax/words.ts'
@@ -55,7 +52,7 @@ const sliceName: Reader = (input) =>
     if (reason !== undefined) {
       return ignored(`Failed to load slice unit ${name}, ignoring: Unit name ${name} ${reason}.`)
     }
-    // the parent of a slice follows from its name
+    // A slice's parent follows from its name and cannot be set.
     if (name.endsWith('.slice') && input.section !== 'Slice') return kept(name)
     return ignored(`Failed to assign slice ${name} to unit ${input.unitName}, ignoring: Invalid argument`)
   })
@@ -99,7 +96,7 @@ const isTemplate = (name: string): boolean => {
   return parts.ok && parts.value.kind === 'template'
 }
 
-/** Specifiers that names of units do not have: those that stand for paths and their like. */
+/** Matches specifiers that are not allowed in unit names, mostly those that expand to paths. */
 const pathSpecifiers = /^(?:[^%]|%[^IJPfhtsSCLETVdcrRyY])*%[IJPfhtsSCLETVdcrRyY]/
 
 const inNames =
@@ -116,7 +113,7 @@ function expandName(input: ValueInput, read: (name: string) => ValueReading): Va
 const condition =
   (isPath: boolean): Reader =>
   ({ key, value, expand }) => {
-    // blanks behind `|` are skipped, behind `!` they belong to the text of a path
+    // White space after `|` is skipped; after `!` it is part of a path.
     const prefix = (isPath ? /^(?:\|[ \t\n\r]*)?!?/ : /^(?:\|[ \t\n\r]*)?(?:![ \t\n\r]*)?/).exec(value)?.[0] ?? ''
     const written = value.slice(prefix.length)
     const text = expand(written)
@@ -134,7 +131,7 @@ const conditionText = condition(false)
 /** A condition on an absolute path. */
 const conditionPath = condition(true)
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const dependencyReaders: Readers = {
   'unit names': dependencies,
   condition: conditionText,

@@ -1,6 +1,6 @@
 /**
- * Values about devices, ports, interfaces and programs of control groups, as systemd 252 takes them. Messages are
- * systemd's.
+ * Parsers for the cgroup options about devices, ports, interfaces and BPF programs, as in systemd 252 and with its
+ * messages.
  */
 
 import { firstWord, plainWords, quotedWords } from '../syntax/words.ts'
@@ -23,7 +23,7 @@ import {
   warning,
 } from './value-reading.ts'
 
-/** A device and what follows it, to the end of the line. */
+/** Parses a device path followed by a second value that extends to the end of the line. */
 function readDeviceAnd(
   input: ValueInput,
   names: { readonly extract: string; readonly invalid: string },
@@ -46,7 +46,7 @@ function readDeviceAnd(
   return complaint === undefined ? kept(`${path} ${rest}`) : ignored(complaint)
 }
 
-/** Whether the key is one of those that `IO…=` replaced; systemd says so before it looks at the value. */
+/** Whether the key is a legacy one that `IO…=` replaced. systemd warns about that before it parses the value. */
 const isBlockIo = (key: string): boolean => key.startsWith('BlockIO')
 
 function withAdvice(input: ValueInput, reading: ValueReading): ValueReading {
@@ -161,7 +161,7 @@ const bpfProgram: Reader = ({ key, value, expand }) => {
   return typeof path === 'string' ? kept(`${word}:${path}`) : ignored(path)
 }
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const deviceReaders: Readers = {
   'address prefixes': addressPrefixes,
   'device and access': deviceAndAccess,

@@ -1,4 +1,4 @@
-/** Values that are numbers, weights, times or modes, as systemd 252 takes them. Messages are systemd's. */
+/** Parsers for numbers, weights, time spans and file modes, as in systemd 252 and with its messages. */
 import { isCalendarExpression } from './calendar.ts'
 import { resetFindings } from './obsolete-keys.ts'
 import { parseInteger, parseMode, parseNanoseconds, parseTimeSpan, parseUnsigned } from './scalars.ts'
@@ -7,7 +7,7 @@ import { expanded, ignored, kept, type Reader, type Readers, single } from './va
 /** A number from 0 to 4294967295. */
 const unsigned: Reader = single('Failed to parse unsigned value', (value) => parseUnsigned(value).ok)
 
-/** A number that may be negative; of a swap its priority. */
+/** A signed integer, including the priority of a swap unit. */
 const integer: Reader = (input) => {
   const { section, key, value } = input
   if (section === 'Swap') return swapPriority(input)
@@ -52,14 +52,14 @@ const niceness: Reader = integerIn(
   (value) => `Nice priority out of range, ignoring: ${value}`,
 )
 
-/** How gladly the kernel kills the process for want of memory. */
+/** `OOMScoreAdjust=`. */
 const oomScoreAdjustment: Reader = integerIn(
   { min: -1000, max: 1000 },
   (value, message) => `Failed to parse the OOM score adjust value '${value}', ignoring: ${message}`,
   (value) => `OOM score adjust value out of range, ignoring: ${value}`,
 )
 
-/** A priority of I/O within its class. */
+/** `IOSchedulingPriority=`. */
 const ioPriority: Reader = integerIn(
   { min: 0, max: 7 },
   (value) => `Failed to parse IO priority, ignoring: ${value}`,
@@ -82,16 +82,16 @@ const weightIn =
     return fits ? kept(value) : ignored(`${complaint}, ignoring: ${value}`)
   }
 
-/** A weight of I/O. */
+/** `IOWeight=`. */
 const weight: Reader = weightIn(1, 10_000, 'Invalid weight')
 
-/** A weight of I/O in its old unit. */
+/** The legacy `BlockIOWeight=`. */
 const blockIoWeight: Reader = weightIn(10, 1000, 'Invalid block IO weight')
 
-/** A weight of processor time. */
+/** `CPUWeight=`. */
 const cpuWeight: Reader = weightIn(1, 10_000, 'Invalid CPU weight', ['idle'])
 
-/** A weight of processor time in its old unit. */
+/** The legacy `CPUShares=`. */
 const cpuShares: Reader = (input) => {
   const reading = weightIn(2, 262_144, 'Invalid CPU shares')(input)
   return { ...reading, findings: [...resetFindings(input.key), ...reading.findings] }
@@ -126,7 +126,7 @@ const timerTrigger: Reader = (input) =>
 /** Permissions, octal. */
 const mode: Reader = single('Failed to parse mode value', (value) => parseMode(value) !== undefined)
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const numberReaders: Readers = {
   'time span, 0 = infinity': timeSpan,
   'time span': timeSpan,

@@ -1,7 +1,4 @@
-/**
- * Values that are paths, alone or in lists, and addresses to listen on, which may be paths, as systemd 252 takes them.
- * Messages are systemd's.
- */
+/** Parsers for paths, path lists and listen addresses, as in systemd 252 and with its messages. */
 
 import { nextField, plainWords, quotedWords, wordsUntilError } from '../syntax/words.ts'
 import { isNetlinkAddress, listenAddressKind } from './address.ts'
@@ -21,10 +18,10 @@ import {
   warning,
 } from './value-reading.ts'
 
-/** One path; a wrong root of the file system refuses the unit. */
+/** A single path. An invalid `RootDirectory=` or `RootImage=` is fatal. */
 const pathOption: Reader = (input) => {
   const { key, value, expand } = input
-  // a wrong root is not ignored: the program must not run outside of it
+  // Fatal, because ignoring the value would run the program outside its root directory.
   const fatal = key === 'RootDirectory' || key === 'RootImage' || key === 'RootVerity'
   const ending = fatal ? '' : ', ignoring'
   const text = expand(value)
@@ -70,7 +67,7 @@ const pathTrigger: Reader = (input) =>
     return typeof path === 'string' ? kept(path) : ignored(path)
   })
 
-/** Paths; the first wrong one of `Symlinks=` loses the rest of the line. */
+/** A list of paths. For `Symlinks=`, an invalid path discards the rest of the line. */
 const paths: Reader = (input) => {
   const { key, value } = input
   const isOne = key === 'IPIngressFilterPath' || key === 'IPEgressFilterPath'
@@ -136,7 +133,7 @@ const listenAddress: Reader = (input) =>
     return kept(text)
   })
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const pathReaders: Readers = {
   paths,
   path: pathOption,

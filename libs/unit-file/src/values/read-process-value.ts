@@ -1,6 +1,6 @@
 /**
- * Values about how a process starts (its command, user, environment and streams) and which ends of it count as good,
- * as systemd 252 takes them. Messages are systemd's.
+ * Parsers for the command, user, environment, standard streams and exit statuses of a process, as in systemd 252 and
+ * with its messages.
  */
 
 import { escapedWords, plainWords, quotedWords, splitWords } from '../syntax/words.ts'
@@ -113,7 +113,7 @@ const output: Reader = (input) => {
   const [, kind, written = ''] = /^(file|append|truncate):(.*)$/s.exec(value) ?? []
   if (kind === undefined) return ignored(`Failed to parse output specifier, ignoring: ${value}`)
   const path = expand(written)
-  // in spite of its error priority only the assignment is lost, unless a specifier fails
+  // The other errors here only discard the assignment; a specifier that cannot be expanded is fatal.
   if (!path.ok) return refused(unresolved(written, path.error, 'refused'))
   const simple = readPath(key, path.value, '')
   return typeof simple === 'string' ? kept(`${kind}:${simple}`) : ignored(simple)
@@ -135,11 +135,11 @@ const standardInput: Reader = ({ key, value, expand }) => {
 /** A signal by name or number. */
 const signal: Reader = single('Failed to parse signal name', (value) => parseSignal(value) !== undefined)
 
-/** The exit status that an action of the unit gives to the manager. */
+/** `FailureActionExitStatus=` and `SuccessActionExitStatus=`. */
 const exitStatus: Reader = ({ key, value }) =>
   parseInteger(value, { min: 0, max: 255 }).ok ? kept(value) : ignored(`Failed to parse ${key}=, ignoring: ${value}`)
 
-/** Ends of a process, by number or name. */
+/** A list of exit statuses and signals, by number or name. */
 const exitStatusesAndSignals: Reader = (input) =>
   readWords(
     input,
@@ -148,7 +148,7 @@ const exitStatusesAndSignals: Reader = (input) =>
     (word) => (isExitStatusOrSignal(word) ? word : warning(`Failed to parse value, ignoring: ${word}`)),
   )
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const processReaders: Readers = {
   'exit status': exitStatus,
   signal,

@@ -1,7 +1,4 @@
-/**
- * Values that limit what a unit may use (sizes, shares, resource limits) and where it may use it (processors, memory
- * nodes), as systemd 252 takes them. Messages are systemd's.
- */
+/** Parsers for resource limits, CPU sets and NUMA nodes, as in systemd 252 and with its messages. */
 import type { Result } from '@cluster/prelude'
 import { quotedWords, wordsUntilError } from '../syntax/words.ts'
 import { resetFindings } from './obsolete-keys.ts'
@@ -18,7 +15,7 @@ import {
 import type { ValueFinding } from './unit-message.ts'
 import { error, ignored, kept, type Reader, type Readers, unresolved, warning } from './value-reading.ts'
 
-/** What systemd stores for no limit; as a number it is none. */
+/** UINT64_MAX, which systemd reserves for "no limit" and rejects as a number. */
 const infinite = 18_446_744_073_709_551_615n
 
 /** A size in bytes. */
@@ -28,7 +25,7 @@ const size: Reader = ({ value }) => {
   return ignored(`Failed to parse size value '${value}', ignoring: ${parsed.error.message}`)
 }
 
-/** A size of memory in bytes, a share of all memory, or no limit. */
+/** A memory limit: bytes, a percentage of physical memory, or `infinity`. */
 const memorySize: Reader = ({ key, value }) => {
   const advice = resetFindings(key)
   if (value === 'infinity') return { values: [value], findings: advice }
@@ -46,7 +43,7 @@ const memorySize: Reader = ({ key, value }) => {
   return { values: [value], findings: advice }
 }
 
-/** A count of tasks, a share of all, or no limit. */
+/** A task limit: a number, a percentage of the system's maximum, or `infinity`. */
 const tasks: Reader = ({ value }) => {
   const share = parsePermyriad(value)
   if (value === 'infinity' || (share !== undefined && share <= 10_000)) return kept(value)
@@ -56,7 +53,7 @@ const tasks: Reader = ({ value }) => {
   return isInRange ? kept(value) : ignored(`Maximum tasks value '${value}' out of range, ignoring.`)
 }
 
-/** A share; of processor time it may be more than all of one processor. */
+/** A percentage. `CPUQuota=` may exceed 100%. */
 const percent: Reader = ({ key, value }) => {
   const share = parsePermyriad(value)
   if (key === 'CPUQuota') {
@@ -106,10 +103,10 @@ const limit: Reader = ({ key, value }) => {
 
 const cpusMax = 8192
 
-/** One more than this is zero for systemd, which has a place. */
+/** UINT32_MAX. systemd's unsigned arithmetic wraps the next number to 0, which is in range. */
 const wrapsAround = 4_294_967_295
 
-/** Numbers and ranges of processors. */
+/** A list of CPU numbers and ranges. */
 const cpuList: Reader = (input) => {
   const { key, option } = input
   const text = option.specifiers ? input.expand(input.value) : ({ ok: true, value: input.value } as const)
@@ -138,10 +135,10 @@ const cpuList: Reader = (input) => {
     : { findings: [...findings, error(`Invalid value for ${key}: ${text.value}`)] }
 }
 
-/** Processors, or those of the memory nodes. */
+/** `CPUAffinity=`: a CPU list, or `numa`. */
 const cpuAffinity: Reader = (input) => (input.value === 'numa' ? kept('numa') : cpuList(input))
 
-/** Memory nodes, or all of them. */
+/** A list of NUMA nodes, or `all`. */
 const nodeList: Reader = (input) => {
   if (input.value === 'all') return kept('all')
   const reading = cpuList(input)
@@ -149,7 +146,7 @@ const nodeList: Reader = (input) => {
   return { findings: [...reading.findings, warning(`Failed to parse NUMA node mask, ignoring: ${input.value}`)] }
 }
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const resourceReaders: Readers = {
   'memory size, percent or infinity': memorySize,
   'unsigned integer, percent or infinity': tasks,

@@ -1,6 +1,6 @@
 /**
- * Values about what a process sees and may do (directories, mounts, images, credentials, system calls), as systemd 252
- * takes them. Messages are systemd's.
+ * Parsers for the sandboxing options (directories, mounts, images, credentials, system calls), as in systemd 252 and
+ * with its messages.
  */
 import { err, type Result } from '@cluster/prelude'
 import { isNormalizedPath } from '../names/path-text.ts'
@@ -37,7 +37,7 @@ import {
   warning,
 } from './value-reading.ts'
 
-/** What is kept of one word, what is said of it, and whether the rest of the line is lost. */
+/** The result for one word: the value to keep, a message, and whether the rest of the line is discarded. */
 type WordReading = { readonly value?: string; readonly finding?: ValueFinding; readonly ends?: true }
 
 /** Words with colons in them: split once more by `readTuple`. */
@@ -68,7 +68,7 @@ function expandPath(
   return unresolved(`"${written}"`, path.error)
 }
 
-/** `StateDirectory=` and its like: a path below the kind's own, and for most a link to it. */
+/** `StateDirectory=` and similar keys: a relative path, for most keys optionally followed by a symlink name. */
 const relativeDirectories: Reader = (input) =>
   readTuples(input, (tuple) => {
     const parts = firstParts(tuple, 2)
@@ -205,7 +205,7 @@ const images: Reader = (input) => {
   return findings.length === 0 ? reading : { ...reading, findings: [...reading.findings, ...findings] }
 }
 
-/** What is said of pairs of a partition and its mount options; one part alone are options. */
+/** Validates pairs of partition and mount options. A single part is taken as options. */
 function partitionFindings(input: ValueInput, parts: readonly string[]): readonly ValueFinding[] {
   const findings: ValueFinding[] = []
   for (let index = 0; index < parts.length; index += 2) {
@@ -248,7 +248,7 @@ const label: Reader = ({ value, expand }) => {
 /** Whether a credential may have this name: a file name of printable ASCII without colon. */
 const isCredentialName = (name: string): boolean => name !== '.' && name !== '..' && /^[ -.0-9;-~]{1,255}$/.test(name)
 
-/** The name of a credential and what stands behind the first colon, or what is wrong. */
+/** Splits a credential into its ID and the text after the first colon. */
 function readCredential(input: ValueInput): Result<{ readonly id: string; readonly rest?: string }, ValueFinding> {
   const field = nextField(input.value, 0, { ...plainWords, separators: ':' })
   if (!field.ok) return err(warning(invalidSyntax(input.value), 'bad-syntax'))
@@ -415,7 +415,7 @@ const systemCalls: Reader = (input) => {
   )
 }
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const sandboxReaders: Readers = {
   'relative directories': relativeDirectories,
   'system calls': systemCalls,

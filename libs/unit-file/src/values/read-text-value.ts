@@ -1,4 +1,4 @@
-/** Values that are text with a rule or two: names, addresses of documents, arguments, as systemd 252 takes them. */
+/** Parsers for free text, URLs and names with simple rules, as in systemd 252. */
 
 import { quotedRawWords, unescapeText } from '../syntax/words.ts'
 import { isInterfaceName } from './address.ts'
@@ -16,7 +16,7 @@ import {
   warning,
 } from './value-reading.ts'
 
-/** Text; keys with a rule of their own are looked at by it. */
+/** Free text. Some keys have an additional check. */
 const plainText: Reader = (input) => {
   if (input.key === 'LogNamespace') return logNamespace(input)
   if (input.section === 'Unit' && input.key.endsWith('RebootArgument')) return rebootArgument(input)
@@ -37,10 +37,10 @@ const escapedText: Reader = (input) => {
   return expanded({ ...input, value: text }, kept)
 }
 
-/** Addresses of documentation. */
+/** The URLs of `Documentation=`. */
 const urls: Reader = (input) => {
   const { values = [], findings } = readWords(input, quotedRawWords, invalidSyntax, (word) => word, unresolved)
-  // looked at when all words are known
+  // systemd validates the URLs only after it has split the whole line.
   const bad = values.filter((url) => !isDocumentationUrl(url))
   return {
     values: values.filter(isDocumentationUrl),
@@ -52,7 +52,7 @@ const urls: Reader = (input) => {
 const isBusName = (name: string): boolean =>
   name.length <= 255 && /^(?::[\w-]+(?:\.[\w-]+)+|[A-Za-z_-][\w-]*(?:\.[A-Za-z_-][\w-]*)+)$/.test(name)
 
-/** A name on the message bus. */
+/** A D-Bus name. */
 const busName: Reader = (input) =>
   expanded(input, (name) => (isBusName(name) ? kept(name) : ignored(`Invalid bus name, ignoring: ${name}`)))
 
@@ -66,7 +66,7 @@ const descriptorName: Reader = (input) =>
 const interfaceName: Reader = ({ value }) =>
   isInterfaceName(value) ? kept(value) : ignored(`Invalid interface name, ignoring: ${value}`)
 
-/** By the type of the key. */
+/** The parsers by option type. */
 export const textReaders: Readers = {
   URLs: urls,
   text: escapedText,

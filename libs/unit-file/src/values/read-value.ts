@@ -1,6 +1,6 @@
 /**
- * One assignment as systemd 252 takes it: the value it keeps, and what it says about it. Messages are systemd's.
- * Rules: docs/rules/unit-files.md §1.4, §3, §4.4. Types without a reader (secure bits) are kept as they are, unchecked.
+ * Parses one assignment as systemd 252 does, returning the value that it keeps and its messages. Rules:
+ * docs/rules/unit-files.md §1.4, §3, §4.4. Types without a parser (secure bits) are kept unchecked.
  */
 import { isUnsupported, resetFindings } from './obsolete-keys.ts'
 import { choiceReaders } from './read-choice-value.ts'
@@ -14,7 +14,7 @@ import { sandboxReaders } from './read-sandbox-value.ts'
 import { textReaders } from './read-text-value.ts'
 import { expanded, ignored, kept, type Readers, type ValueInput, type ValueReading } from './value-reading.ts'
 
-/** The reading of one value by the type of its key. */
+/** Parses a value with the parser for its key's type. */
 export function readValue(input: ValueInput): ValueReading {
   if (isUnsupported(input.section, input.key)) return ignored(...resetFindings(input.key, input.section))
   const reader = readers[input.option.type]

@@ -1,7 +1,7 @@
 /** Scalars as systemd 252 reads them. Rules: docs/rules/unit-files.md §3.2. */
 import { err, ok, type Result } from '@cluster/prelude'
 
-/** Why a number is refused, in systemd's words. */
+/** Why a number is rejected, with systemd's message. */
 export type NumberError = { readonly kind: 'no-number' | 'out-of-range'; readonly message: string }
 
 const invalid = err({ kind: 'no-number', message: 'Invalid argument' } as const)
@@ -92,7 +92,7 @@ const timeUnits: TimeUnits = [
  */
 export const parseTimeSpan = (text: string): bigint | 'infinity' | undefined => sumTimes(text, timeUnits, 1_000_000n)
 
-/** The same of which a plain number is microseconds. */
+/** Like `parseTimeSpan`, but a plain number means microseconds. */
 export const parseMicroseconds = (text: string): bigint | 'infinity' | undefined => sumTimes(text, timeUnits, 1n)
 
 const nanosecondUnits: TimeUnits = [
@@ -101,7 +101,7 @@ const nanosecondUnits: TimeUnits = [
   ['ns', 1n],
 ]
 
-/** The same in nanoseconds, with `ns` and `nsec`; a plain number is nanoseconds. */
+/** Like `parseTimeSpan`, but in nanoseconds: `ns` and `nsec` are allowed, and a plain number means nanoseconds. */
 export const parseNanoseconds = (text: string): bigint | 'infinity' | undefined => sumTimes(text, nanosecondUnits, 1n)
 
 function sumTimes(text: string, units: TimeUnits, plainUnit: bigint): bigint | 'infinity' | undefined {
@@ -116,7 +116,7 @@ function sumTimes(text: string, units: TimeUnits, plainUnit: bigint): bigint | '
     const behind = rest.slice(whole.length)
     const spaced = behind.replace(/^[ \t\n\r]+/, '')
     const unit = units.find(([name]) => spaced.startsWith(name))
-    // a number may run into the end or a blank, but not into an unknown unit
+    // A number may be followed by the end or by white space, but not by an unknown unit.
     if (unit === undefined && behind !== '' && spaced === behind) return undefined
     const length = unit?.[1] ?? plainUnit
     const count = BigInt(digits.replace('+', '') || '0')

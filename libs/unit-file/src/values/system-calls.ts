@@ -78,5 +78,5 @@ export const isSystemCall = (name: string): boolean => systemCalls.has(name)
 /** Whether a filter may name this group, which starts with `@`. */
 export const isSystemCallGroup = (name: string): boolean => groups.has(name)
 
-/** Whether the system has an error of this name. */
+/** Whether this is an errno name, such as `EPERM`. */
 export const isErrorName = (name: string): boolean => errors.has(name)

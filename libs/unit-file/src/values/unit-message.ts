@@ -1,4 +1,4 @@
-/** What systemd says about a unit while it reads it: by kind for programs, in systemd's own words for people. */
+/** The messages that systemd logs while it loads a unit, each with a machine-readable kind and systemd's exact text. */
 
 export type MessagePriority = 'error' | 'warning' | 'notice' | 'info'
 
@@ -16,7 +16,7 @@ export type ValueFault =
   | 'bad-program'
   /** An escape in a command that stays as it is written. */
   | 'unknown-escape'
-  /** Understood, but to be written in another way. */
+  /** The value is accepted but deprecated. */
   | 'obsolete'
 
 /** What is wrong with a line, whatever its value. */
@@ -30,7 +30,7 @@ export type LineFault =
   | 'unknown-key'
   | 'removed-key'
 
-/** Why a unit is refused whose lines are all good. */
+/** Why systemd refuses a unit although each line is valid. */
 export type UnitRefusal =
   | 'no-command'
   | 'no-start-command'
@@ -49,34 +49,34 @@ export type UnitRefusal =
   | 'no-source'
   | 'automounts-root'
 
-/** A complaint about one value, without a place yet. */
+/** A message about one value, before its position is added. */
 export type ValueFinding = {
   readonly kind: ValueFault
   readonly priority: MessagePriority
-  /** In systemd's words. */
+  /** systemd's exact message. */
   readonly text: string
   /** The part of the value that it is about; absent: all of it. */
   readonly part?: string | undefined
 }
 
-/** A line of the journal about a unit: with a line number about an assignment, without about the unit. */
+/** A journal message about a unit. It has a line number if it concerns an assignment. */
 export type UnitMessage = {
   readonly kind:
     | ValueFault
     | LineFault
     | UnitRefusal
-    /** A setting that has no effect beside the others. */
+    /** A setting that has no effect in combination with the others. */
     | 'no-effect-beside'
     /** A dependency on the unit itself. */
     | 'dropped-dependency'
-    /** A link in a directory of units that is none, or leads nowhere. */
+    /** A dependency symlink that is dangling or is not a symlink. */
     | 'bad-link'
-    /** Reading ended in the main file. */
+    /** Parsing of the main file was aborted. */
     | 'stopped'
   readonly priority: MessagePriority
-  /** In systemd's words. */
+  /** systemd's exact message. */
   readonly text: string
-  /** Of the last physical line of the assignment. */
+  /** The number of the assignment's last physical line. */
   readonly line?: number | undefined
   /** Path of the file, where it is known. */
   readonly file?: string | undefined

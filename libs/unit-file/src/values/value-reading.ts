@@ -1,4 +1,4 @@
-/** What readers of values have in common: their result, systemd's findings, words and paths. */
+/** Types and helpers shared by the value parsers. */
 import type { Result } from '@cluster/prelude'
 import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
@@ -6,17 +6,17 @@ import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
 import type { ExecCommand, ExpandWord } from './exec-line.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
 
-/** What becomes of a value. */
+/** The result of parsing a value. */
 export type ValueReading = {
   /** What is kept: the words of a list, one entry for a single value; absent when the assignment is ignored. */
   readonly values?: readonly string[]
   readonly commands?: readonly ExecCommand[]
   readonly findings: readonly ValueFinding[]
-  /** Reading of the file ends here and, if it is the main file, the unit is refused. */
+  /** Parsing of the file stops here. In the main file, this makes systemd refuse the unit. */
   readonly stop?: 'bad-setting' | 'error'
 }
 
-/** A non-empty value (or an empty one that does not reset) and where it stands. */
+/** The input of a parser: a non-empty value (or an empty one that does not reset) and its context. */
 export type ValueInput = {
   readonly unitName: string
   readonly section: string
@@ -28,53 +28,53 @@ export type ValueInput = {
   readonly expand: ExpandWord
 }
 
-/** How values of one type are read. */
+/** A parser for one type of value. */
 export type Reader = (input: ValueInput) => ValueReading
 
 /** Readers by the type of value that they are for. */
 export type Readers = Readonly<Partial<Record<OptionType, Reader>>>
 
-/** A finding of which the unit loads all the same. */
+/** A message of warning priority. The unit still loads. */
 export const warning = (text: string, kind: ValueFault = 'bad-value'): ValueFinding => ({
   kind,
   priority: 'warning',
   text,
 })
-/** A finding of error priority; whether it refuses the unit is another question. */
+/** A message of error priority. That alone does not make it fatal. */
 export const error = (text: string, kind: ValueFault = 'bad-value'): ValueFinding => ({
   kind,
   priority: 'error',
   text,
 })
-/** A path that is not taken. */
+/** The message for a rejected path. */
 const badPath = (part: string, text: string): ValueFinding => ({ ...error(text, 'bad-path'), part })
-/** The value stays. */
+/** The result for an accepted value. */
 export const kept = (value: string): ValueReading => ({ values: [value], findings: [] })
-/** The assignment is lost. A text by itself is a warning: the value is not understood. */
+/** The result for an ignored assignment. A plain string becomes a `bad-value` warning. */
 export const ignored = (...findings: readonly (ValueFinding | string)[]): ValueReading => ({
   findings: findings.map((finding) => (typeof finding === 'string' ? warning(finding) : finding)),
 })
-/** The unit is refused, if this is its main file. */
+/** The result for a fatal error, which refuses the unit if it is in the main file. */
 export const refused = (finding: ValueFinding): ValueReading => ({ findings: [finding], stop: 'bad-setting' })
 
 type Reason = { readonly message: string }
 
-/** Specifiers without a value. @param shown the text that has them, in the quotes that systemd puts round it there */
+/** The message for specifiers that cannot be expanded. @param shown the text, quoted as systemd quotes it there */
 export const unresolved = (shown: string, { message }: Reason, outcome: 'ignored' | 'refused' = 'ignored') =>
   outcome === 'ignored'
     ? warning(`Failed to resolve unit specifiers in ${shown}, ignoring: ${message}`, 'bad-specifier')
     : error(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
 
-/** The whole value with specifiers replaced, then `read`. */
+/** Expands the specifiers in the whole value, then calls `read`. */
 export function expanded(input: ValueInput, read: (value: string) => ValueReading): ValueReading {
   const value = input.expand(input.value)
   return value.ok ? read(value.value) : ignored(unresolved(`'${input.value}'`, value.error))
 }
 
 /**
- * Each word by itself; a bad one is left out.
+ * Parses each word separately and skips invalid ones.
  *
- * @param invalid what is said of a quote that does not end or a wrong escape
+ * @param invalid the message for an unclosed quote or an invalid escape
  */
 export function readWords(
   input: ValueInput,
@@ -96,7 +96,7 @@ export function readWords(
   return { values, findings }
 }
 
-/** What most lists say of a quote that does not end or a wrong escape. */
+/** The message that most lists use for an unclosed quote or an invalid escape. */
 export const invalidSyntax = (value: string): string => `Invalid syntax, ignoring: ${value}`
 
 /** An absolute normalized path, simplified, or systemd's complaint. */
@@ -112,11 +112,11 @@ export function readAnyPath(key: string, path: string): string | ValueFinding {
   return isNormalizedPath(simple) ? simple : badPath(path, `${key}= path is not normalized, ignoring: ${simple}`)
 }
 
-/** A path below another one, simplified, or systemd's complaint. */
+/** Parses a path that must be relative. Returns it simplified, or systemd's message. */
 export const readRelativePath = (key: string, path: string): string | ValueFinding =>
   path.startsWith('/') ? badPath(path, `${key}= path is absolute, ignoring: ${path}`) : readAnyPath(key, path)
 
-/** A value that is kept or not, without a change. */
+/** Builds a parser that validates a single value and keeps it unchanged. */
 export const single =
   (complaint: string, accepts: (value: string) => boolean): Reader =>
   ({ value }) =>
