@@ -7,7 +7,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createStoreFromNodes, createStore, type ImportedNode, type Store } from '@cluster/kv-store/v2'
+import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { crc32c } from './crc32c.ts'
 import { commandsOf, type EtcdEntry } from './etcd-entry.ts'

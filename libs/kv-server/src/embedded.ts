@@ -27,6 +27,7 @@ import {
 import {
   type Command,
   type Compare,
+  clientPath,
   type DeadlineMs,
   eventSizeBytes,
   type ListedNode,
@@ -35,7 +36,6 @@ import {
   type StoreNode,
   type StorePath,
   type StoreRefusal,
-  clientPath,
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { assert, type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'

@@ -21,12 +21,12 @@ import {
 } from '@cluster/unit-manager'
 import { readBaseEnvironment } from './base-environment.ts'
 import { checkLoad, refusedError } from './check-load.ts'
+import { createConditionWaiter } from './condition-waiter.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { pruneJournals } from './process-journal.ts'
 import { readUnits } from './read-units.ts'
-import { resetAfterReboot, removeRunDirectory, readSavedState } from './saved-state.ts'
+import { readSavedState, removeRunDirectory, resetAfterReboot } from './saved-state.ts'
 import { createUnitTable, requireStartable, runtimeOf, type Unit } from './unit-table.ts'
-import { createConditionWaiter } from './condition-waiter.ts'
 import type { SupervisorSettings } from './wire.ts'
 
 export type SupervisorOptions = {

@@ -1,7 +1,7 @@
 import { noRelations } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { createTimerRun } from './timer-run.ts'
 import { initialSavedState } from './saved-state.ts'
+import { createTimerRun } from './timer-run.ts'
 import { bootMs } from './unit-run.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime'] }))

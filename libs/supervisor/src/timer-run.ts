@@ -2,8 +2,8 @@
 import type { Random } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
-import { nextElapse } from './timer-machine.ts'
 import type { TimerState } from './saved-state.ts'
+import { nextElapse } from './timer-machine.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type TimerRun = UnitRun & {

@@ -1,8 +1,8 @@
 /** The interface that the supervisor uses for the type-specific part of a unit: a service, a timer or a target. */
 import { randomBytes } from 'node:crypto'
 import type { StateChange, UnitDefinition, UnitRuntime } from '@cluster/unit-manager'
-import type { UnitLog } from './unit-log.ts'
 import type { SavedState } from './saved-state.ts'
+import type { UnitLog } from './unit-log.ts'
 
 export type UnitRun = {
   /** systemd's ActiveState and SubState. */

@@ -22,11 +22,11 @@ import { refusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import { createPlainRun } from './plain-run.ts'
 import type { ReadUnit } from './read-units.ts'
+import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { createServiceRun, type ServiceRun } from './service-run.ts'
 import { createTimerRun, type TimerRun } from './timer-run.ts'
 import { graphOf } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
-import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type Unit = {

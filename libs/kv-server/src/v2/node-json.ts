@@ -2,7 +2,7 @@
  * Nodes of the store as JSON, with the members in etcd's order (docs/rules/etcd-v2.md §1.8). Bodies end with a newline.
  */
 import { escapeGoJson } from '@cluster/go-text'
-import { type StoreEvent, type StoreNode, type StorePath, clientPath } from '@cluster/kv-store/v2'
+import { clientPath, type StoreEvent, type StoreNode, type StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderLifetime } from './lifetime.ts'
 

@@ -6,7 +6,7 @@ import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
 import type { Slot } from './slot-table.ts'
 import type { ListedNode, ListedPart, Listing, ReadOptions } from './store-port.ts'
-import { nodeAt, liveEpoch, type Tree } from './tree.ts'
+import { liveEpoch, nodeAt, type Tree } from './tree.ts'
 
 /** The epoch that a listing reads at: the live tree at first, then a view once it needs more than one slice. */
 type ReadView = { epoch: number }

@@ -61,8 +61,7 @@ class PartReader implements Restore {
         },
       )
     }
-    if (version !== formatVersion || part.length < partHeaderBytes)
-      throw this.#invalid('this is no part of a snapshot')
+    if (version !== formatVersion || part.length < partHeaderBytes) throw this.#invalid('this is no part of a snapshot')
     const number = new DataView(part.buffer, part.byteOffset, part.byteLength).getUint32(1, true)
     if (number !== this.#partCount) throw this.#invalid(`part ${number} stands where ${this.#partCount} belongs`)
     if (this.#isComplete) throw this.#invalid('there is a part after the last one')

@@ -3,28 +3,28 @@
  * and its effect on the stats, follow docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
  */
 import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import { clientPath } from './client-path.ts'
 import type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
 import { bytesPerPiece, listNode } from './listing.ts'
-import { clientPath } from './client-path.ts'
 import type { Slot } from './slot-table.ts'
 import { encodeContent, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
 import type {
   AppliedAt,
   Outcome,
-  ReadResult,
   ReadOptions,
+  ReadResult,
   SnapshotParts,
   Store,
   StoreStats,
   Watcher,
-  WatchResult,
   WatchOptions,
+  WatchResult,
 } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
-import { nodeAt, liveEpoch, Tree } from './tree.ts'
+import { liveEpoch, nodeAt, Tree } from './tree.ts'
 import { WatchHistory } from './watch-history.ts'
 import { HubWatcher, WatcherHub } from './watcher-hub.ts'
 

@@ -445,7 +445,8 @@ export class Tree {
     let slot = start
     while (slot !== 0) {
       const isRemoved = (slots.get(slot, field.nameLengthAndFlags) & flag.isRemoved) !== 0
-      if (slots.get(slot, field.createdEpoch) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch)) return slot
+      if (slots.get(slot, field.createdEpoch) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch))
+        return slot
       slot = slots.get(slot, field.next)
     }
     return 0

@@ -325,7 +325,9 @@ describe('restarts', () => {
     ['on-abort', ['signal']],
   ] as const)('Restart=%s after %o', (restart, restarting) => {
     const rules = rulesWith({ ExecStart: 1 }, { restart })
-    expect(results.filter((result) => shouldRestart(rules, { ...initialServiceState, result }))).toEqual([...restarting])
+    expect(results.filter((result) => shouldRestart(rules, { ...initialServiceState, result }))).toEqual([
+      ...restarting,
+    ])
   })
 
   it('are kept off and forced by exit status', () => {
