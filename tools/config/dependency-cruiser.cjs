@@ -97,6 +97,8 @@ module.exports = {
           tests,
           '^libs/replica/src/(threads/|transport/socket-peers\\.ts$|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          // `@cluster/trust/files`: the storage ports on disk.
+          '^libs/trust/src/trust-directory\\.ts$',
           // The data directory, for findRole and openProxy.
           '^libs/kv-server/src/discovery/notes\\.ts$',
         ],
@@ -104,7 +106,7 @@ module.exports = {
       to: {
         path: [
           builtin('fs', 'net', 'http', 'https', 'http2', 'tls', 'dgram', 'child_process', 'worker_threads'),
-          '^libs/(kv-client|fs|wal|grpc|linux-net|pki|daemon|cli|systemd|supervisor)/',
+          '^libs/(kv-client|fs|wal|grpc|linux-net|daemon|cli|systemd|supervisor)/',
         ],
         // values and the port to the kernel, with its fake: no I/O
         pathNot: '^libs/linux-net/src/state/',

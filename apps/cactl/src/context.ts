@@ -1,6 +1,6 @@
 /** What every command gets: the depot, the passphrases, the clock. */
 import type { FlagValues, Invocation, Io } from '@cluster/cli'
-import { Depot } from '@cluster/pki'
+import { Depot } from '@cluster/pki/files'
 import { type Passphrases, passphrasesFrom } from './passphrases.ts'
 
 export type Context = {

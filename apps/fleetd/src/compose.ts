@@ -1,30 +1,15 @@
 /** From configuration to a running daemon: adapters are made, handed to the service, and closed in reverse. */
-import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { createNotifier, createProcessMetrics, type DaemonContext, DaemonError, type Metrics } from '@cluster/daemon'
+import { createNotifier, createProcessMetrics, type DaemonContext, type Metrics } from '@cluster/daemon'
 import { findPublicIp, isRestarting } from '@cluster/daemon/system'
 import {
-  checkListener,
   createFleet,
-  createKeyspace,
   type Fleet,
   type FleetMachine,
   type StoreMembers,
 } from '@cluster/fleet'
-import {
-  type BrowserAccess,
-  followTlsFiles,
-  HttpError,
-  inheritedSockets,
-  type ListenAddress,
-  machineCrlFile,
-  parseListenAddress,
-  renderListenAddress,
-  type ServerTls,
-  serve,
-  tlsWarnings,
-} from '@cluster/http'
+import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { describeError, type Logger } from '@cluster/prelude'
@@ -34,13 +19,12 @@ import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } 
 import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
-import { createJoinPort, type JoinPortOptions } from './join-port.ts'
+import { accessOf, chooseListeners, chooseStoreListener, listenerTls, parseListener, publishedUrls, serveApi, unusableJoinListen, type Wiring } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { isOnlyAgent } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
 import { createRecordFile } from './record-file.ts'
 import { choosePeer, type StorePeers } from './store-peers.ts'
-import type { Trust } from './trust.ts'
 import { version } from './version.ts'
 
 /** What the process is given by its parent. */
@@ -49,62 +33,6 @@ export type ProcessInput = {
   readonly pid: number
   /** Where the built files of the program lie. */
   readonly programFolder: string
-}
-
-const defaultListener: ListenAddress = { kind: 'unix', path: '/run/fleet.sock', mode: 0o660 }
-
-/** An address, and whether TLS is spoken there. */
-export type FleetdListener = ListenAddress & { readonly isSecure?: true }
-
-type ListenerConfig = Pick<FleetdConfig, 'insecureAllowNetwork'> &
-  Partial<Pick<FleetdConfig, 'apiCertfile' | 'apiCafile'>>
-
-/**
- * Where to listen: sockets from systemd and what the configuration names; without either, /run/fleet.sock.
- *
- * @throws HttpError `http/invalid-address`
- * @throws FleetError `fleet/insecure-listener`
- */
-export function chooseListeners(
-  { listen, ...config }: ListenerConfig & Pick<FleetdConfig, 'listen'>,
-  { environment, pid }: Pick<ProcessInput, 'environment' | 'pid'>,
-): readonly FleetdListener[] {
-  const configured = listen.map((text) => parseListener('listen', text, config))
-  const chosen = [...inheritedSockets(environment, pid), ...configured]
-  return chosen.length === 0 ? [defaultListener] : chosen
-}
-
-/**
- * Where the embedded store serves its API, if anywhere. It has no users until somebody makes them, so it is held to the
- * same rule as our own API.
- *
- * @throws HttpError `http/invalid-address`
- * @throws FleetError `fleet/insecure-listener`
- */
-export const chooseStoreListener = ({
-  storeListen,
-  ...config
-}: ListenerConfig & Pick<FleetdConfig, 'storeListen'>): FleetdListener | undefined =>
-  storeListen === '' ? undefined : parseListener('store_listen', storeListen, config)
-
-function parseListener(
-  option: string,
-  text: string,
-  { insecureAllowNetwork, apiCertfile = '', apiCafile = '' }: ListenerConfig,
-): FleetdListener {
-  const invalid = (reason: string, hint: string): HttpError =>
-    new HttpError('http/invalid-address', `${option}: ${JSON.stringify(text)}: ${reason}`, { hint })
-  const [, scheme, place = text] = /^(https?):\/\/([^/]*)\/?$/.exec(text) ?? []
-  const address = parseListenAddress(place)
-  if (!address.ok)
-    throw invalid(address.error.reason, 'expected 127.0.0.1:49153, https://10.0.0.1:49153 or unix:///run/fleet.sock')
-  const isSecure = scheme === 'https'
-  if (isSecure && apiCertfile === '')
-    throw invalid('there is no certificate for it', 'set api_certfile and api_keyfile')
-  // On the network, everybody has to say who he is: to the API by a certificate or a secret, to the store by a certificate.
-  const isGuarded = isSecure && (['listen', 'join_listen'].includes(option) || apiCafile !== '')
-  if (!insecureAllowNetwork && !isGuarded) checkListener(address.value)
-  return isSecure ? { ...address.value, isSecure } : address.value
 }
 
 /**
@@ -117,30 +45,9 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const chosen = choosePeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Whoever gets in has the whole cluster: agents and people have certificates of the same authority.
-  const tls = isSecure === true ? { ...(await listenerTls(config)), allowedClients: 'peers' as const } : undefined
+  const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
-
-const listenerTls = ({ apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig): Promise<ServerTls> =>
-  followTlsFiles({
-    certFile: unlessEmpty(apiCertfile),
-    keyFile: unlessEmpty(apiKeyfile),
-    caFile: unlessEmpty(apiCafile),
-    crlFile: unlessEmpty(apiCrlfile),
-  })
-
-/** By what clients ask over https, as far as the listeners tell. */
-const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =>
-  listeners.flatMap((one) =>
-    one.isSecure === true && one.kind === 'tcp' && !['0.0.0.0', '::'].includes(one.host) ? [one.host] : [],
-  )
-
-/** Neither the API nor the store of this process has anything for web pages. */
-const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
-  hosts: hostWhitelist,
-  hostsEverywhere: hostWhitelist.length > 0,
-  settings: { hosts: 'host_whitelist' },
-})
 
 /** Runs fleetd until the context's signal fires. Returns what SIGHUP may change. */
 export async function composeFleetd(
@@ -152,26 +59,24 @@ export async function composeFleetd(
   const { signal, onClose } = context
   const clock = systemClock
   const random = systemRandom
-  // Its code is loaded only where it is used.
-  const config = given.trustDir === '' ? given : (await import('./trust.ts')).withTrustFiles(given)
+  const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
+  if (trustModule === undefined && given.joinListen !== '') throw unusableJoinListen('trust_dir is not set')
+  const config = trustModule?.withTrustFiles(given) ?? given
   const listeners = chooseListeners(config, process)
   const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
   const metrics = createProcessMetrics()
   const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
-  const { trustDir: directory, certificateLife: lifetimeMs } = config
-  const trust =
-    directory === ''
-      ? undefined
-      : await (await import('./trust.ts')).openTrust({ directory, machine: id, lifetimeMs, clock, random, log })
+  const wiring = { ...context, log, audit }
+  // Before the store opens: it may wait for members that need the join endpoint to get new certificates.
+  const trust = await trustModule?.openTrust(config, id, wiring)
   const isAgent = await isOnlyAgent(config)
-  // Before the store: one that waits for its other members may wait for their certificates.
-  if (config.joinListen !== '') await openJoinPort(config, trust, { audit, onClose, log })
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
-  const opening = openKv(config, id, { ...context, audit }, process, metrics, log)
+  const opening = openKv(config, id, wiring, process, metrics)
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
+  const { programFolder } = process
 
   const fleet = await createFleet({
     kv,
@@ -192,16 +97,7 @@ export async function composeFleetd(
     isRestarting,
     records: createRecordFile(recordPath(config)),
     store: store.members,
-    certificates:
-      trust &&
-      (await import('./machine-certificates.ts')).machineCertificates({
-        kv,
-        keyspace: createKeyspace(config.etcdKeyPrefix),
-        machine: id,
-        files: trust.files,
-        lifetimeMs,
-        clock,
-      }),
+    certificates: trust?.certificates(kv),
     readLog: (query) => readLog(config, query),
     audit,
     metricsText: metrics.text,
@@ -210,23 +106,13 @@ export async function composeFleetd(
     log,
     meter: metrics.meter,
   })
-  if (listeners.some(({ isSecure }) => isSecure)) {
-    const files = { certFile: config.apiCertfile, keyFile: config.apiKeyfile }
-    for (const warning of await tlsWarnings(files, dialledNames(listeners), clock.nowMs())) log.warn(warning)
-  }
-  for (const { isSecure, ...listen } of listeners) {
-    // The authority in trust_dir makes no certificates for people: they come with a token or a password.
-    const clientAuth: ServerTls['clientAuth'] = given.apiCafile === '' ? 'optional' : 'required'
-    const tls = isSecure === true ? { ...(await listenerTls(config)), clientAuth } : undefined
-    const listener = await serve(fleet.api, { listen, tls, access: accessOf(config), log })
-    onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
-    log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
-  }
+  // The CA in trust_dir issues no certificates to people, so they authenticate with a token or a password.
+  await serveApi(fleet.api, listeners, { ...config, clientAuth: given.apiCafile === '' ? 'optional' : 'required' }, wiring)
   const overlay =
     config.overlay === 'none'
       ? undefined
-      : startOverlay(config, process.programFolder, { ...store, isAgent }, metrics, log, signal)
-  const trusted = trust?.run(kv, createKeyspace(config.etcdKeyPrefix), signal)
+      : import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }, signal))
+  const trusted = trust?.run(kv, signal)
   if (config.unitManager !== 'process') {
     stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
       log.warn('containers that came back without their units cannot be ended', {
@@ -244,51 +130,6 @@ export async function composeFleetd(
   }
 }
 
-/** @throws DaemonError `daemon/bad-config` when the authority is elsewhere */
-async function openJoinPort(
-  config: FleetdConfig,
-  trust: Trust | undefined,
-  { audit, onClose, log }: Pick<JoinPortOptions, 'audit'> & Pick<DaemonContext, 'onClose'> & { readonly log: Logger },
-): Promise<void> {
-  const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
-  if (trust?.authority === undefined || isSecure !== true) {
-    const why = isSecure === true ? `the authority is not in ${config.trustDir}` : 'it does not begin with https://'
-    throw new DaemonError('daemon/bad-config', `join_listen cannot be used: ${why}`, {
-      hint: 'machines join where "fleetctl cluster init" was run; remove join_listen elsewhere',
-    })
-  }
-  const store = chooseStoreListener(config)
-  const urls = (await publishedUrls(store, config)) ?? [config.storeListen]
-  const { authority, files } = trust
-  const readTrusted = async () => ({
-    authorities: await readFile(files.caFile, 'utf8'),
-    revoked: await readFile(files.crlFile, 'utf8'),
-  })
-  const handler = createJoinPort({ authority, readTrusted, store: urls, lifetimeMs: config.certificateLife, audit })
-  const tls = { ...(await listenerTls(config)), clientAuth: 'none' as const }
-  const listener = await serve(handler, { listen, tls, access: accessOf(config), log })
-  onClose('join port', () => listener.close(1000))
-  log.info('machines can join', { address: listener.url })
-}
-
-/** Runs beside fleet, over the same store, until the signal fires. */
-async function startOverlay(
-  config: FleetdConfig,
-  programFolder: string,
-  { kv, addresses, isAgent }: OpenedKv & { readonly isAgent: boolean },
-  metrics: Metrics,
-  log: Logger,
-  signal: AbortSignal,
-): Promise<void> {
-  // Its code is loaded only where it is used.
-  const { runOverlay } = await import('./overlay.ts')
-  return runOverlay(
-    config,
-    { kv, isAgent, storeAddresses: addresses, programFolder, log, meter: metrics.meter },
-    signal,
-  )
-}
-
 /** What a crash must not forget lies beside the units, wherever those are kept. */
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
@@ -303,19 +144,6 @@ function openUnits(config: FleetdConfig, id: string, process: ProcessInput, log:
     log,
     clock: systemClock,
   })
-}
-
-/**
- * What the embedded store tells clients of where it is, if that is not as it listens: on all addresses is no address that
- * another machine could use.
- */
-export async function publishedUrls(
-  listen: FleetdListener | undefined,
-  { publicIp }: Pick<FleetdConfig, 'publicIp'>,
-): Promise<readonly string[] | undefined> {
-  if (listen?.kind !== 'tcp' || !['0.0.0.0', '::'].includes(listen.host)) return undefined
-  const host = publicIp === '' ? await findPublicIp() : publicIp
-  return host === '' ? undefined : [`http${listen.isSecure === true ? 's' : ''}://${host}:${listen.port}`]
 }
 
 type OpenedKv = {
@@ -340,10 +168,9 @@ async function* readLog(
 async function openKv(
   config: FleetdConfig,
   machine: string,
-  { onClose, signal, audit }: DaemonContext & Pick<JoinPortOptions, 'audit'>,
+  { onClose, signal, audit, log }: Wiring,
   { programFolder }: ProcessInput,
   metrics: Metrics,
-  log: Logger,
 ): Promise<OpenedKv> {
   if (config.storeDir !== '') {
     // Its code is loaded only where it is used.
@@ -351,7 +178,7 @@ async function openKv(
     const listen = chooseStoreListener(config)
     // People stay out: roles for the API do not hold there.
     const tls =
-      listen?.isSecure === true ? { ...(await listenerTls(config)), allowedClients: 'machines' as const } : undefined
+      listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
     const access = accessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
     const hostName = config.hostName === '' ? hostname() : config.hostName

@@ -1,14 +1,15 @@
 /** The store in this process (`store_dir`), with etcd's v2 API beside it where that is asked for. */
 import { join } from 'node:path'
 import type { DaemonContext, Metrics } from '@cluster/daemon'
-import { type AuditEntry, FleetError, type StoreMembers } from '@cluster/fleet'
+import { type AuditEntry, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
 import { type BrowserAccess, createHttpClient, type ListenAddress, type ServerTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import type { Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { createAgentGate } from './agent-gate.ts'
+import { createAgentGate } from '@cluster/trust'
+import { overlayPrefix } from './config.ts'
 import { createStoreMembers } from './store-members.ts'
 import { membershipOf, rememberPeers, type StorePeers, withFleetRemedy } from './store-peers.ts'
 
@@ -88,7 +89,7 @@ export async function openEmbeddedStore({
     serve: listen,
     tls,
     access,
-    gate: createAgentGate(prefix, audit),
+    gate: createAgentGate({ fleetPrefix: createKeyspace(prefix).prefix, overlayPrefix, clock: systemClock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,

@@ -1,55 +1,17 @@
-/**
- * The certificates of this machine (`trust_dir`). Renewed ones and revocation lists come through the store: they need no secrecy,
- * and each machine believes only what the authority has signed. On the machine with the authority, they are also made here.
- */
-import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+/** Wires `@cluster/trust` into fleetd. This file is loaded only when `trust_dir` is set. */
 import { DaemonError } from '@cluster/daemon'
-import type { Keyspace } from '@cluster/fleet'
-import { writeFileAtomic } from '@cluster/fs'
-import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
-import {
-  type ClusterAuthority,
-  isIssuedBy,
-  joinPem,
-  type MachineFiles,
-  type MachineTrust,
-  machineFilesIn,
-  openClusterAuthority,
-  readCertificate,
-  readCertificates,
-  readRevocationLists,
-  roleOf,
-  type TrustNews,
-  takeTrustNews,
-} from '@cluster/pki'
-import { type Clock, createTrigger, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
-import { createAuthorityRound, trustKeysOf } from './authority-round.ts'
+import { createKeyspace, type ListCertificates } from '@cluster/fleet'
+import { serve } from '@cluster/http'
+import type { Kv } from '@cluster/kv'
+import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
+import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
+import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
 import type { FleetdConfig } from './config.ts'
+import { accessOf, chooseStoreListener, listenerTls, parseListener, publishedUrls, unusableJoinListen, type Wiring } from './listeners.ts'
 
-/** Revoked machines are out within five seconds: so often the authority's folder is looked at, and what failed is tried again. */
-const lookEveryMs = 1000
-/** Without news, only time changes anything. */
-const restMs = 60_000
-
-export type Trust = {
-  /** Undefined: another machine has it. */
-  readonly authority: ClusterAuthority | undefined
-  readonly files: MachineFiles
-  /** The store may wait long for machines that have to join again. Meanwhile the port for them needs a valid certificate. */
-  readonly renewUntil: (opened: Promise<unknown>) => Promise<void>
-  /** Keeps the files current until the signal fires. */
-  readonly run: (kv: Kv, keyspace: Keyspace, signal: AbortSignal) => Promise<void>
-}
-
-export type TrustOptions = {
-  readonly directory: string
-  readonly machine: string
-  /** How long new certificates are good. */
-  readonly lifetimeMs: number
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
+export type Trust = Pick<TrustManager, 'renewUntil'> & {
+  readonly run: (kv: Kv, signal: AbortSignal) => Promise<void>
+  readonly certificates: (kv: Kv) => ListCertificates
 }
 
 /** The files in `trust_dir` are used wherever no others are named. */
@@ -64,156 +26,35 @@ export function withTrustFiles(config: FleetdConfig): FleetdConfig {
   }
 }
 
-/** @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used */
-export async function openTrust(options: TrustOptions): Promise<Trust> {
-  const { directory, machine, lifetimeMs, clock, random, log } = options
-  const files = machineFilesIn(directory)
-  if (!existsSync(files.certFile)) {
-    throw new DaemonError('daemon/bad-config', `trust_dir: there is no ${files.certFile}`, {
-      hint: 'run "fleetctl cluster init" on the first machine of a cluster, and "fleetctl cluster join" on the others',
-    })
-  }
-  const first = await readTrust(files)
-  const holder = roleOf(first.certificate)?.holder
-  if (holder !== machine) {
-    throw new DaemonError('daemon/bad-config', `${files.certFile} is for machine ${holder}, and this is ${machine}`, {
-      hint: 'was the disk copied? Delete trust_dir, and join the cluster again',
-    })
-  }
-  const authority = existsSync(files.authority) ? await openClusterAuthority(files.authority) : undefined
-  if (authority !== undefined && !first.authorities.some(({ pem }) => pem === authority.certificate.pem)) {
-    throw new DaemonError('daemon/bad-config', `${files.authority} is not the authority of this cluster`, {
-      hint: 'use a copy that was made after the last "fleetctl cluster rotate-ca", or remove the folder',
-    })
-  }
-  const now = (): Date => new Date(clock.nowMs())
-  const warnOfEnd = createEndWarning(clock, log)
-
-  /** The files are read each time: "fleetctl cluster join" writes them, too. */
-  const take = async (news: TrustNews): Promise<MachineTrust> => {
-    const held = await readTrust(files)
-    // Not through the store: after a long time off, that cannot be reached with the old certificate.
-    const own = authority?.isDue(held.certificate, lifetimeMs, now())
-      ? { certificate: (await authority.renew(held.certificate, lifetimeMs, now())).pem }
-      : {}
-    const next = takeTrustNews(held, { ...news, ...own }, now())
-    await writeTrust(files, held, next, log)
-    warnOfEnd(next)
-    return next
-  }
-  await take({})
-
-  let failure = ''
-  const attempt = async (work: () => Promise<unknown>): Promise<void> => {
-    try {
-      await work()
-      failure = ''
-    } catch (error) {
-      const reason = describeError(error).join(': ')
-      // Trouble with the store is told where the machine keeps its place in it.
-      const isOurs = !(isClusterError(error) && error.code.startsWith('kv/'))
-      if (isOurs && reason !== failure) log.warn('certificates are not kept current; trying again', { reason })
-      failure = reason
-    }
-  }
-
+/**
+ * Opens `trust_dir`, and the join endpoint if one is configured.
+ *
+ * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
+ */
+export async function openTrust(config: FleetdConfig, machine: string, wiring: Wiring): Promise<Trust> {
+  const common = { machine, lifetimeMs: config.certificateLife, clock }
+  const manager = await openTrustManager(config.trustDir, { ...common, random, log: wiring.log }).catch((error: unknown) => {
+    throw error instanceof TrustError ? new DaemonError('daemon/bad-config', error.message, { hint: error.hint }) : error
+  })
+  if (config.joinListen !== '') await serveJoins(config, manager, wiring)
+  const keyspace = createKeyspace(config.etcdKeyPrefix)
+  const prefix = keyspace.trust
   return {
-    authority,
-    files,
-    async renewUntil(opened) {
-      const over = new AbortController()
-      void Promise.allSettled([opened]).then(() => over.abort())
-      while (!over.signal.aborted) {
-        await attempt(() => take({}))
-        await clock.sleep(lookEveryMs, over.signal)
-      }
-    },
-    async run(kv, keyspace, signal) {
-      const keys = trustKeysOf(keyspace)
-      const serve = authority && createAuthorityRound({ authority, kv, keyspace, lifetimeMs, clock, log, signal })
-      const doorbell = createTrigger(clock)
-      /** Undefined: not read yet, and there may be a newer list than ours. */
-      let published: ReadonlyMap<Key, KvEntry> | undefined
-      let reported = ''
-
-      const round = async (news: typeof published): Promise<void> => {
-        const offer = news?.get(keys.certificate(machine))
-        const held = await take({
-          certificate: offer?.value,
-          succession: news?.get(keys.succession)?.value,
-          revocationLists: news?.get(keys.revoked)?.value,
-        })
-        if (news === undefined) return
-        const report = joinPem([held.certificate, ...held.authorities])
-        if (report !== reported) await kv.put(`${keys.reports}/${machine}`, report, { signal })
-        reported = report
-        if (offer !== undefined) await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
-        await serve?.(news, held.revocationLists)
-      }
-      const keepCurrent = async (): Promise<void> => {
-        while (!signal.aborted) {
-          await attempt(() => round(published && new Map(published)))
-          await doorbell.wait(serve === undefined && failure === '' ? restMs : lookEveryMs, signal)
-        }
-      }
-      const followNews = async (): Promise<void> => {
-        const ours = [keys.revoked, keys.succession, keys.certificate(machine)]
-        for await (const update of follow(kv, keys.news, { signal, clock, random, log })) {
-          if (update.kind !== 'view') continue
-          published = update.entries
-          // The store may have been restored from a backup.
-          if (update.resync) reported = ''
-          if (update.resync || ours.some((key) => update.changedKeys.has(key))) doorbell.notify()
-        }
-      }
-      await Promise.all([followNews(), keepCurrent()])
-    },
+    renewUntil: manager.renewUntil,
+    run: (kv, signal) =>
+      manager.run({ kv, prefix, isPresent: async (id) => (await kv.get(keyspace.machine(id), signal)) !== undefined }, signal),
+    certificates: (kv) => (signal) => listCertificateExpiries({ ...common, kv, prefix, storage: manager.storage }, signal),
   }
 }
 
-const readTrust = async ({ certFile, caFile, crlFile }: MachineFiles): Promise<MachineTrust> => ({
-  certificate: readCertificate(await readFile(certFile)),
-  authorities: readCertificates(await readFile(caFile)),
-  revocationLists: readRevocationLists(await readFile(crlFile)),
-})
-
-/** After each write the files fit together: listeners read them at any moment, and the power may fail. */
-async function writeTrust(files: MachineFiles, held: MachineTrust, next: MachineTrust, log: Logger): Promise<void> {
-  const { certificate, authorities, revocationLists } = next
-  if (certificate !== held.certificate) {
-    // Machines that join see the authority in it.
-    const issuers = authorities.filter((one) => isIssuedBy(certificate, one))
-    await writeFileAtomic(files.certFile, joinPem([certificate, ...issuers]), { mode: 0o644 })
-    log.info('the certificate of this machine was renewed', { until: certificate.notAfter.toISOString() })
-  }
-  if (joinPem(revocationLists) !== joinPem(held.revocationLists)) {
-    await writeFileAtomic(files.crlFile, joinPem(revocationLists), { mode: 0o644 })
-    const certificates = revocationLists.reduce((sum, { revoked }) => sum + revoked.size, 0)
-    log.info('the list of revoked certificates has changed', { certificates })
-  }
-  if (joinPem(authorities) !== joinPem(held.authorities)) {
-    await writeFileAtomic(files.caFile, joinPem(authorities), { mode: 0o644 })
-    log.info('the authorities of the cluster have changed', { count: authorities.length })
-  }
-}
-
-/** Says once that a renewal is overdue, and once that it is too late. */
-function createEndWarning(clock: Clock, log: Logger): (held: MachineTrust) => void {
-  const dayMs = 24 * 3_600_000
-  let said = ''
-  return ({ certificate: { notBefore, notAfter } }) => {
-    const [leftMs, lifeMs] = [+notAfter - clock.nowMs(), +notAfter - +notBefore]
-    const until = notAfter.toISOString()
-    const isOverdue = leftMs < 0 || (lifeMs > dayMs && leftMs < lifeMs / 4)
-    const stage = `${until} ${leftMs < 0}`
-    if (!isOverdue || said === stage) return
-    said = stage
-    if (leftMs < 0) {
-      const hint = 'run "fleetctl token create" on the machine with the authority, and paste its line here'
-      log.error('the certificate of this machine has expired', { until, hint })
-    } else {
-      const hint = 'check that fleetd runs on the machine with the authority, and that the authority does not end, too'
-      log.warn('the certificate of this machine ends soon', { until, hint })
-    }
-  }
+async function serveJoins(config: FleetdConfig, { authority, storage }: TrustManager, { audit, onClose, log }: Wiring): Promise<void> {
+  const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
+  if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
+  if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)
+  const [url = config.storeListen] = (await publishedUrls(chooseStoreListener(config), config)) ?? []
+  const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
+  const tls = await listenerTls(config, { clientAuth: 'none' })
+  const listener = await serve(handler, { listen, tls, access: accessOf(config), log })
+  onClose('join port', () => listener.close(1000))
+  log.info('machines can join', { address: listener.url })
 }

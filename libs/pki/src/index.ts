@@ -15,7 +15,7 @@ export {
   renewCertificate,
   type Subject,
 } from './authority.ts'
-export { type Certificate, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
+export { type Certificate, hasIssuerName, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
 export {
   type CfsslAnswer,
   type CfsslRequest,
@@ -25,24 +25,11 @@ export {
   renderCfsslAnswer,
 } from './cfssl.ts'
 export { type CheckOptions, check, type Finding, type FindingKind } from './check.ts'
-export {
-  type Admission,
-  type ClusterAuthority,
-  type ClusterRotation,
-  createClusterAuthority,
-  type JoinToken,
-  type MachineCertificate,
-  type MachineReport,
-  openClusterAuthority,
-  readJoinToken,
-} from './cluster-authority.ts'
-export { Depot, type DepotEntry, type Passphrase, type Rotation } from './depot.ts'
 export { PkiError, type PkiErrorCode } from './errors.ts'
 export type { Purpose } from './extensions.ts'
-export { createKey, type KeyType, readKey, renderKey } from './key.ts'
-export { type MachineFiles, machineFilesIn } from './machine-files.ts'
-export { joinPem, type MachineTrust, namesIssuer, type TrustNews, takeTrustNews } from './machine-trust.ts'
+export { createKey, type KeyType, keyIdOf, readKey, renderKey } from './key.ts'
 export type { NameConstraints } from './name-constraints.ts'
+export { joinPem } from './pem.ts'
 export { encodePkcs12, type Pkcs12Options } from './pkcs12.ts'
 export { type Profile, type ProfileName, profiles } from './profile.ts'
 export { type CertificateRequest, createRequest, readRequest, signRequest } from './request.ts'
@@ -54,7 +41,7 @@ export {
   type RevocationReason,
   readRevocationLists,
 } from './revocation.ts'
-export { type MachineRole, type Role, roleOf } from './role.ts'
+export { isMachineRole, type MachineRole, type Role, roleOf } from './role.ts'
 export { renderTrustStore } from './trust-anchors.ts'
 
 // For programs of ours that show certificates to people, or log who came.

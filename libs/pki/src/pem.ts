@@ -12,8 +12,11 @@ export function renderPem(label: string, der: Uint8Array): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ''].join('\n')
 }
 
+/** Concatenates certificates or CRLs into the text of one file. */
+export const joinPem = (all: readonly { readonly pem: string }[]): string => all.map(({ pem }) => pem).join('')
+
 /** The contents of all blocks with one of these labels. Text around them and other blocks are skipped. */
-export function parsePem(text: string, ...labels: readonly string[]): readonly Buffer[] {
+function parsePem(text: string, ...labels: readonly string[]): readonly Buffer[] {
   if (text.length > sizeBytesMax) throw malformed(`the text is larger than ${sizeBytesMax} bytes`)
   // Not \s after BEGIN: a file of line breaks would be tried in every way.
   const blocks = text.matchAll(/^-----BEGIN ([A-Z0-9 ]+)-----[ \t]*$([^-]*)^-----END \1-----\s*$/gm)

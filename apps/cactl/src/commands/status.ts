@@ -1,5 +1,6 @@
 import { printJson } from '@cluster/cli'
-import type { Certificate, DepotEntry } from '@cluster/pki'
+import type { Certificate } from '@cluster/pki'
+import type { DepotEntry } from '@cluster/pki/files'
 import { dayMs } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
 

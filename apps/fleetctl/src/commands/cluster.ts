@@ -3,7 +3,9 @@
 import { existsSync } from 'node:fs'
 import { exitCodes, type Invocation } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
-import { createClusterAuthority, joinPem, openClusterAuthority, readJoinToken } from '@cluster/pki'
+import { joinPem } from '@cluster/pki'
+import { joinCluster, readJoinToken } from '@cluster/trust'
+import { createClusterAuthority, createMachineRequest, isOfAnotherCluster, openClusterAuthority, writeMachineCredentials } from '@cluster/trust/files'
 import { isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
@@ -11,12 +13,9 @@ import {
   type ClusterFolders,
   foldersOf,
   forRoot,
-  isOfAnotherCluster,
   machineIdOf,
-  requestFor,
-  writeCertificates,
 } from '../machines/cluster-files.ts'
-import { askToJoin, storeMembers } from '../machines/join-cluster.ts'
+import { storeMembers } from '../machines/store-members.ts'
 import { ownAddress } from '../machines/own-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
@@ -77,16 +76,16 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
   await refuseRunningFleetd(context, flags)
   const address = await ownAddress(given ?? conf.get('public_ip'))
   const { client, peer, joins } = urlsAt(address, flags.number('port'))
-  const { request } = await requestFor(machine, folders)
+  const { request } = await createMachineRequest(machine, folders)
   const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {
     if (!isClusterError(error, 'pki/exists')) throw error
     return openClusterAuthority(folders.authority)
   })
-  const place = await authority.placeOf(machine)
-  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member', place))
+  const binding = await authority.bindingOf(machine)
+  const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member', binding))
   const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: briefMs })
   const revoked = joinPem(await authority.revocationLists())
-  await writeCertificates(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })
+  await writeMachineCredentials(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })
   await conf.set({
     trust_dir: folders.trust,
     store_dir: folders.store,
@@ -141,16 +140,16 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     throw new SettingsError('fleetctl/invalid-settings', 'this machine has the authority of the cluster', {
       hint: 'nothing was changed; paste the line on the machine that is to join',
     })
-  const { keyText, request } = await requestFor(machine, folders)
-  const joined = await askToJoin(token, { machine, request }, address)
-  await writeCertificates(folders, joined)
+  const { keyText, request } = await createMachineRequest(machine, folders)
+  const joined = await joinCluster(token, { machine, request }, address)
+  await writeMachineCredentials(folders, joined)
   if (hasJoined && keepsStore === keptStore) {
     context.io.stdout.write('This machine has a new certificate. Its configuration stays as it is.\n')
     return exitCodes.done
   }
   const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.number('port'))
-  const { peerUrls, clientUrls } = await storeMembers(joined.store, tls, keepsStore ? peer : undefined)
+  const { peerUrls, clientUrls } = await storeMembers(joined.store[0], tls, keepsStore ? peer : undefined)
   await conf.set({
     trust_dir: folders.trust,
     ...auditLogOf(conf, folders),
@@ -163,7 +162,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
           store_joins: 'true',
           etcd_servers: undefined,
         }
-      : { etcd_servers: clientUrls.join() || joined.store }),
+      : { etcd_servers: clientUrls.join() || joined.store[0] }),
   })
   context.io.stdout.write(`This machine is in the cluster of ${token.url}.\n`)
   if (hasJoined) context.io.stdout.write('It keeps the store after: systemctl restart fleetd\n')

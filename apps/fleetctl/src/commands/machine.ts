@@ -2,15 +2,17 @@
 import { readFile } from 'node:fs/promises'
 import { exitCodes, type Invocation } from '@cluster/cli'
 import { readTlsFiles } from '@cluster/http'
-import { type MachineCertificate, readCertificate, readRevocationLists, roleOf } from '@cluster/pki'
+import { readCertificate, roleOf } from '@cluster/pki'
+import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
+import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files.ts'
-import { removeFromStore } from '../machines/join-cluster.ts'
+import { removeFromStore } from '../machines/store-members.ts'
 import { printFailure } from '../print/failure.ts'
 
 /** fleetd on this machine looks once a second; but if the machine that leaves has led the store, an election comes first. */
-const patienceMs = 30_000
+const timeoutMs = 30_000
 
 export const run = async (context: Context, { args, flags }: Invocation): Promise<number> => {
   const { io, clock, signal } = context
@@ -39,17 +41,9 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
     const leaving = store === undefined ? undefined : removeFromStore(store, await readTlsFiles(folders), machine)
     const trouble = await leaving?.catch((error: unknown) => error)
     await authority.revoke(machine)
-    const isTold = async (): Promise<boolean> =>
-      // One that has expired gets on no list.
-      +certificate.notAfter < clock.nowMs() ||
-      readRevocationLists(await readFile(folders.crlFile)).some(({ revoked }) => revoked.has(certificate.serial))
-    const untilMs = clock.monotonicMs() + patienceMs
-    while (!(await isTold())) {
-      if (clock.monotonicMs() > untilMs) {
-        io.stderr.write(`${machine} will be shut out when fleetd runs on this machine and reaches the store.\n`)
-        return exitCodes.failed
-      }
-      await clock.sleep(100, signal)
+    if (!(await waitForRevocation(certificate, { storage: machineStorageOf(folders), timeoutMs, clock, signal }))) {
+      io.stderr.write(`${machine} will be shut out when fleetd runs on this machine and reaches the store.\n`)
+      return exitCodes.failed
     }
     io.stdout.write(`${machine} is shut out.\n`)
     return trouble === undefined

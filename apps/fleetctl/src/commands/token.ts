@@ -24,12 +24,12 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
       })
     const role = flags.boolean('store') ? 'member' : 'agent'
     const replaced = flags.text('replace')
-    const place = replaced === '' ? undefined : await authority.placeOf(replaced)
-    if (replaced !== '' && place === undefined)
+    const binding = replaced === '' ? undefined : await authority.bindingOf(replaced)
+    if (replaced !== '' && binding === undefined)
       throw new SettingsError('fleetctl/invalid-settings', `no machine has had the ID ${replaced}`, {
         hint: 'give all 32 digits; a machine with a new ID needs no --replace',
       })
-    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()), role, place)
+    const token = authority.createToken(url, flags.number('minutes') * 60_000, new Date(clock.nowMs()), role, binding)
     const store = role === 'member' ? ' --store' : ''
     io.stdout.write(`echo '${token}' | fleetctl cluster join${store} && systemctl enable --now fleetd\n`)
     return exitCodes.done

@@ -1,6 +1,6 @@
 /** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
 import type { ClientTls } from '@cluster/http'
-import { machineFilesIn } from '@cluster/pki'
+import { machineFilesIn } from '@cluster/trust/files'
 import { isClusterError } from '@cluster/prelude'
 import { settingsIn } from '../files/fleet-conf.ts'
 import type { CheckedPart, Computer } from './computer.ts'

@@ -1,17 +1,19 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createKeyspace } from '@cluster/fleet'
-import { createClusterAuthority, createKey, createRequest, joinPem, machineFilesIn, readJoinToken } from '@cluster/pki'
+import { createClusterAuthority, machineFilesIn } from '@cluster/trust/files'
+import { createKey, createRequest, joinPem } from '@cluster/pki'
+import { readJoinToken } from '@cluster/trust'
 import { systemClock } from '@cluster/prelude/system'
 import { createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { machineCertificates } from './machine-certificates.ts'
+import { listCertificateExpiries } from '@cluster/trust'
+import { machineStorageOf } from '@cluster/trust/files'
 
-it('leaves out machines that were shut out, also by an authority that is gone', async () => {
+it('leaves out machines that were revoked, also by a CA that has since been removed', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'machine-certificates-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  const [files, keyspace, lifetimeMs] = [machineFilesIn(folder), createKeyspace('/fleet/'), 86_400_000]
+  const [files, prefix, lifetimeMs] = [machineFilesIn(folder), '/fleet/trust', 86_400_000]
   const kv = createModelKv()
   const [authority, former] = [
     await createClusterAuthority(files.authority),
@@ -22,12 +24,12 @@ it('leaves out machines that were shut out, also by an authority that is gone', 
     const request = (await createRequest({ subject: machine, key: await createKey() })).pem
     const { pem } = await by.admit({ secret, request, machine, names: ['10.0.0.1'], lifetimeMs })
     if (machine === 'own') writeFileSync(files.certFile, pem)
-    else await kv.put(`${keyspace.trust}/machines/${machine}`, pem)
+    else await kv.put(`${prefix}/machines/${machine}`, pem)
   }
   await authority.revoke('revoked')
   writeFileSync(files.caFile, authority.certificate.pem)
   writeFileSync(files.crlFile, joinPem(await authority.revocationLists()))
 
-  const list = machineCertificates({ kv, keyspace, machine: 'own', files, lifetimeMs, clock: systemClock })
-  expect((await list(new AbortController().signal)).map(({ machineId }) => machineId)).toEqual(['away', 'own'])
+  const options = { kv, prefix, machine: 'own', storage: machineStorageOf(files), lifetimeMs, clock: systemClock }
+  expect((await listCertificateExpiries(options, new AbortController().signal)).map(({ machineId }) => machineId)).toEqual(['away', 'own'])
 })

@@ -2,23 +2,11 @@ import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import {
-  type ClusterAuthority,
-  check,
-  createClusterAuthority,
-  createKey,
-  createRequest,
-  joinPem,
-  type MachineTrust,
-  openClusterAuthority,
-  type RevocationList,
-  readJoinToken,
-  roleOf,
-  type TrustNews,
-  takeTrustNews,
-} from '../src/index.ts'
-import { dayMs } from '../src/profile.ts'
+import { type ClusterAuthority, type MachineTrust, readJoinToken, type TrustUpdate, applyTrustUpdate } from '@cluster/trust'
+import { check, createKey, createRequest, joinPem, type RevocationList, roleOf } from '@cluster/pki'
+import { createClusterAuthority, openClusterAuthority } from '@cluster/trust/files'
 
+const dayMs = 86_400_000
 const now = new Date('2030-01-01T00:00:00Z')
 const after = (days: number): Date => new Date(now.getTime() + days * dayMs)
 const url = 'https://10.0.0.11:2381'
@@ -33,7 +21,7 @@ afterAll(() => rm(join(folder, '..'), { recursive: true }))
 
 const tokenAt = (date = now): string => authority.createToken(url, dayMs, date)
 const secretFor = async (machine: string, date = now): Promise<string> =>
-  readJoinToken(authority.createToken(url, dayMs, date, 'agent', await authority.placeOf(machine))).secret
+  readJoinToken(authority.createToken(url, dayMs, date, 'agent', await authority.bindingOf(machine))).secret
 async function requestOf(machine: string) {
   const key = await createKey()
   return { machine, request: (await createRequest({ subject: 'whatever', key, names: ['bank.example'] })).pem }
@@ -149,10 +137,10 @@ describe('a cluster authority', () => {
     const stranger = await createClusterAuthority(join(folder, '../stranger'))
     const { secret } = readJoinToken(stranger.createToken(url, dayMs, now))
     const foreign = await stranger.admit({ ...(await requestOf('m9')), secret, names: [], lifetimeMs: dayMs, now })
-    for (const pem of [kept.pem, kept.pem, foreign.pem, lost.pem, 'x']) await restored.learn(new Map([['m9', pem]]))
+    for (const pem of [kept.pem, kept.pem, foreign.pem, lost.pem, 'x']) await restored.importReports(new Map([['m9', pem]]))
     expect((await restored.machines()).map(({ certificate }) => certificate.serial)).toEqual([kept.serial])
     await restored.revoke('m9')
-    await restored.learn(new Map([['m8', lost.pem]]))
+    await restored.importReports(new Map([['m8', lost.pem]]))
     // Its clock is behind.
     const next = await listOf(restored, [list], after(-1))
     expect(next.number > list.number).toBe(true)
@@ -192,39 +180,39 @@ describe('a rotation', () => {
       authorities: [issuer.certificate],
       revocationLists: await issuer.revocationLists([], now),
     })
-    const news = async () => ({
-      succession: issuer.succession(),
+    const update = async () => ({
+      trustBundle: issuer.trustBundle(),
       revocationLists: joinPem(await issuer.revocationLists([], now)),
     })
-    const awaited = async ({ certificate, authorities }: MachineTrust, date = now) =>
-      issuer.noteAwaited(await issuer.learn(new Map([['m1', joinPem([certificate, ...authorities])]])), date)
-    return { place, issuer, admit, news, awaited }
+    const pending = async ({ certificate, authorities }: MachineTrust, date = now) =>
+      issuer.recordPendingMachines(await issuer.importReports(new Map([['m1', joinPem([certificate, ...authorities])]])), date)
+    return { place, issuer, admit, update, pending }
   }
 
   it('goes step by step, twice, and nothing that was said on the way leads back', async () => {
-    const { place, issuer, admit, news, awaited } = await clusterIn('twice')
+    const { place, issuer, admit, update, pending } = await clusterIn('twice')
     let held = await admit('m1')
-    const said: TrustNews[] = [{ certificate: held.certificate.pem }]
-    const hear = (next: TrustNews): void => {
-      held = takeTrustNews(held, next, now)
-      for (const old of said) expect(textOf(takeTrustNews(held, old, now))).toBe(textOf(held))
+    const said: TrustUpdate[] = [{ certificate: held.certificate.pem }]
+    const hear = (next: TrustUpdate): void => {
+      held = applyTrustUpdate(held, next, now)
+      for (const old of said) expect(textOf(applyTrustUpdate(held, old, now))).toBe(textOf(held))
       said.push(next)
     }
     for (const generation of [2, 3]) {
       const commandLine = await openClusterAuthority(place)
       await commandLine.beginRotation()
       await issuer.beginRotation()
-      expect(await awaited(held)).toEqual(['m1'])
-      expect(await commandLine.rotation()).toEqual({ step: 'prepare', awaited: ['m1'] })
-      hear(await news())
-      expect([await awaited(held), issuer.isDue(held.certificate, dayMs, now)]).toEqual([[], false])
+      expect(await pending(held)).toEqual(['m1'])
+      expect(await commandLine.rotation()).toEqual({ step: 'prepare', pending: ['m1'] })
+      hear(await update())
+      expect([await pending(held), issuer.needsRenewal(held.certificate, dayMs, now)]).toEqual([[], false])
       await issuer.advanceRotation()
-      expect([await awaited(held), issuer.isDue(held.certificate, dayMs, now)]).toEqual([['m1'], true])
+      expect([await pending(held), issuer.needsRenewal(held.certificate, dayMs, now)]).toEqual([['m1'], true])
       // It ends before the old one, and is newer all the same.
       hear({ certificate: (await issuer.renew(held.certificate, dayMs - generation * 1000, now)).pem })
-      expect(await awaited(held)).toEqual([])
+      expect(await pending(held)).toEqual([])
       await issuer.advanceRotation()
-      hear(await news())
+      hear(await update())
       expect([await commandLine.rotation(), joinPem(held.authorities)]).toEqual([undefined, issuer.certificate.pem])
       expect(check(held.certificate, { ...held, purpose: 'client', now })).toEqual([])
       expect((await readdir(place)).filter((name) => name.endsWith('.key'))).toEqual([`ca-${generation}.key`])
@@ -234,33 +222,33 @@ describe('a rotation', () => {
   })
 
   it('waits for a silent machine until that is revoked or has expired', async () => {
-    const { issuer, admit, news, awaited } = await clusterIn('silent')
+    const { issuer, admit, update, pending } = await clusterIn('silent')
     const [first] = [await admit('m1'), await admit('m2')]
     await issuer.beginRotation()
-    const held = takeTrustNews(first, await news(), now)
-    expect([await awaited(held), await awaited(held, after(2))]).toEqual([['m2'], []])
+    const held = applyTrustUpdate(first, await update(), now)
+    expect([await pending(held), await pending(held, after(2))]).toEqual([['m2'], []])
     await issuer.revoke('m2')
-    expect(await awaited(held)).toEqual([])
+    expect(await pending(held)).toEqual([])
   })
 
   it('is not believed from a stranger, in part, or by a machine that it would lock out', async () => {
     const [ours, theirs] = [await clusterIn('ours'), await clusterIn('theirs')]
     const held = await ours.admit('m1')
     for (const { issuer } of [ours, theirs]) await issuer.beginRotation()
-    const [real, strange] = [await ours.news(), await theirs.news()]
+    const [real, strange] = [await ours.update(), await theirs.update()]
     const revocationLists = real.revocationLists + strange.revocationLists
-    for (const news of [
+    for (const update of [
       strange,
-      { succession: real.succession + theirs.issuer.certificate.pem, revocationLists },
-      { succession: real.succession },
+      { trustBundle: real.trustBundle + theirs.issuer.certificate.pem, revocationLists },
+      { trustBundle: real.trustBundle },
       { certificate: (await ours.issuer.renew((await ours.admit('m2')).certificate, 2 * dayMs, now)).pem },
-      { certificate: 'x', succession: 'x\nx', revocationLists: 'x' },
+      { certificate: 'x', trustBundle: 'x\nx', revocationLists: 'x' },
     ])
-      expect(textOf(takeTrustNews(held, news, now))).toBe(textOf(held))
-    const prepared = takeTrustNews(held, real, now)
+      expect(textOf(applyTrustUpdate(held, update, now))).toBe(textOf(held))
+    const prepared = applyTrustUpdate(held, real, now)
     await ours.issuer.advanceRotation()
     await ours.issuer.advanceRotation()
-    expect(takeTrustNews(prepared, await ours.news(), now).authorities).toHaveLength(2)
+    expect(applyTrustUpdate(prepared, await ours.update(), now).authorities).toHaveLength(2)
   })
 })
 

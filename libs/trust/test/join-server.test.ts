@@ -1,29 +1,30 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { AuditEntry } from '@cluster/fleet'
 import type { HttpRequest } from '@cluster/http'
-import { createClusterAuthority, createKey, createRequest, readCertificate, readJoinToken, roleOf } from '@cluster/pki'
+import { createClusterAuthority } from '@cluster/trust/files'
+import { createKey, createRequest, readCertificate, roleOf } from '@cluster/pki'
+import { readJoinToken } from '@cluster/trust'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { createJoinPort } from './join-port.ts'
+import { createJoinHandler, type TrustAuditEntry } from '@cluster/trust'
 
 const machine = '1a000000000000000000000000000001'
-const store = ['https://10.0.0.11:2379']
+const store = ['https://10.0.0.11:2379'] as const
 
 let folder = ''
 let ask: (body: object, change?: Partial<HttpRequest>) => Promise<{ status: number; text: string }>
 let secret = ''
 let request = ''
-const audited: AuditEntry[] = []
+const audited: TrustAuditEntry[] = []
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'join-port-'))
   const authority = await createClusterAuthority(join(folder, 'authority'))
   secret = readJoinToken(authority.createToken('https://10.0.0.11:2381', 60_000)).secret
   request = (await createRequest({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] })).pem
-  const readTrusted = async () => ({ authorities: 'the authority', revoked: 'the list' })
-  const answer = createJoinPort({
+  const storage = { read: async (part: string) => `the ${part}` }
+  const answer = createJoinHandler({
     authority,
-    readTrusted,
+    storage,
     store,
     lifetimeMs: 60_000,
     audit: (entry) => void audited.push(entry),

@@ -1,0 +1,125 @@
+/** The addresses on which fleetd listens, and their TLS options. */
+import { type DaemonContext, DaemonError } from '@cluster/daemon'
+import { findPublicIp } from '@cluster/daemon/system'
+import { type AuditEntry, checkListener } from '@cluster/fleet'
+import { type BrowserAccess, followTlsFiles, type Handler, HttpError, inheritedSockets, type ListenAddress, parseListenAddress, renderListenAddress, type ServerTls, serve, tlsWarnings } from '@cluster/http'
+import type { Logger } from '@cluster/prelude'
+import type { FleetdConfig } from './config.ts'
+
+/** The shutdown hooks and logs that all parts of the daemon share. */
+export type Wiring = DaemonContext & { readonly log: Logger; readonly audit: ((entry: AuditEntry) => void) | undefined }
+
+const defaultListener: ListenAddress = { kind: 'unix', path: '/run/fleet.sock', mode: 0o660 }
+
+/** An address, and whether TLS is spoken there. */
+export type FleetdListener = ListenAddress & { readonly isSecure?: true }
+
+type ListenerConfig = Pick<FleetdConfig, 'insecureAllowNetwork'> &
+  Partial<Pick<FleetdConfig, 'apiCertfile' | 'apiCafile'>>
+
+/**
+ * Where to listen: sockets from systemd and what the configuration names; without either, /run/fleet.sock.
+ *
+ * @throws HttpError `http/invalid-address`
+ * @throws FleetError `fleet/insecure-listener`
+ */
+export function chooseListeners(
+  { listen, ...config }: ListenerConfig & Pick<FleetdConfig, 'listen'>,
+  { environment, pid }: { readonly environment: NodeJS.ProcessEnv; readonly pid: number },
+): readonly FleetdListener[] {
+  const configured = listen.map((text) => parseListener('listen', text, config))
+  const chosen = [...inheritedSockets(environment, pid), ...configured]
+  return chosen.length === 0 ? [defaultListener] : chosen
+}
+
+/**
+ * Where the embedded store serves its API, if anywhere. It has no users until somebody makes them, so it is held to the
+ * same rule as our own API.
+ *
+ * @throws HttpError `http/invalid-address`
+ * @throws FleetError `fleet/insecure-listener`
+ */
+export const chooseStoreListener = ({
+  storeListen,
+  ...config
+}: ListenerConfig & Pick<FleetdConfig, 'storeListen'>): FleetdListener | undefined =>
+  storeListen === '' ? undefined : parseListener('store_listen', storeListen, config)
+
+export function parseListener(
+  option: string,
+  text: string,
+  { insecureAllowNetwork, apiCertfile = '', apiCafile = '' }: ListenerConfig,
+): FleetdListener {
+  const invalid = (reason: string, hint: string): HttpError =>
+    new HttpError('http/invalid-address', `${option}: ${JSON.stringify(text)}: ${reason}`, { hint })
+  const [, scheme, place = text] = /^(https?):\/\/([^/]*)\/?$/.exec(text) ?? []
+  const address = parseListenAddress(place)
+  if (!address.ok)
+    throw invalid(address.error.reason, 'expected 127.0.0.1:49153, https://10.0.0.1:49153 or unix:///run/fleet.sock')
+  const isSecure = scheme === 'https'
+  if (isSecure && apiCertfile === '')
+    throw invalid('there is no certificate for it', 'set api_certfile and api_keyfile')
+  // On the network, everybody has to say who he is: to the API by a certificate or a secret, to the store by a certificate.
+  const isGuarded = isSecure && (['listen', 'join_listen'].includes(option) || apiCafile !== '')
+  if (!insecureAllowNetwork && !isGuarded) checkListener(address.value)
+  return isSecure ? { ...address.value, isSecure } : address.value
+}
+
+/** The TLS options of a listener: all of them use the `api_*` files, and differ in the clients that they accept. */
+export const listenerTls = async (
+  { apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig,
+  clients: Pick<ServerTls, 'clientAuth' | 'allowedClients'>,
+): Promise<ServerTls> => ({
+  ...(await followTlsFiles({ certFile: apiCertfile || undefined, keyFile: apiKeyfile || undefined, caFile: apiCafile || undefined, crlFile: apiCrlfile || undefined })),
+  ...clients,
+})
+
+/** By what clients ask over https, as far as the listeners tell. */
+const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =>
+  listeners.flatMap((one) =>
+    one.isSecure === true && one.kind === 'tcp' && !['0.0.0.0', '::'].includes(one.host) ? [one.host] : [],
+  )
+
+/** Neither the API nor the store of this process has anything for web pages. */
+export const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
+  hosts: hostWhitelist,
+  hostsEverywhere: hostWhitelist.length > 0,
+  settings: { hosts: 'host_whitelist' },
+})
+
+/**
+ * What the embedded store tells clients of where it is, if that is not as it listens: on all addresses is no address that
+ * another machine could use.
+ */
+export async function publishedUrls(
+  listen: FleetdListener | undefined,
+  { publicIp }: Pick<FleetdConfig, 'publicIp'>,
+): Promise<readonly string[] | undefined> {
+  if (listen?.kind !== 'tcp' || !['0.0.0.0', '::'].includes(listen.host)) return undefined
+  const host = publicIp === '' ? await findPublicIp() : publicIp
+  return host === '' ? undefined : [`http${listen.isSecure === true ? 's' : ''}://${host}:${listen.port}`]
+}
+
+/** Serves the API on all listeners until shutdown. */
+export async function serveApi(
+  api: Handler,
+  listeners: readonly FleetdListener[],
+  config: FleetdConfig & Pick<ServerTls, 'clientAuth'>,
+  { onClose, log }: Wiring,
+): Promise<void> {
+  if (listeners.some(({ isSecure }) => isSecure)) {
+    const files = { certFile: config.apiCertfile, keyFile: config.apiKeyfile }
+    for (const warning of await tlsWarnings(files, dialledNames(listeners), Date.now())) log.warn(warning)
+  }
+  for (const { isSecure, ...listen } of listeners) {
+    const tls = isSecure && (await listenerTls(config, { clientAuth: config.clientAuth }))
+    const listener = await serve(api, { listen, tls, access: accessOf(config), log })
+    onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
+    log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
+  }
+}
+
+export const unusableJoinListen = (reason: string): DaemonError =>
+  new DaemonError('daemon/bad-config', `join_listen cannot be used: ${reason}`, {
+    hint: 'machines join where "fleetctl cluster init" was run; remove join_listen elsewhere',
+  })

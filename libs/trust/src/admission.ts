@@ -1,0 +1,56 @@
+/**
+ * Decides whether a joining machine gets a certificate. Units and metadata are tied to machine IDs, so a new key gets an existing
+ * ID only after the old machine was revoked or has expired, and only with a token that is bound to that ID.
+ */
+import { createHash } from 'node:crypto'
+import { type Authority, type Certificate, keyIdOf, PkiError, readRequest, signRequest } from '@cluster/pki'
+import { type Ledger, subjectKeyIdOf } from './ledger.ts'
+import { verifyJoinSecret } from './token.ts'
+
+/** A machine's request to join. */
+export type AdmissionRequest = {
+  /** The `secret` of a join token. */
+  readonly secret: string
+  /** A certificate request in PEM. Only its key is used. */
+  readonly request: string
+  readonly machine: string
+  /** The DNS names and addresses for the certificate, as observed by the server and not as claimed by the machine. */
+  readonly names: readonly string[]
+  readonly lifetimeMs: number
+  readonly now?: Date | undefined
+}
+
+/** @throws `pki/not-allowed`, `pki/malformed` */
+export async function admitMachine(signer: Authority, ledger: Ledger, admission: AdmissionRequest): Promise<Certificate> {
+  const { secret, machine, names, lifetimeMs, now = new Date() } = admission
+  const claims = verifyJoinSecret(signer, secret)
+  if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
+  if (claims.expiresAtMs < now.getTime()) throw refusal('the token has expired', 'make a new one')
+  const request = readRequest(admission.request)
+  const keyId = keyIdOf(request.publicKey)
+  const replace = `join by the line of "fleetctl token create --replace ${machine}"`
+  if ((await ledger.revokedKeyIds()).has(keyId))
+    throw refusal(`the key of machine ${machine} was shut out`, `delete the key there, and ${replace}`)
+  const current = (await ledger.machines()).find((one) => one.machine === machine)?.certificate
+  const isCurrentKey = current !== undefined && subjectKeyIdOf(current) === keyId
+  if (current !== undefined && current.notAfter > now && !isCurrentKey)
+    throw refusal(`there is a machine ${machine} with another key`, `if it was installed anew, revoke it, and ${replace}`)
+  const keyIds = (await ledger.issuedTo(machine)).map(subjectKeyIdOf)
+  // The current key may also use an unbound token, or repeat the bound token with which it joined.
+  const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
+  if (!acceptedHistories.some((history) => claims.binding === tokenBinding(machine, history))) {
+    throw claims.binding === undefined
+      ? refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replace)
+      : refusal('the token is for another machine, or has been used', 'make a new one')
+  }
+  return await ledger.add(await signRequest(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }))
+}
+
+/** A hash of a machine ID and all keys that have had it. It changes when a new key joins, so a bound token works for one key. */
+export function tokenBinding(machine: string, keyIds: readonly string[]): string | undefined {
+  if (keyIds.length === 0) return undefined
+  const text = [machine, ...new Set(keyIds.toSorted())].join()
+  return createHash('sha256').update(text).digest('hex').slice(0, 32)
+}
+
+const refusal = (message: string, hint: string): PkiError => new PkiError('pki/not-allowed', message, { hint })

@@ -1,0 +1,76 @@
+/** The reconcile round of the machine that has the CA: it publishes CRLs and the trust bundle, renews certificates, and advances a rotation. */
+import type { Key, Kv, KvEntry } from '@cluster/kv'
+import { joinPem, type RevocationList } from '@cluster/pki'
+import type { Clock, Logger } from '@cluster/prelude'
+import type { ClusterAuthority, MachineReport } from './cluster-authority.ts'
+import { trustKeysOf } from './store-keys.ts'
+
+/** The store through which certificates, CRLs and the trust bundle are distributed. */
+export type TrustStore = {
+  readonly kv: Kv
+  /** This library owns the keys below it. */
+  readonly prefix: Key
+  /** Whether a machine is currently in the cluster. Only such machines get renewed certificates. */
+  readonly isPresent: (machine: string, signal: AbortSignal) => Promise<boolean>
+}
+
+export type AuthorityRoundOptions = TrustStore & {
+  readonly authority: ClusterAuthority
+  readonly lifetimeMs: number
+  readonly clock: Clock
+  readonly log: Logger
+  readonly signal: AbortSignal
+}
+
+/** How often the machines' reports are read. During a rotation they are read in every round. */
+const importIntervalMs = 60_000
+/** Delay before the next rotation step. A machine reports its files, and its listeners and connections reload them a little later. */
+const settleMs = 5000
+
+/** Returns the round. Its arguments are the published updates and the CRLs that this machine holds. */
+export function createAuthorityRound(
+  options: AuthorityRoundOptions,
+): (published: ReadonlyMap<Key, KvEntry>, lists: readonly RevocationList[]) => Promise<void> {
+  const { authority, kv, prefix, isPresent, lifetimeMs, clock, log, signal } = options
+  const keys = trustKeysOf(prefix)
+  const now = (): Date => new Date(clock.nowMs())
+  let reports: ReadonlyMap<string, MachineReport> = new Map()
+  /** Serial numbers of the certificates that were published since the reports were read. */
+  const sent = new Set<string>()
+  let importedAtMs = Number.NEGATIVE_INFINITY
+  let readySinceMs: number | undefined
+
+  const importReports = async (): Promise<void> => {
+    const { entries } = await kv.range(keys.reports, signal)
+    reports = await authority.importReports(new Map(entries.map(({ key, value }) => [key.replace(/.*\//, ''), value])))
+    sent.clear()
+    importedAtMs = clock.monotonicMs()
+  }
+  const rotate = async (): Promise<void> => {
+    const pending = await authority.recordPendingMachines(reports, now())
+    readySinceMs = pending.length > 0 ? undefined : (readySinceMs ?? clock.monotonicMs())
+    if (readySinceMs === undefined || clock.monotonicMs() - readySinceMs < settleMs) return
+    readySinceMs = undefined
+    await authority.advanceRotation()
+    log.info('the rotation of the authority goes on', { step: (await authority.rotation())?.step ?? 'finished' })
+  }
+
+  return async (published, lists) => {
+    const publish = async (key: Key, text: string | undefined): Promise<void> => {
+      if (text !== undefined && published.get(key)?.value !== text) await kv.put(key, text, { signal })
+    }
+    const isRotating = (await authority.rotation()) !== undefined
+    if (isRotating || clock.monotonicMs() - importedAtMs >= importIntervalMs) await importReports()
+    await publish(keys.revocationLists, joinPem(await authority.revocationLists(lists, now())))
+    if (isRotating) await rotate()
+    await publish(keys.trustBundle, authority.trustBundle())
+    for (const { machine, certificate, isRenewal } of await authority.machines()) {
+      if (certificate.notAfter < now()) continue
+      const renews = authority.needsRenewal(certificate, lifetimeMs, now()) && (await isPresent(machine, signal))
+      const { pem, serial } = renews ? await authority.renew(certificate, lifetimeMs, now()) : certificate
+      if (!(renews || isRenewal) || sent.has(serial) || reports.get(machine)?.certificate.serial === serial) continue
+      await publish(keys.certificate(machine), pem)
+      sent.add(serial)
+    }
+  }
+}

@@ -1,0 +1,175 @@
+/** The cluster's CA, which runs on one machine. It admits machines that have a token, and renews their certificates until they are revoked. */
+import { setImmediate } from 'node:timers/promises'
+import { type Certificate, hasIssuerName, isIssuedBy, isMachineRole, type MachineRole, type RevocationList, readCertificates, renewCertificate, roleOf } from '@cluster/pki'
+import { type AdmissionRequest, admitMachine, tokenBinding } from './admission.ts'
+import { advanceGeneration, createGeneration, generationsIn, pendingFile, readGenerations } from './generations.ts'
+import { createLedger, ignoreNotFound, type Ledger, type MachineCertificate, machineOf, subjectKeyIdOf } from './ledger.ts'
+import { buildRevocationLists } from './revocation.ts'
+import type { AuthorityStorage } from './storage.ts'
+import { signJoinToken } from './token.ts'
+import { readOrNone } from './trust-bundle.ts'
+
+/** The certificate that a machine reports to be using, and the CAs that it trusts. */
+export type MachineReport = { readonly certificate: Certificate; readonly authorities: readonly Certificate[] }
+
+/** The state of a CA rotation. */
+export type ClusterRotation = {
+  /** `prepare`: machines add the new CA. `sign`: they get certificates from it. Then the old CA is removed. */
+  readonly step: 'prepare' | 'sign'
+  /** The last result of `recordPendingMachines`. */
+  readonly pending: readonly string[]
+}
+
+/** The operations of the cluster's CA. */
+export type ClusterAuthority = {
+  /** The certificate of the CA that currently issues certificates. */
+  readonly certificate: Certificate
+  /**
+   * A token with which machines can join at `url` until it expires, by default as agents.
+   *
+   * @param binding from `bindingOf`: the token is then valid only for that machine ID, and for one new key
+   */
+  readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole, binding?: string) => string
+  /** The value that binds a token to an existing machine ID. Undefined if no machine has had that ID. */
+  readonly bindingOf: (machine: string) => Promise<string | undefined>
+  /**
+   * Issues the certificate of a joining machine, with the role of its token. A repeated request with the same key succeeds.
+   *
+   * @throws `pki/not-allowed`, `pki/malformed`
+   */
+  readonly admit: (admission: AdmissionRequest) => Promise<Certificate>
+  readonly machines: () => Promise<readonly MachineCertificate[]>
+  /** Whether a certificate is in the last third of its lifetime, or was issued by a CA that is being replaced. */
+  readonly needsRenewal: (certificate: Certificate, lifetimeMs: number, now: Date) => boolean
+  /** Issues a new certificate for the same key. */
+  readonly renew: (certificate: Certificate, lifetimeMs: number, now?: Date) => Promise<Certificate>
+  /** Revokes all keys that a machine has had; they never get a certificate again. Returns the number of newly revoked keys. */
+  readonly revoke: (machine: string) => Promise<number>
+  /**
+   * The current CRLs, one per CA.
+   *
+   * @param published the latest known CRLs. They are returned unchanged if nothing was revoked since, and their entries are kept
+   */
+  readonly revocationLists: (published?: readonly RevocationList[], now?: Date) => Promise<readonly RevocationList[]>
+  /**
+   * Parses the machines' reports, and drops invalid ones. Certificates of this CA that the ledger lacks are added to it, because
+   * the CA may have been restored from a backup.
+   *
+   * @param reports PEM by machine ID: the machine's certificate, then the CAs that it trusts
+   */
+  readonly importReports: (reports: ReadonlyMap<string, string>) => Promise<ReadonlyMap<string, MachineReport>>
+  /** Creates the next CA, unless a rotation is in progress. */
+  readonly beginRotation: () => Promise<void>
+  /** Reloads the CAs, and returns the state of the rotation. Undefined if none is in progress. */
+  readonly rotation: () => Promise<ClusterRotation | undefined>
+  /** Returns the machines that the next step would lock out, and stores them for `rotation`. */
+  readonly recordPendingMachines: (reports: ReadonlyMap<string, MachineReport>, now: Date) => Promise<readonly string[]>
+  /** Takes the next step of the rotation. Only one process may call this. */
+  readonly advanceRotation: () => Promise<void>
+  /** The signed list of CAs, for `applyTrustUpdate`. Undefined before the first rotation. */
+  readonly trustBundle: () => string | undefined
+}
+
+/** Creates the CA of a new cluster. @throws `pki/exists` */
+export async function initClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
+  const [generation = 1] = generationsIn(await storage.root.list())
+  await createGeneration(storage.root, generation)
+  return await loadClusterAuthority(storage)
+}
+
+/** Loads an existing CA. @throws `pki/not-found`, `pki/unsafe-mode` */
+export async function loadClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
+  const { root } = storage
+  let state = await readGenerations(root)
+  const reload = async (): Promise<void> => {
+    state = await readGenerations(root, state)
+  }
+  const ledger = createLedger(storage, () => state.certificates)
+  const readPending = async (): Promise<readonly string[]> =>
+    (await root.read(pendingFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
+  let lastAdmission: Promise<unknown> = Promise.resolve()
+
+  return {
+    get certificate() {
+      return state.signer.certificate
+    },
+    createToken: (url, lifetimeMs, now = new Date(), role = 'agent', binding = undefined) =>
+      signJoinToken(state.signer, url, { role, expiresAtMs: now.getTime() + lifetimeMs, binding }),
+    bindingOf: async (machine) => tokenBinding(machine, (await ledger.issuedTo(machine)).map(subjectKeyIdOf)),
+    admit(admission) {
+      // Admissions run one at a time. Otherwise two keys could both find the same ID free.
+      const admitted = lastAdmission.then(() => admitMachine(state.signer, ledger, admission))
+      lastAdmission = admitted.catch(() => undefined)
+      return admitted
+    },
+    machines: ledger.machines,
+    needsRenewal(one, lifetimeMs, now) {
+      const { certificate } = state.signer
+      // A certificate that expires together with its CA cannot be extended.
+      const expiresSoon = +one.notAfter - +now < lifetimeMs / 3 && one.notAfter < certificate.notAfter
+      return expiresSoon || !hasIssuerName(one, certificate)
+    },
+    async renew(old, lifetimeMs, now = new Date()) {
+      const expired = (await ledger.issued()).filter(
+        (one) => one.serial !== old.serial && one.notAfter < now && subjectKeyIdOf(one) === subjectKeyIdOf(old),
+      )
+      const issuer = state.certificates.find((one) => hasIssuerName(old, one))
+      const renewed = await ledger.add(await renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
+      await ledger.remove(expired)
+      return renewed
+    },
+    revoke: async (machine) => ledger.revokeKeys(await ledger.issuedTo(machine)),
+    revocationLists: (published = [], now = new Date()) => buildRevocationLists(state.all, ledger, published, now),
+    importReports: (texts) => importReports(texts, ledger, state.signer.certificate),
+    async beginRotation() {
+      await reload()
+      if (state.next === undefined) await createGeneration(root, state.oldest + 1)
+      await reload()
+    },
+    async rotation() {
+      await reload()
+      return state.next && { step: state.signer === state.next ? 'sign' : 'prepare', pending: await readPending() }
+    },
+    async recordPendingMachines(reports, now) {
+      const { signer, next = signer } = state
+      const isReady = ({ certificate, authorities }: MachineReport): boolean =>
+        hasIssuerName(certificate, signer.certificate) && authorities.some(({ pem }) => pem === next.certificate.pem)
+      const ready = new Set([...reports].flatMap(([machine, report]) => (isReady(report) ? machine : [])))
+      const pending = (await ledger.machines()).flatMap(({ machine, certificate }) =>
+        certificate.notAfter > now && !ready.has(machine) ? machine : [],
+      )
+      if (pending.join() !== (await readPending()).join()) await root.overwrite(pendingFile, pending.join('\n'))
+      return pending
+    },
+    async advanceRotation() {
+      await advanceGeneration(root, state)
+      await reload()
+    },
+    trustBundle: () => state.trustBundle,
+  }
+}
+
+/** Size limit of a report: three times the usual size. It bounds the parsing work that one machine can cause. */
+const reportLengthMax = 8192
+
+async function importReports(
+  texts: ReadonlyMap<string, string>,
+  ledger: Ledger,
+  signer: Certificate,
+): Promise<ReadonlyMap<string, MachineReport>> {
+  const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
+  const reports = new Map<string, MachineReport>()
+  for (const [machine, text] of texts) {
+    const [certificate, ...authorities] = readOrNone(readCertificates, text.slice(0, reportLengthMax))
+    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineOf(certificate) !== machine) continue
+    if (!serials.has(certificate.serial)) {
+      // Only the current signer counts, so a stolen old CA key cannot add machines once the new CA signs.
+      if (!isIssuedBy(certificate, signer)) continue
+      await ledger.add(certificate)
+    }
+    reports.set(machine, { certificate, authorities })
+    // A thousand reports take seconds, so yield to the event loop between them.
+    await setImmediate()
+  }
+  return reports
+}

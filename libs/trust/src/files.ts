@@ -1,0 +1,16 @@
+/**
+ * The cluster's CA and a machine's credentials on disk, in the layout of fleetd's `trust_dir`. The main entry of
+ * `@cluster/trust` touches no file.
+ * @packageDocumentation
+ */
+export {
+  createClusterAuthority,
+  createMachineRequest,
+  isOfAnotherCluster,
+  type MachineFiles,
+  machineFilesIn,
+  machineStorageOf,
+  openClusterAuthority,
+  openTrustManager,
+  writeMachineCredentials,
+} from './trust-directory.ts'

@@ -1,0 +1,33 @@
+/**
+ * Machine identity for a cluster. Machines join with a token and get a certificate, which is renewed until they are revoked; the
+ * CA can be rotated without downtime. `@cluster/trust/files` keeps all of it on disk.
+ * @packageDocumentation
+ */
+
+// The CA.
+export type { AdmissionRequest } from './admission.ts'
+export { type ClusterAuthority, type ClusterRotation, initClusterAuthority, loadClusterAuthority, type MachineReport } from './cluster-authority.ts'
+export type { MachineCertificate } from './ledger.ts'
+export { waitForRevocation } from './revocation.ts'
+export { type RotationEvent, type RotationOptions, rotateClusterAuthority } from './rotation.ts'
+
+// Joining.
+
+export { joinCluster } from './join-client.ts'
+export type { JoinRequest, JoinResponse } from './join-protocol.ts'
+export { createJoinHandler, type JoinHandlerOptions } from './join-server.ts'
+export { type JoinToken, readJoinToken } from './token.ts'
+
+// Running on a machine.
+
+export { type AgentGateOptions, createAgentGate } from './agent-gate.ts'
+export type { TrustStore } from './authority-round.ts'
+export { type CertificateExpiry, type CertificateExpiryOptions, listCertificateExpiries } from './machine-certificates.ts'
+export { applyTrustUpdate, type MachineTrust, type TrustUpdate } from './machine-trust.ts'
+export { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
+
+// Ports and errors.
+
+export type { TrustAuditEntry } from './audit.ts'
+export { TrustError, type TrustErrorCode } from './errors.ts'
+export type { AuthorityStorage, Directory, MachineCredentials, MachineStorage } from './storage.ts'

@@ -1,0 +1,93 @@
+/** The CA's record of the certificates that it has issued and the keys that it has revoked. */
+import { type Certificate, keyIdOf, readCertificate, roleOf } from '@cluster/pki'
+import { isClusterError } from '@cluster/prelude'
+import { oldestFirst } from './machine-trust.ts'
+import type { AuthorityStorage } from './storage.ts'
+
+/** The latest certificate of a machine that is not revoked. */
+export type MachineCertificate = {
+  readonly machine: string
+  readonly certificate: Certificate
+  /** Whether it replaces an older certificate for the same key, which the machine may still be using. */
+  readonly isRenewal: boolean
+}
+
+export type Ledger = {
+  /** Oldest first. */
+  readonly issued: () => Promise<readonly Certificate[]>
+  readonly issuedTo: (machine: string) => Promise<readonly Certificate[]>
+  readonly machines: () => Promise<readonly MachineCertificate[]>
+  readonly add: (certificate: Certificate) => Promise<Certificate>
+  readonly remove: (certificates: readonly Certificate[]) => Promise<void>
+  readonly revokedKeyIds: () => Promise<ReadonlySet<string>>
+  /** Revokes the keys of these certificates. Returns how many were not revoked before. */
+  readonly revokeKeys: (certificates: readonly Certificate[]) => Promise<number>
+}
+
+/** @param authorities returns the current CAs, oldest first */
+export function createLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]): Ledger {
+  /** By file name. Certificates are immutable, so each file is parsed once. */
+  const cache = new Map<string, Certificate>()
+  const issued = async (): Promise<readonly Certificate[]> => {
+    const names = (await storage.issued.list()).filter(isCertificateFile)
+    for (const name of names.filter((one) => !cache.has(one))) {
+      const text = await storage.issued.read(name).catch(ignoreNotFound)
+      if (text !== undefined) cache.set(name, readCertificate(text))
+    }
+    return names.flatMap((name) => cache.get(name) ?? []).sort(oldestFirst(authorities()))
+  }
+  const revokedKeyIds = async (): Promise<ReadonlySet<string>> =>
+    new Set((await storage.revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
+
+  return {
+    issued,
+    revokedKeyIds,
+    issuedTo: async (machine) => (await issued()).filter((one) => machineOf(one) === machine),
+    async machines() {
+      const [all, revoked] = [await issued(), await revokedKeyIds()]
+      const latest = new Map<string, MachineCertificate>()
+      for (const certificate of all) {
+        const [machine, keyId] = [machineOf(certificate), subjectKeyIdOf(certificate)]
+        if (revoked.has(keyId)) continue
+        const previous = latest.get(machine)
+        const isRenewal = previous !== undefined && subjectKeyIdOf(previous.certificate) === keyId
+        latest.set(machine, { machine, certificate, isRenewal })
+      }
+      return [...latest.values()]
+    },
+    async add(certificate) {
+      await storage.issued.create(`${certificate.serial}.crt`, certificate.pem)
+      return certificate
+    },
+    async remove(certificates) {
+      const names = certificates.map(({ serial }) => `${serial}.crt`)
+      await storage.issued.remove(...names)
+      for (const name of names) cache.delete(name)
+    },
+    async revokeKeys(certificates) {
+      const [byKeyId, revoked] = [new Map(certificates.map((one) => [subjectKeyIdOf(one), one])), await revokedKeyIds()]
+      const added = [...byKeyId].filter(([keyId]) => !revoked.has(keyId))
+      for (const [keyId, { pem }] of added) await storage.revoked.create(`${keyId}.crt`, pem)
+      return added.length
+    },
+  }
+}
+
+/** The machine ID in a certificate's role, or an empty string. */
+export const machineOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
+
+const keyIds = new WeakMap<Certificate, string>()
+
+/** The ID of a certificate's key. Cached, because the CA compares the keys of all machines every second. */
+export function subjectKeyIdOf(certificate: Certificate): string {
+  const keyId = keyIds.get(certificate) ?? keyIdOf(certificate.publicKey)
+  keyIds.set(certificate, keyId)
+  return keyId
+}
+
+/** Another process may have removed a file after the directory was listed. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (!isClusterError(error, 'pki/not-found')) throw error
+}
+
+const isCertificateFile = (name: string): boolean => /^[0-9a-f]+\.crt$/.test(name)

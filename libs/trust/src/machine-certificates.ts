@@ -1,0 +1,42 @@
+/** The expiry dates of all machines' certificates, for status displays. */
+import { type Certificate, hasIssuerName, readCertificates } from '@cluster/pki'
+import type { Clock } from '@cluster/prelude'
+import type { TrustStore } from './authority-round.ts'
+import { readMachineTrust } from './machine-trust.ts'
+import type { MachineStorage } from './storage.ts'
+import { trustKeysOf } from './store-keys.ts'
+import { readOrNone } from './trust-bundle.ts'
+
+/** When a machine's certificate expires (ISO 8601), and whether it should have been renewed by now. */
+export type CertificateExpiry = { readonly machineId: string; readonly notAfter: string; readonly isOverdue: boolean }
+
+export type CertificateExpiryOptions = Pick<TrustStore, 'kv' | 'prefix'> & {
+  /** The ID and the credentials of this machine. */
+  readonly machine: string
+  readonly storage: MachineStorage
+  /** The lifetime of new certificates. */
+  readonly lifetimeMs: number
+  readonly clock: Clock
+}
+
+/** Lists the certificates that machines have reported, except those that are revoked or whose CA is no longer trusted. */
+export async function listCertificateExpiries(
+  { kv, prefix, machine, storage, lifetimeMs, clock }: CertificateExpiryOptions,
+  signal: AbortSignal,
+): Promise<readonly CertificateExpiry[]> {
+  const { reports } = trustKeysOf(prefix)
+  const { entries } = await kv.range(reports, signal)
+  const { certificate: own, authorities, revocationLists } = await readMachineTrust(storage)
+  const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), String(value)])).set(machine, own.pem)
+  // The issuer is checked too, because a CA's CRL is dropped together with the CA.
+  const isTrusted = (one: Certificate): boolean =>
+    authorities.some((authority) => hasIssuerName(one, authority)) &&
+    !revocationLists.some(({ revoked }) => revoked.has(one.serial))
+  return [...texts].flatMap(([machineId, text]) => {
+    const [certificate] = readOrNone(readCertificates, text)
+    if (certificate === undefined || !isTrusted(certificate)) return []
+    const { notAfter } = certificate
+    // Renewal begins when a third of the lifetime is left, so a quarter means that it has failed.
+    return [{ machineId, notAfter: notAfter.toISOString(), isOverdue: +notAfter - clock.nowMs() < lifetimeMs / 4 }]
+  })
+}

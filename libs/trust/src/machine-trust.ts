@@ -1,0 +1,59 @@
+/**
+ * The certificate, CAs and CRLs that a machine holds, and which updates it accepts. Updates arrive through the store, where an
+ * attacker may have written them, so only signatures count. See docs/decisions/014-how-machines-join.md.
+ */
+import { type Certificate, check, hasIssuerName, isIssuedBy, isListOf, type RevocationList, readCertificate, readCertificates, readRevocationLists, roleOf } from '@cluster/pki'
+import type { MachineStorage } from './storage.ts'
+import { readOrNone, verifyTrustBundle } from './trust-bundle.ts'
+
+/** The parsed credentials of a machine. */
+export type MachineTrust = {
+  readonly certificate: Certificate
+  /** One CA; during a rotation, the old one and then the new one. */
+  readonly authorities: readonly Certificate[]
+  readonly revocationLists: readonly RevocationList[]
+}
+
+/** Untrusted texts from the store. A part that cannot be parsed is ignored. */
+export type TrustUpdate = {
+  readonly certificate?: string | undefined
+  /** As returned by `ClusterAuthority.trustBundle`. */
+  readonly trustBundle?: string | undefined
+  readonly revocationLists?: string | undefined
+}
+
+/** @throws `pki/malformed` */
+export const readMachineTrust = async (storage: MachineStorage): Promise<MachineTrust> => ({
+  certificate: readCertificate(await storage.read('certificate')),
+  authorities: readCertificates(await storage.read('authorities')),
+  revocationLists: readRevocationLists(await storage.read('revoked')),
+})
+
+/** The machine's credentials after an update. No update can roll them back, or make the machine distrust its own certificate. */
+export function applyTrustUpdate(held: MachineTrust, update: TrustUpdate, now: Date): MachineTrust {
+  const lists = [...held.revocationLists, ...readOrNone(readRevocationLists, update.revocationLists)]
+  const newestListOf = (authority: Certificate): readonly RevocationList[] =>
+    lists
+      .filter((list) => isListOf(list, authority))
+      .sort((one, other) => Number(other.number - one.number))
+      .slice(0, 1)
+  const [offered] = readOrNone(readCertificates, update.certificate)
+  const certificate = offered !== undefined && isRenewalFor(held, offered, now) ? offered : held.certificate
+  const bundled = verifyTrustBundle(update.trustBundle ?? '', held.authorities.at(-1))
+  const isUsable =
+    bundled.some((one) => isIssuedBy(certificate, one)) && bundled.every((one) => newestListOf(one).length > 0)
+  const authorities = isUsable ? bundled : held.authorities
+  return { certificate, authorities, revocationLists: authorities.flatMap(newestListOf) }
+}
+
+const isRenewalFor = ({ certificate, authorities }: MachineTrust, offered: Certificate, now: Date): boolean =>
+  offered.publicKey.equals(certificate.publicKey) &&
+  roleOf(offered)?.holder === roleOf(certificate)?.holder &&
+  oldestFirst(authorities)(certificate, offered) < 0 &&
+  check(offered, { authorities, purpose: 'client', now }).every(({ severity }) => severity !== 'error')
+
+/** Orders certificates by the age of their CA, then by expiry. */
+export function oldestFirst(authorities: readonly Certificate[]): (one: Certificate, other: Certificate) => number {
+  const rankOf = (one: Certificate): number => authorities.findIndex((authority) => hasIssuerName(one, authority))
+  return (one, other) => rankOf(one) - rankOf(other) || +one.notAfter - +other.notAfter
+}

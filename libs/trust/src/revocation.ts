@@ -1,0 +1,59 @@
+/** Builds the cluster's CRLs from the revoked keys in the ledger, and waits for their publication. */
+import { type Authority, type Certificate, createRevocationList, hasIssuerName, isListOf, type RevocationList, readRevocationLists } from '@cluster/pki'
+import type { Clock } from '@cluster/prelude'
+import type { MachineStorage } from './storage.ts'
+import { type Ledger, subjectKeyIdOf } from './ledger.ts'
+
+/** One CRL per CA. See `ClusterAuthority.revocationLists`. */
+export async function buildRevocationLists(
+  authorities: readonly Authority[],
+  ledger: Ledger,
+  published: readonly RevocationList[],
+  now: Date,
+): Promise<readonly RevocationList[]> {
+  const issued = await ledger.issued()
+  // A CA that was restored from a backup learns of later revocations from the published CRLs.
+  await ledger.revokeKeys(issued.filter(({ serial }) => published.some((list) => list.revoked.has(serial))))
+  const revokedKeyIds = await ledger.revokedKeyIds()
+  const revoked = issued.filter((one) => one.notAfter > now && revokedKeyIds.has(subjectKeyIdOf(one)))
+  return await Promise.all(authorities.map((authority) => nextListOf(authority, revoked, published, now)))
+}
+
+async function nextListOf(
+  authority: Authority,
+  revoked: readonly Certificate[],
+  published: readonly RevocationList[],
+  now: Date,
+): Promise<RevocationList> {
+  const { certificate } = authority
+  const previous = published.find((list) => isListOf(list, certificate))
+  const added = revoked.filter((one) => hasIssuerName(one, certificate) && previous?.revoked.has(one.serial) !== true)
+  if (previous !== undefined && added.length === 0) return previous
+  return await createRevocationList(authority, {
+    revoked: [...(previous?.revoked ?? []), ...added.map(({ serial }) => [serial, {}] as const)],
+    // New CRLs are pushed to the machines. An expiring CRL would only stop the cluster while the CA's machine is down.
+    lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
+    // The time is the CRL number, which must increase even if the previous CRL was made with a clock that was ahead.
+    now: new Date(Math.max(now.getTime(), Number(previous?.number ?? 0n) + 1)),
+  })
+}
+
+/**
+ * Waits until a revoked certificate is on this machine's CRL, which means that the CRL has been published to the cluster.
+ *
+ * @returns false if that has not happened within the timeout
+ */
+export async function waitForRevocation(
+  { serial, notAfter }: Certificate,
+  options: { readonly storage: Pick<MachineStorage, 'read'>; readonly timeoutMs: number; readonly clock: Clock; readonly signal: AbortSignal },
+): Promise<boolean> {
+  const { storage, timeoutMs, clock, signal } = options
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  // An expired certificate is never put on a CRL.
+  while (+notAfter >= clock.nowMs()) {
+    if (readRevocationLists(await storage.read('revoked')).some(({ revoked }) => revoked.has(serial))) break
+    if (clock.monotonicMs() > deadlineMs) return false
+    await clock.sleep(100, signal)
+  }
+  return true
+}

@@ -1,0 +1,47 @@
+/** The operator's side of a CA rotation. The trust manager on the CA's machine takes the steps. */
+import type { Clock } from '@cluster/prelude'
+import type { ClusterAuthority, ClusterRotation } from './cluster-authority.ts'
+import type { MachineCertificate } from './ledger.ts'
+import type { MachineStorage } from './storage.ts'
+
+/** The progress of `rotateClusterAuthority`. The last event is `finished` or `unfinished`. */
+export type RotationEvent =
+  | { readonly kind: 'step'; readonly step: ClusterRotation['step'] }
+  /** `machines` have valid certificates from the new CA. */
+  | { readonly kind: 'finished'; readonly machines: readonly MachineCertificate[] }
+  /** The wait timed out or was aborted. The rotation continues when the `pending` machines have caught up or are revoked. */
+  | { readonly kind: 'unfinished'; readonly pending: readonly MachineCertificate[] }
+
+export type RotationOptions = {
+  /** The credentials of the machine that has the CA. */
+  readonly storage: Pick<MachineStorage, 'read'>
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+const pollIntervalMs = 200
+
+/** Begins a rotation unless one is in progress, and reports its steps until this machine trusts only the new CA. */
+export async function* rotateClusterAuthority(
+  authority: ClusterAuthority,
+  { storage, timeoutMs, clock, signal }: RotationOptions,
+): AsyncGenerator<RotationEvent> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  await authority.beginRotation()
+  let lastStep: ClusterRotation['step'] | undefined
+  for (;;) {
+    const rotation = await authority.rotation()
+    if (rotation === undefined && (await storage.read('authorities')) === authority.certificate.pem) break
+    if (rotation !== undefined && rotation.step !== lastStep) yield { kind: 'step', step: rotation.step }
+    lastStep = rotation?.step
+    if (signal.aborted || clock.monotonicMs() > deadlineMs) {
+      const pending = (await authority.machines()).filter(({ machine }) => rotation?.pending.includes(machine))
+      yield { kind: 'unfinished', pending }
+      return
+    }
+    await clock.sleep(pollIntervalMs, signal)
+  }
+  const machines = (await authority.machines()).filter(({ certificate }) => +certificate.notAfter > clock.nowMs())
+  yield { kind: 'finished', machines }
+}
