@@ -107,6 +107,7 @@ module.exports = {
         path: [
           builtin('fs', 'net', 'http', 'https', 'http2', 'tls', 'dgram', 'child_process', 'worker_threads'),
           '^libs/(kv-client|fs|wal|grpc|linux-net|daemon|cli|systemd|supervisor)/',
+          '^libs/pki/src/files\\.ts$',
         ],
         // values and the port to the kernel, with its fake: no I/O
         pathNot: '^libs/linux-net/src/state/',

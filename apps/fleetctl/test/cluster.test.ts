@@ -2,11 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { machineFilesIn } from '@cluster/trust/files'
 import { readCertificate } from '@cluster/pki'
 import { readJoinToken } from '@cluster/trust'
+import { isOfAnotherCluster, machineFilesIn } from '@cluster/trust/files'
 import { afterAll, expect, it } from 'vitest'
-import { isOfAnotherCluster } from '../src/machines/cluster-files.ts'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetctl-cluster-'))

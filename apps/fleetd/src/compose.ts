@@ -3,12 +3,7 @@ import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createNotifier, createProcessMetrics, type DaemonContext, type Metrics } from '@cluster/daemon'
 import { findPublicIp, isRestarting } from '@cluster/daemon/system'
-import {
-  createFleet,
-  type Fleet,
-  type FleetMachine,
-  type StoreMembers,
-} from '@cluster/fleet'
+import { createFleet, type Fleet, type FleetMachine, type StoreMembers } from '@cluster/fleet'
 import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
@@ -19,7 +14,17 @@ import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } 
 import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
-import { accessOf, chooseListeners, chooseStoreListener, listenerTls, parseListener, publishedUrls, serveApi, unusableJoinListen, type Wiring } from './listeners.ts'
+import {
+  accessOf,
+  chooseListeners,
+  chooseStoreListener,
+  listenerTls,
+  parseListener,
+  publishedUrls,
+  serveApi,
+  unusableJoinListen,
+  type Wiring,
+} from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { isOnlyAgent } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
@@ -107,11 +112,22 @@ export async function composeFleetd(
     meter: metrics.meter,
   })
   // The CA in trust_dir issues no certificates to people, so they authenticate with a token or a password.
-  await serveApi(fleet.api, listeners, { ...config, clientAuth: given.apiCafile === '' ? 'optional' : 'required' }, wiring)
+  await serveApi(
+    fleet.api,
+    listeners,
+    { ...config, clientAuth: given.apiCafile === '' ? 'optional' : 'required' },
+    wiring,
+  )
   const overlay =
     config.overlay === 'none'
       ? undefined
-      : import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }, signal))
+      : import('./overlay.ts').then(({ runOverlay }) =>
+          runOverlay(
+            config,
+            { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter },
+            signal,
+          ),
+        )
   const trusted = trust?.run(kv, signal)
   if (config.unitManager !== 'process') {
     stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
@@ -177,8 +193,7 @@ async function openKv(
     const { openEmbeddedStore } = await import('./embedded-store.ts')
     const listen = chooseStoreListener(config)
     // People stay out: roles for the API do not hold there.
-    const tls =
-      listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
+    const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
     const access = accessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
     const hostName = config.hostName === '' ? hostname() : config.hostName

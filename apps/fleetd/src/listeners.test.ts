@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { chooseListeners, chooseStoreListener, describeMachine, publishedUrls } from './listeners.ts'
+import { describeMachine } from './compose.ts'
+import { chooseListeners, chooseStoreListener, publishedUrls } from './listeners.ts'
 
 const choose = (listen: readonly string[], insecureAllowNetwork = false, environment: Record<string, string> = {}) =>
   chooseListeners({ listen, insecureAllowNetwork }, { environment, pid: 7 })

@@ -2,7 +2,19 @@
 import { type DaemonContext, DaemonError } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, checkListener } from '@cluster/fleet'
-import { type BrowserAccess, followTlsFiles, type Handler, HttpError, inheritedSockets, type ListenAddress, parseListenAddress, renderListenAddress, type ServerTls, serve, tlsWarnings } from '@cluster/http'
+import {
+  type BrowserAccess,
+  followTlsFiles,
+  type Handler,
+  HttpError,
+  inheritedSockets,
+  type ListenAddress,
+  parseListenAddress,
+  renderListenAddress,
+  type ServerTls,
+  serve,
+  tlsWarnings,
+} from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
 
@@ -70,7 +82,12 @@ export const listenerTls = async (
   { apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig,
   clients: Pick<ServerTls, 'clientAuth' | 'allowedClients'>,
 ): Promise<ServerTls> => ({
-  ...(await followTlsFiles({ certFile: apiCertfile || undefined, keyFile: apiKeyfile || undefined, caFile: apiCafile || undefined, crlFile: apiCrlfile || undefined })),
+  ...(await followTlsFiles({
+    certFile: apiCertfile || undefined,
+    keyFile: apiKeyfile || undefined,
+    caFile: apiCafile || undefined,
+    crlFile: apiCrlfile || undefined,
+  })),
   ...clients,
 })
 

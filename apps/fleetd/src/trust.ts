@@ -7,7 +7,15 @@ import { systemClock as clock, systemRandom as random } from '@cluster/prelude/s
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
 import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
 import type { FleetdConfig } from './config.ts'
-import { accessOf, chooseStoreListener, listenerTls, parseListener, publishedUrls, unusableJoinListen, type Wiring } from './listeners.ts'
+import {
+  accessOf,
+  chooseStoreListener,
+  listenerTls,
+  parseListener,
+  publishedUrls,
+  unusableJoinListen,
+  type Wiring,
+} from './listeners.ts'
 
 export type Trust = Pick<TrustManager, 'renewUntil'> & {
   readonly run: (kv: Kv, signal: AbortSignal) => Promise<void>
@@ -33,21 +41,33 @@ export function withTrustFiles(config: FleetdConfig): FleetdConfig {
  */
 export async function openTrust(config: FleetdConfig, machine: string, wiring: Wiring): Promise<Trust> {
   const common = { machine, lifetimeMs: config.certificateLife, clock }
-  const manager = await openTrustManager(config.trustDir, { ...common, random, log: wiring.log }).catch((error: unknown) => {
-    throw error instanceof TrustError ? new DaemonError('daemon/bad-config', error.message, { hint: error.hint }) : error
-  })
+  const manager = await openTrustManager(config.trustDir, { ...common, random, log: wiring.log }).catch(
+    (error: unknown) => {
+      throw error instanceof TrustError
+        ? new DaemonError('daemon/bad-config', error.message, { hint: error.hint })
+        : error
+    },
+  )
   if (config.joinListen !== '') await serveJoins(config, manager, wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
   return {
     renewUntil: manager.renewUntil,
     run: (kv, signal) =>
-      manager.run({ kv, prefix, isPresent: async (id) => (await kv.get(keyspace.machine(id), signal)) !== undefined }, signal),
-    certificates: (kv) => (signal) => listCertificateExpiries({ ...common, kv, prefix, storage: manager.storage }, signal),
+      manager.run(
+        { kv, prefix, isPresent: async (id) => (await kv.get(keyspace.machine(id), signal)) !== undefined },
+        signal,
+      ),
+    certificates: (kv) => (signal) =>
+      listCertificateExpiries({ ...common, kv, prefix, storage: manager.storage }, signal),
   }
 }
 
-async function serveJoins(config: FleetdConfig, { authority, storage }: TrustManager, { audit, onClose, log }: Wiring): Promise<void> {
+async function serveJoins(
+  config: FleetdConfig,
+  { authority, storage }: TrustManager,
+  { audit, onClose, log }: Wiring,
+): Promise<void> {
   const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
   if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
   if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)

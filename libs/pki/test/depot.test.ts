@@ -12,7 +12,17 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Authority, type Certificate, check, createAuthority, createIntermediate, createKey, createRequest, issueCertificate, signRequest } from '@cluster/pki'
+import {
+  type Authority,
+  type Certificate,
+  check,
+  createAuthority,
+  createIntermediate,
+  createKey,
+  createRequest,
+  issueCertificate,
+  signRequest,
+} from '@cluster/pki'
 import { Depot } from '@cluster/pki/files'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 

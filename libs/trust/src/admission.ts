@@ -21,7 +21,11 @@ export type AdmissionRequest = {
 }
 
 /** @throws `pki/not-allowed`, `pki/malformed` */
-export async function admitMachine(signer: Authority, ledger: Ledger, admission: AdmissionRequest): Promise<Certificate> {
+export async function admitMachine(
+  signer: Authority,
+  ledger: Ledger,
+  admission: AdmissionRequest,
+): Promise<Certificate> {
   const { secret, machine, names, lifetimeMs, now = new Date() } = admission
   const claims = verifyJoinSecret(signer, secret)
   if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
@@ -34,7 +38,10 @@ export async function admitMachine(signer: Authority, ledger: Ledger, admission:
   const current = (await ledger.machines()).find((one) => one.machine === machine)?.certificate
   const isCurrentKey = current !== undefined && subjectKeyIdOf(current) === keyId
   if (current !== undefined && current.notAfter > now && !isCurrentKey)
-    throw refusal(`there is a machine ${machine} with another key`, `if it was installed anew, revoke it, and ${replace}`)
+    throw refusal(
+      `there is a machine ${machine} with another key`,
+      `if it was installed anew, revoke it, and ${replace}`,
+    )
   const keyIds = (await ledger.issuedTo(machine)).map(subjectKeyIdOf)
   // The current key may also use an unbound token, or repeat the bound token with which it joined.
   const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
@@ -43,7 +50,9 @@ export async function admitMachine(signer: Authority, ledger: Ledger, admission:
       ? refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replace)
       : refusal('the token is for another machine, or has been used', 'make a new one')
   }
-  return await ledger.add(await signRequest(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }))
+  return await ledger.add(
+    await signRequest(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }),
+  )
 }
 
 /** A hash of a machine ID and all keys that have had it. It changes when a new key joins, so a bound token works for one key. */

@@ -18,7 +18,12 @@ export type AgentGateOptions = {
 type Authorize = (request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined
 
 /** The `gate` option of `@cluster/kv-server`. It returns undefined for clients that are not agents. */
-export function createAgentGate({ fleetPrefix, overlayPrefix, clock, audit }: AgentGateOptions): (client: { readonly peer: HttpPeer; readonly method: string }) => Authorize | undefined {
+export function createAgentGate({
+  fleetPrefix,
+  overlayPrefix,
+  clock,
+  audit,
+}: AgentGateOptions): (client: { readonly peer: HttpPeer; readonly method: string }) => Authorize | undefined {
   const fleet = byteStringOf(fleetPrefix)
   const quota = createAgentRoom()
   return ({ peer, method }) => {

@@ -1,9 +1,26 @@
 /** The cluster's CA, which runs on one machine. It admits machines that have a token, and renews their certificates until they are revoked. */
 import { setImmediate } from 'node:timers/promises'
-import { type Certificate, hasIssuerName, isIssuedBy, isMachineRole, type MachineRole, type RevocationList, readCertificates, renewCertificate, roleOf } from '@cluster/pki'
+import {
+  type Certificate,
+  hasIssuerName,
+  isIssuedBy,
+  isMachineRole,
+  type MachineRole,
+  type RevocationList,
+  readCertificates,
+  renewCertificate,
+  roleOf,
+} from '@cluster/pki'
 import { type AdmissionRequest, admitMachine, tokenBinding } from './admission.ts'
 import { advanceGeneration, createGeneration, generationsIn, pendingFile, readGenerations } from './generations.ts'
-import { createLedger, ignoreNotFound, type Ledger, type MachineCertificate, machineOf, subjectKeyIdOf } from './ledger.ts'
+import {
+  createLedger,
+  ignoreNotFound,
+  type Ledger,
+  type MachineCertificate,
+  machineOf,
+  subjectKeyIdOf,
+} from './ledger.ts'
 import { buildRevocationLists } from './revocation.ts'
 import type { AuthorityStorage } from './storage.ts'
 import { signJoinToken } from './token.ts'
@@ -161,7 +178,8 @@ async function importReports(
   const reports = new Map<string, MachineReport>()
   for (const [machine, text] of texts) {
     const [certificate, ...authorities] = readOrNone(readCertificates, text.slice(0, reportLengthMax))
-    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineOf(certificate) !== machine) continue
+    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineOf(certificate) !== machine)
+      continue
     if (!serials.has(certificate.serial)) {
       // Only the current signer counts, so a stolen old CA key cannot add machines once the new CA signs.
       if (!isIssuedBy(certificate, signer)) continue

@@ -1,6 +1,15 @@
 /** The CAs of a cluster, numbered by generation. There is one, or two during a rotation. */
 import { randomBytes } from 'node:crypto'
-import { type Authority, authorityOf, type Certificate, createAuthority, createKey, readCertificate, readKey, renderKey } from '@cluster/pki'
+import {
+  type Authority,
+  authorityOf,
+  type Certificate,
+  createAuthority,
+  createKey,
+  readCertificate,
+  readKey,
+  renderKey,
+} from '@cluster/pki'
 import type { Directory } from './storage.ts'
 import { signTrustBundle } from './trust-bundle.ts'
 
@@ -24,7 +33,10 @@ export async function readGenerations(root: Directory, cached?: Generations): Pr
   const stamp = names.join()
   if (cached?.stamp === stamp) return cached
   const read = async (name: string): Promise<Authority> =>
-    authorityOf(readCertificate(await root.read(`${name}.crt`)), await readKey(await root.read(`${name}.key`, 'secret')))
+    authorityOf(
+      readCertificate(await root.read(`${name}.crt`)),
+      await readKey(await root.read(`${name}.key`, 'secret')),
+    )
   const [oldest = 1, following] = generationsIn(names)
   const first = await read(fileNameOf(oldest))
   const next = following === undefined ? undefined : await read(fileNameOf(following))
@@ -39,7 +51,8 @@ export async function readGenerations(root: Directory, cached?: Generations): Pr
 export async function createGeneration(root: Directory, generation: number): Promise<void> {
   const name = fileNameOf(generation)
   // The key is written first, because the CA exists as soon as its certificate does. A key left by a crash is reused.
-  if (!(await root.list()).includes(`${name}.key`)) await root.create(`${name}.key`, renderKey(await createKey()), 'secret')
+  if (!(await root.list()).includes(`${name}.key`))
+    await root.create(`${name}.key`, renderKey(await createKey()), 'secret')
   const key = await readKey(await root.read(`${name}.key`, 'secret'))
   const subject = `cluster ${randomBytes(4).toString('hex')}`
   await root.create(`${name}.crt`, (await createAuthority({ subject, key, pathLength: 0 })).certificate.pem)

@@ -6,7 +6,13 @@
 
 // The CA.
 export type { AdmissionRequest } from './admission.ts'
-export { type ClusterAuthority, type ClusterRotation, initClusterAuthority, loadClusterAuthority, type MachineReport } from './cluster-authority.ts'
+export {
+  type ClusterAuthority,
+  type ClusterRotation,
+  initClusterAuthority,
+  loadClusterAuthority,
+  type MachineReport,
+} from './cluster-authority.ts'
 export type { MachineCertificate } from './ledger.ts'
 export { waitForRevocation } from './revocation.ts'
 export { type RotationEvent, type RotationOptions, rotateClusterAuthority } from './rotation.ts'
@@ -22,7 +28,11 @@ export { type JoinToken, readJoinToken } from './token.ts'
 
 export { type AgentGateOptions, createAgentGate } from './agent-gate.ts'
 export type { TrustStore } from './authority-round.ts'
-export { type CertificateExpiry, type CertificateExpiryOptions, listCertificateExpiries } from './machine-certificates.ts'
+export {
+  type CertificateExpiry,
+  type CertificateExpiryOptions,
+  listCertificateExpiries,
+} from './machine-certificates.ts'
 export { applyTrustUpdate, type MachineTrust, type TrustUpdate } from './machine-trust.ts'
 export { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 

@@ -28,12 +28,19 @@ export const createJoinHandler =
     if (!parsed.success) return textResponse(400, 'the ID of a machine has 32 hex digits')
     // The certificate is for the source address of the connection, so a machine cannot claim another machine's address.
     const address = peer.address.replace(/^::ffff:/, '')
-    const record = (user: string, status: number, rule: string): void => audit?.({ user, address, method, path, status, rule })
+    const record = (user: string, status: number, rule: string): void =>
+      audit?.({ user, address, method, path, status, rule })
     try {
       const { pem } = await authority.admit({ ...parsed.output, names: [address], lifetimeMs })
       const [authorities, revoked] = [await storage.read('authorities'), await storage.read('revoked')]
       record(`machine ${parsed.output.machine}`, 200, 'a token')
-      return jsonResponse(200, { certificate: pem, authorities, revoked, address, store: [...store] } satisfies JoinResponse)
+      return jsonResponse(200, {
+        certificate: pem,
+        authorities,
+        revoked,
+        address,
+        store: [...store],
+      } satisfies JoinResponse)
     } catch (error) {
       if (!isClusterError(error) || !error.code.startsWith('pki/')) throw error
       const lines = describeError(error)

@@ -27,7 +27,10 @@ export async function listCertificateExpiries(
   const { reports } = trustKeysOf(prefix)
   const { entries } = await kv.range(reports, signal)
   const { certificate: own, authorities, revocationLists } = await readMachineTrust(storage)
-  const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), String(value)])).set(machine, own.pem)
+  const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), String(value)])).set(
+    machine,
+    own.pem,
+  )
   // The issuer is checked too, because a CA's CRL is dropped together with the CA.
   const isTrusted = (one: Certificate): boolean =>
     authorities.some((authority) => hasIssuerName(one, authority)) &&

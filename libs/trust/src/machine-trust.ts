@@ -2,7 +2,18 @@
  * The certificate, CAs and CRLs that a machine holds, and which updates it accepts. Updates arrive through the store, where an
  * attacker may have written them, so only signatures count. See docs/decisions/014-how-machines-join.md.
  */
-import { type Certificate, check, hasIssuerName, isIssuedBy, isListOf, type RevocationList, readCertificate, readCertificates, readRevocationLists, roleOf } from '@cluster/pki'
+import {
+  type Certificate,
+  check,
+  hasIssuerName,
+  isIssuedBy,
+  isListOf,
+  type RevocationList,
+  readCertificate,
+  readCertificates,
+  readRevocationLists,
+  roleOf,
+} from '@cluster/pki'
 import type { MachineStorage } from './storage.ts'
 import { readOrNone, verifyTrustBundle } from './trust-bundle.ts'
 

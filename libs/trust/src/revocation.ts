@@ -1,8 +1,16 @@
 /** Builds the cluster's CRLs from the revoked keys in the ledger, and waits for their publication. */
-import { type Authority, type Certificate, createRevocationList, hasIssuerName, isListOf, type RevocationList, readRevocationLists } from '@cluster/pki'
+import {
+  type Authority,
+  type Certificate,
+  createRevocationList,
+  hasIssuerName,
+  isListOf,
+  type RevocationList,
+  readRevocationLists,
+} from '@cluster/pki'
 import type { Clock } from '@cluster/prelude'
-import type { MachineStorage } from './storage.ts'
 import { type Ledger, subjectKeyIdOf } from './ledger.ts'
+import type { MachineStorage } from './storage.ts'
 
 /** One CRL per CA. See `ClusterAuthority.revocationLists`. */
 export async function buildRevocationLists(
@@ -45,7 +53,12 @@ async function nextListOf(
  */
 export async function waitForRevocation(
   { serial, notAfter }: Certificate,
-  options: { readonly storage: Pick<MachineStorage, 'read'>; readonly timeoutMs: number; readonly clock: Clock; readonly signal: AbortSignal },
+  options: {
+    readonly storage: Pick<MachineStorage, 'read'>
+    readonly timeoutMs: number
+    readonly clock: Clock
+    readonly signal: AbortSignal
+  },
 ): Promise<boolean> {
   const { storage, timeoutMs, clock, signal } = options
   const deadlineMs = clock.monotonicMs() + timeoutMs

@@ -22,7 +22,10 @@ export function verifyTrustBundle(bundle: string, newest: Certificate | undefine
 }
 
 /** Parses untrusted text from the store. Text that is missing or malformed yields an empty list. */
-export function readOrNone<Value>(read: (text: string) => readonly Value[], text: string | undefined): readonly Value[] {
+export function readOrNone<Value>(
+  read: (text: string) => readonly Value[],
+  text: string | undefined,
+): readonly Value[] {
   try {
     return text === undefined ? [] : read(text)
   } catch {

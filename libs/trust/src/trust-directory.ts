@@ -111,9 +111,13 @@ export async function openTrustManager(
   const { certificate, authorities } = await readMachineTrust(storage)
   const holder = roleOf(certificate)?.holder
   if (holder !== options.machine) {
-    throw new TrustError('trust/not-joined', `${files.certFile} is for machine ${holder}, and this is ${options.machine}`, {
-      hint: 'was the disk copied? Delete trust_dir, and join the cluster again',
-    })
+    throw new TrustError(
+      'trust/not-joined',
+      `${files.certFile} is for machine ${holder}, and this is ${options.machine}`,
+      {
+        hint: 'was the disk copied? Delete trust_dir, and join the cluster again',
+      },
+    )
   }
   const authority = existsSync(files.authority) ? await openClusterAuthority(files.authority) : undefined
   if (authority !== undefined && !authorities.some(({ pem }) => pem === authority.certificate.pem)) {

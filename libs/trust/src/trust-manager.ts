@@ -68,7 +68,8 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
       const reason = describeError(error).join(': ')
       // The machine's heartbeat already logs store outages.
       const isStoreError = isClusterError(error) && error.code.startsWith('kv/')
-      if (!isStoreError && reason !== lastFailure) log.warn('certificates are not kept current; trying again', { reason })
+      if (!isStoreError && reason !== lastFailure)
+        log.warn('certificates are not kept current; trying again', { reason })
       lastFailure = reason
     }
   }
@@ -110,7 +111,10 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
       const reconcile = async (): Promise<void> => {
         while (!signal.aborted) {
           await attempt(() => round(published && new Map(published)))
-          await trigger.wait(authorityRound === undefined && lastFailure === '' ? idleIntervalMs : busyIntervalMs, signal)
+          await trigger.wait(
+            authorityRound === undefined && lastFailure === '' ? idleIntervalMs : busyIntervalMs,
+            signal,
+          )
         }
       }
       const watchUpdates = async (): Promise<void> => {
@@ -129,7 +133,12 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
 }
 
 /** The order of the writes keeps the three parts consistent after each one: listeners reload at any time, and the power may fail. */
-async function writeChanges(storage: MachineStorage, held: MachineTrust, next: MachineTrust, log: Logger): Promise<void> {
+async function writeChanges(
+  storage: MachineStorage,
+  held: MachineTrust,
+  next: MachineTrust,
+  log: Logger,
+): Promise<void> {
   const { certificate, authorities, revocationLists } = next
   if (certificate !== held.certificate) {
     // The CA is appended, because joining machines compare its fingerprint with their token.

@@ -1,10 +1,16 @@
 import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type ClusterAuthority, type MachineTrust, readJoinToken, type TrustUpdate, applyTrustUpdate } from '@cluster/trust'
 import { check, createKey, createRequest, joinPem, type RevocationList, roleOf } from '@cluster/pki'
+import {
+  applyTrustUpdate,
+  type ClusterAuthority,
+  type MachineTrust,
+  readJoinToken,
+  type TrustUpdate,
+} from '@cluster/trust'
 import { createClusterAuthority, openClusterAuthority } from '@cluster/trust/files'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 const dayMs = 86_400_000
 const now = new Date('2030-01-01T00:00:00Z')
@@ -137,7 +143,8 @@ describe('a cluster authority', () => {
     const stranger = await createClusterAuthority(join(folder, '../stranger'))
     const { secret } = readJoinToken(stranger.createToken(url, dayMs, now))
     const foreign = await stranger.admit({ ...(await requestOf('m9')), secret, names: [], lifetimeMs: dayMs, now })
-    for (const pem of [kept.pem, kept.pem, foreign.pem, lost.pem, 'x']) await restored.importReports(new Map([['m9', pem]]))
+    for (const pem of [kept.pem, kept.pem, foreign.pem, lost.pem, 'x'])
+      await restored.importReports(new Map([['m9', pem]]))
     expect((await restored.machines()).map(({ certificate }) => certificate.serial)).toEqual([kept.serial])
     await restored.revoke('m9')
     await restored.importReports(new Map([['m8', lost.pem]]))
@@ -185,7 +192,10 @@ describe('a rotation', () => {
       revocationLists: joinPem(await issuer.revocationLists([], now)),
     })
     const pending = async ({ certificate, authorities }: MachineTrust, date = now) =>
-      issuer.recordPendingMachines(await issuer.importReports(new Map([['m1', joinPem([certificate, ...authorities])]])), date)
+      issuer.recordPendingMachines(
+        await issuer.importReports(new Map([['m1', joinPem([certificate, ...authorities])]])),
+        date,
+      )
     return { place, issuer, admit, update, pending }
   }
 

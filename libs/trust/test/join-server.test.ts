@@ -2,11 +2,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { HttpRequest } from '@cluster/http'
-import { createClusterAuthority } from '@cluster/trust/files'
 import { createKey, createRequest, readCertificate, roleOf } from '@cluster/pki'
-import { readJoinToken } from '@cluster/trust'
+import { createJoinHandler, readJoinToken, type TrustAuditEntry } from '@cluster/trust'
+import { createClusterAuthority } from '@cluster/trust/files'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { createJoinHandler, type TrustAuditEntry } from '@cluster/trust'
 
 const machine = '1a000000000000000000000000000001'
 const store = ['https://10.0.0.11:2379'] as const

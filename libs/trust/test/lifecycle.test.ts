@@ -7,8 +7,22 @@ import { joinPem, readCertificate, readRevocationLists } from '@cluster/pki'
 import { type Clock, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createModelKv } from '@cluster/testing'
-import { createJoinHandler, joinCluster, readJoinToken, rotateClusterAuthority, waitForRevocation } from '@cluster/trust'
-import { createClusterAuthority, createMachineRequest, machineFilesIn, machineStorageOf, openClusterAuthority, openTrustManager, writeMachineCredentials } from '@cluster/trust/files'
+import {
+  createJoinHandler,
+  joinCluster,
+  readJoinToken,
+  rotateClusterAuthority,
+  waitForRevocation,
+} from '@cluster/trust'
+import {
+  createClusterAuthority,
+  createMachineRequest,
+  machineFilesIn,
+  machineStorageOf,
+  openClusterAuthority,
+  openTrustManager,
+  writeMachineCredentials,
+} from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
 
 const [first, second] = ['1'.repeat(32), '2'.repeat(32)]
@@ -71,7 +85,8 @@ it('a machine joins, follows a CA rotation, and is revoked', async () => {
 
   await authority.revoke(second)
   expect(await waitForRevocation(renewed, waiting)).toBe(true)
-  const revokedSerials = async () => readRevocationLists(await secondStorage.read('revoked')).flatMap((list) => [...list.revoked.keys()])
+  const revokedSerials = async () =>
+    readRevocationLists(await secondStorage.read('revoked')).flatMap((list) => [...list.revoked.keys()])
   await expect.poll(revokedSerials, patient).toContain(renewed.serial)
 })
 
@@ -89,5 +104,7 @@ it.each([
 
 it('a trust directory that was copied from another machine is refused', async () => {
   const { root } = await startFirstMachine()
-  await expect(openTrustManager(join(root, first), { ...services, machine: second })).rejects.toMatchObject({ code: 'trust/not-joined' })
+  await expect(openTrustManager(join(root, first), { ...services, machine: second })).rejects.toMatchObject({
+    code: 'trust/not-joined',
+  })
 })

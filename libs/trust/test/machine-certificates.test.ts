@@ -1,14 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createClusterAuthority, machineFilesIn } from '@cluster/trust/files'
 import { createKey, createRequest, joinPem } from '@cluster/pki'
-import { readJoinToken } from '@cluster/trust'
 import { systemClock } from '@cluster/prelude/system'
 import { createModelKv } from '@cluster/testing'
+import { listCertificateExpiries, readJoinToken } from '@cluster/trust'
+import { createClusterAuthority, machineFilesIn, machineStorageOf } from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
-import { listCertificateExpiries } from '@cluster/trust'
-import { machineStorageOf } from '@cluster/trust/files'
 
 it('leaves out machines that were revoked, also by a CA that has since been removed', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'machine-certificates-'))
@@ -31,5 +29,7 @@ it('leaves out machines that were revoked, also by a CA that has since been remo
   writeFileSync(files.crlFile, joinPem(await authority.revocationLists()))
 
   const options = { kv, prefix, machine: 'own', storage: machineStorageOf(files), lifetimeMs, clock: systemClock }
-  expect((await listCertificateExpiries(options, new AbortController().signal)).map(({ machineId }) => machineId)).toEqual(['away', 'own'])
+  expect(
+    (await listCertificateExpiries(options, new AbortController().signal)).map(({ machineId }) => machineId),
+  ).toEqual(['away', 'own'])
 })

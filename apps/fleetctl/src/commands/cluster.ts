@@ -4,20 +4,21 @@ import { existsSync } from 'node:fs'
 import { exitCodes, type Invocation } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
 import { joinPem } from '@cluster/pki'
-import { joinCluster, readJoinToken } from '@cluster/trust'
-import { createClusterAuthority, createMachineRequest, isOfAnotherCluster, openClusterAuthority, writeMachineCredentials } from '@cluster/trust/files'
 import { isClusterError } from '@cluster/prelude'
+import { joinCluster, readJoinToken } from '@cluster/trust'
+import {
+  createClusterAuthority,
+  createMachineRequest,
+  isOfAnotherCluster,
+  openClusterAuthority,
+  writeMachineCredentials,
+} from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
-import {
-  type ClusterFolders,
-  foldersOf,
-  forRoot,
-  machineIdOf,
-} from '../machines/cluster-files.ts'
-import { storeMembers } from '../machines/store-members.ts'
+import { type ClusterFolders, foldersOf, forRoot, machineIdOf } from '../machines/cluster-files.ts'
 import { ownAddress } from '../machines/own-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
+import { storeMembers } from '../machines/store-members.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
 
 export const run = async (context: Context, invocation: Invocation): Promise<number> => {
@@ -85,7 +86,11 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
   const { secret } = readJoinToken(authority.createToken(joins, briefMs, new Date(), 'member', binding))
   const certificate = await authority.admit({ secret, request, machine, names: [address], lifetimeMs: briefMs })
   const revoked = joinPem(await authority.revocationLists())
-  await writeMachineCredentials(folders, { certificate: certificate.pem, authorities: authority.certificate.pem, revoked })
+  await writeMachineCredentials(folders, {
+    certificate: certificate.pem,
+    authorities: authority.certificate.pem,
+    revoked,
+  })
   await conf.set({
     trust_dir: folders.trust,
     store_dir: folders.store,

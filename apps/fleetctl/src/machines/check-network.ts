@@ -1,7 +1,7 @@
 /** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
 import type { ClientTls } from '@cluster/http'
-import { machineFilesIn } from '@cluster/trust/files'
 import { isClusterError } from '@cluster/prelude'
+import { machineFilesIn } from '@cluster/trust/files'
 import { settingsIn } from '../files/fleet-conf.ts'
 import type { CheckedPart, Computer } from './computer.ts'
 
