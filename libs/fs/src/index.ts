@@ -1,6 +1,14 @@
 /**
- * File system operations that Node lacks or gets wrong: creating directories and replacing a file atomically.
+ * File system operations that Node lacks or gets wrong: creating directories, replacing a file atomically, and locking a directory.
  * @packageDocumentation
  */
 export { ensureDirectory } from './ensure-directory.ts'
+export {
+  type DirectoryLock,
+  type LockConflict,
+  type LockHolder,
+  lockDirectory,
+  lockPathOf,
+  readLockHolder,
+} from './lock-directory.ts'
 export { type AtomicWriteOptions, isTemporaryName, writeFileAtomic, writeFileAtomicSync } from './write-file-atomic.ts'

@@ -6,7 +6,6 @@ export const logDirectory = (directory: string): string => join(directory, 'log'
 /** Where the first segment is built before `log` appears at once, whole. */
 export const newLogDirectory = (directory: string): string => join(directory, 'log.tmp')
 export const snapshotDirectory = (directory: string): string => join(directory, 'snapshots')
-export const lockDirectory = (directory: string): string => join(directory, 'lock')
 
 /** Names that are ours in a data directory. */
 export const ownNames: readonly string[] = ['log', 'log.tmp', 'snapshots', 'lock']

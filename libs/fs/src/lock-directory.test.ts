@@ -1,0 +1,30 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { assert } from '@cluster/prelude'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { lockDirectory, readLockHolder } from './lock-directory.ts'
+
+let directory = ''
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'lock-'))
+})
+afterEach(() => rmSync(directory, { recursive: true, force: true }))
+
+it('names the holder and its label until the lock is released', () => {
+  expect(readLockHolder(directory)).toBeUndefined()
+  const lock = lockDirectory(directory, 'v5')
+  assert(lock.ok, 'a new directory is not locked')
+  const holder = { pid: process.pid, label: 'v5', isInOtherNamespace: false }
+  expect(readLockHolder(directory)).toMatchObject(holder)
+  expect(lockDirectory(directory)).toMatchObject({ ok: false, error: { kind: 'held', holder } })
+  lock.value.release()
+  expect(readLockHolder(directory)).toBeUndefined()
+})
+
+it('can be released after the directory was deleted', () => {
+  const lock = lockDirectory(directory)
+  assert(lock.ok, 'a new directory is not locked')
+  rmSync(directory, { recursive: true })
+  expect(lock.value.release).not.toThrow()
+})
