@@ -1,4 +1,4 @@
-/** One call on a stream of HTTP/2: messages out, messages in, and how it ended. */
+/** Receives the response messages and the final status of one call on an HTTP/2 stream. */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
 import { connectionFailed } from './connection.ts'
 import { codeOfHttpStatus, codeOfStatus, GrpcError } from './errors.ts'
@@ -6,17 +6,17 @@ import { createFrameReader } from './frame.ts'
 import { readStatusMessage } from './headers.ts'
 
 export type ReceiveOptions = {
-  /** What is called, for messages: `http://10.0.0.1:2379/etcdserverpb.KV/Put`. */
+  /** The URL of the method, for error messages: `http://10.0.0.1:2379/etcdserverpb.KV/Put`. */
   readonly place: string
   readonly sizeBytesMax: number
-  /** Something came, if only a part of a message. */
+  /** Called for each chunk of data, even a partial message. */
   readonly onProgress?: () => void
   readonly onMessage: (message: Buffer) => void
-  /** Once, at the end; `undefined`: the server says that it went well. */
+  /** Called once, when the call ends; `undefined` means status OK. */
   readonly onEnd: (error: GrpcError | undefined) => void
 }
 
-/** Reads what comes back on a stream until it ends. The returned function ends it from our side, for a reason. */
+/** Reads a stream until the call ends. Returns a function that cancels the call with an error. */
 export function receive(stream: ClientHttp2Stream, options: ReceiveOptions): (reason: GrpcError) => void {
   const { place, sizeBytesMax, onProgress, onMessage, onEnd } = options
   const frames = createFrameReader(sizeBytesMax)
@@ -70,7 +70,7 @@ function failureOf(headers: IncomingHttpHeaders, place: string): GrpcError | und
   return new GrpcError(code, `${place}: ${details === '' ? code.slice('grpc/'.length) : details}`, { details })
 }
 
-/** A refused stream is one that the server has not looked at. */
+/** REFUSED_STREAM guarantees that the server did not process the request (RFC 9113 §8.7). */
 const wasRefused = (stream: ClientHttp2Stream): boolean => stream.rstCode === constants.NGHTTP2_REFUSED_STREAM
 
 const cutOff = (stream: ClientHttp2Stream, place: string): GrpcError =>

@@ -1,4 +1,4 @@
-/** Calls to one server: with one message and one answer, or with many of both. */
+/** A gRPC client for one server, with unary and streaming calls. */
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { ClientTls } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
@@ -15,19 +15,19 @@ export type GrpcClientOptions = {
   /** Connect to this unix socket; `url` then only names the server. */
   readonly socketPath?: string | undefined
   readonly tls?: ClientTls | undefined
-  /** Told when files of `tls` have changed. */
+  /** Logs reloads of the TLS files. */
   readonly log?: Logger | undefined
   /** Default 5000. */
   readonly connectTimeoutMs?: number | undefined
-  /** How often to look whether the server lives while calls are open. Default 10,000; many servers take no less than 5000. */
+  /** Interval of keepalive pings while calls are open. Default 10,000; many servers reject less than 5000. */
   readonly keepAliveMs?: number | undefined
-  /** How long the server may take to answer that. Default 5000. */
+  /** Timeout of a keepalive ping. Default 5000. */
   readonly keepAliveTimeoutMs?: number | undefined
-  /** The longest message that is taken. Default 4 MiB. */
+  /** Maximum size of a response message. Default 4 MiB. */
   readonly messageSizeBytesMax?: number | undefined
 }
 
-/** Names in lower case, values in ASCII. */
+/** gRPC metadata: lower-case names and ASCII values. */
 export type Metadata = Readonly<Record<string, string>>
 
 export type StreamOptions = {
@@ -36,42 +36,40 @@ export type StreamOptions = {
 }
 
 export type CallOptions = StreamOptions & {
-  /** For everything, connecting included. The server is told. Default: none. */
+  /** Deadline of the whole call, including the connect; sent as `grpc-timeout`. Default: none. */
   readonly timeoutMs?: number | undefined
-  /** How long the server may be silent, before and in the middle of its answer. A large answer may take longer. Default: no end. */
+  /** Maximum time without data from the server. A large response may take longer in total. Default: none. */
   readonly idleTimeoutMs?: number | undefined
   /**
-   * For a method that takes many messages, of which this is the only one: our side ends when the answer has come. A proxy
-   * may give up a call whose caller has ended.
+   * For a single request on a streaming method: half-close the stream only after the response has arrived. A proxy may
+   * cancel a call that the client half-closes earlier.
    */
   readonly endsAfterAnswer?: boolean | undefined
 }
 
 /**
- * A call with many messages. Iterating gives those of the server, and ends when the server ends the call; leaving the
- * loop cancels it. A server is not read faster than the loop runs.
- *
- * @throws GrpcError while iterating, as `call`
+ * A bidirectional streaming call. Iteration yields the server's messages until the server ends the call; leaving the
+ * loop cancels it. A slow loop applies backpressure.
+ * @throws GrpcError during iteration, as `call`
  */
 export type GrpcStream<Request, Response> = AsyncIterable<Response> & {
   readonly send: (request: Request) => void
-  /** Nothing more will be sent. */
+  /** Half-closes the stream: the client sends no more messages. */
   readonly end: () => void
 }
 
 export type GrpcClient = AsyncDisposable & {
   /**
-   * One message there, one back.
-   *
-   * @throws GrpcError with the status of the server; `grpc/unavailable` when there is no way to it, `grpc/cancelled`
-   *   when the signal fires, `grpc/deadline-exceeded`
+   * Makes a unary call.
+   * @throws GrpcError with the server's status; `grpc/unavailable` if the server is unreachable, `grpc/cancelled` on
+   *   abort, `grpc/deadline-exceeded`
    */
   readonly call: <Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     options?: CallOptions,
   ) => Promise<Response>
-  /** Begins a call with many messages. Errors as `call` when there is no way to the server. */
+  /** Starts a streaming call. Throws as `call` if the server is unreachable. */
   readonly open: <Request, Response>(
     method: Method<Request, Response>,
     options?: StreamOptions,
@@ -80,7 +78,7 @@ export type GrpcClient = AsyncDisposable & {
   readonly address: () => string | undefined
 }
 
-/** A client of one server. Nothing is sent yet. */
+/** Creates a client for one server. It connects at the first call. */
 export function createGrpcClient({
   url,
   socketPath,
@@ -176,7 +174,7 @@ type Call = {
   readonly signal: AbortSignal | undefined
 }
 
-/** The one message that comes back for one that is sent. */
+/** Sends one request message and resolves with the response message. */
 function callOnce(connection: Connection, call: Call): Promise<Buffer> {
   const { place, headers, frame, sizeBytesMax, timeoutMs, idleTimeoutMs, endsAfterAnswer, signal } = call
   return new Promise((resolve, reject) => {
@@ -191,7 +189,7 @@ function callOnce(connection: Connection, call: Call): Promise<Buffer> {
       else if (answer === undefined) reject(new GrpcError('grpc/internal', `${place} ended without an answer`))
       else resolve(answer)
     }
-    // Until there is a stream nothing has been sent.
+    // Before the stream opens, nothing has been sent, so a retry is safe.
     let cancel = ({ code, message }: GrpcError): void => settle(new GrpcError(code, message, { mayHaveArrived: false }))
     const onAbort = (): void => cancel(cancelled(place))
     const giveUp = (limitMs: number): void => {

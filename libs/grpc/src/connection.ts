@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection to one server, made when it is first needed and again when it is gone. While calls are open it
- * is made sure that the server still lives.
+ * An HTTP/2 connection to one server. It opens on demand, reopens after a failure, and sends keepalive pings while
+ * calls are open.
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
@@ -26,7 +26,9 @@ export type ConnectionOptions = {
   readonly keepAliveTimeoutMs: number
 }
 
-/** What a server may send before we have read it, for a call and for all: a large answer must not wait for us each 64 KiB. */
+/**
+ * Flow-control window of each stream and of the connection. With the default of 64 KiB, large responses would stall.
+ */
 const windowSizeBytes = 4 * 1024 * 1024
 
 export class Connection {
@@ -42,15 +44,14 @@ export class Connection {
     this.#options = options
   }
 
-  /** The address that the host's name stood for when the connection was last made. */
+  /** The IP address that the host name resolved to at the last connect. */
   address(): string | undefined {
     return this.#address
   }
 
   /**
-   * A stream for one call.
-   *
-   * @throws GrpcError `grpc/unavailable` when there is no way to the server
+   * Opens the stream of one call.
+   * @throws GrpcError `grpc/unavailable` if the server is unreachable
    */
   async open(headers: OutgoingHttpHeaders): Promise<ClientHttp2Stream> {
     this.#session ??= this.#connect()
@@ -71,7 +72,7 @@ export class Connection {
     return stream
   }
 
-  /** Looks at once whether the server still lives: somebody has waited in vain. No more often than else. */
+  /** Pings the server now, because a call has timed out. At most once in each keepalive interval. */
   doubt(): void {
     const nowMs = performance.now()
     if (nowMs - this.#doubtedMs < this.#options.keepAliveMs) return
@@ -108,7 +109,7 @@ export class Connection {
     return connecting
   }
 
-  /** @param forget called when the connection takes nothing new */
+  /** @param forget called when the session accepts no new streams */
   #open(secure: TlsConnectionOptions, forget: () => void): Promise<ClientHttp2Session> {
     const { url, socketPath, connectTimeoutMs, keepAliveMs } = this.#options
     if (this.#isClosed) {
@@ -121,7 +122,7 @@ export class Connection {
         ...secure,
         path: socketPath,
         settings: { enablePush: false, initialWindowSize: windowSizeBytes },
-        // In megabytes. Node refuses answers beyond it; what a message may have is checked elsewhere.
+        // In megabytes. Node resets streams above this limit; the frame reader limits the size of a message.
         maxSessionMemory: 1024,
       })
       skipIssuerDetails(session.socket)
@@ -142,7 +143,7 @@ export class Connection {
       }
       session.on('error', onEnd)
       session.on('close', onEnd)
-      // A server that says goodbye ends what it has begun, and takes nothing new.
+      // After GOAWAY the server finishes open streams but accepts no new ones.
       session.on('goaway', forget)
       session.on('connect', () => {
         clearTimeout(timer)
@@ -171,13 +172,13 @@ export class Connection {
 }
 
 /**
- * A timer that first lets everything be read that has come. A program that was busy, or asleep, would else take its own
- * absence for that of the server.
+ * A timer that fires only after pending input has been read. Otherwise a process that was busy or suspended would
+ * report a timeout although the response has arrived.
  */
 export const afterReading = (delayMs: number, onTime: () => void): NodeJS.Timeout =>
   setTimeout(() => setImmediate(onTime), delayMs)
 
-/** A failure of the connection, as that of a call on it. */
+/** Converts a connection error to the error of a call. */
 export function connectionFailed(error: unknown, url: string): GrpcError {
   if (error instanceof GrpcError) return error
   const cause = errnoOf(error) === 'ERR_HTTP2_ERROR' ? notHttp2(error, url) : toHttpError(error, url)

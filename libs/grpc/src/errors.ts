@@ -1,7 +1,7 @@
-/** How a call can end: gRPC's sixteen codes for failure, as codes of ours. */
+/** gRPC status codes as error codes. */
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
 
-/** By gRPC's number. @see https://grpc.io/docs/guides/status-codes */
+/** Indexed by gRPC status number. @see https://grpc.io/docs/guides/status-codes */
 const statuses = [
   'ok',
   'cancelled',
@@ -27,17 +27,17 @@ type Failure = Exclude<(typeof statuses)[number], 'ok'>
 export type GrpcErrorCode = `grpc/${Failure}`
 
 export type GrpcErrorOptions = ClusterErrorOptions & {
-  /** The words of the other side, unchanged: some protocols say in them what the code does not. */
+  /** The server's `grpc-message`. etcd distinguishes some errors only by this text. */
   readonly details?: string | undefined
-  /** Whether the other side may have begun with the call. Default `true`. */
+  /** Whether the server may have received the call. Default `true`. */
   readonly mayHaveArrived?: boolean | undefined
 }
 
-/** A call that did not end well. Recognise it by its code. */
+/** A failed gRPC call. Recognise it by its code. */
 export class GrpcError extends ClusterError<GrpcErrorCode> {
   override readonly name = 'GrpcError'
   readonly details: string
-  /** `false`: the call certainly never reached the other side, so that asking elsewhere is safe. */
+  /** `false` if the call certainly never reached the server, so that a retry elsewhere is safe. */
   readonly mayHaveArrived: boolean
 
   constructor(
@@ -51,13 +51,13 @@ export class GrpcError extends ClusterError<GrpcErrorCode> {
   }
 }
 
-/** The code for gRPC's number; a number that gRPC does not have is `grpc/unknown`. `undefined`: the call went well. */
+/** The error code of a gRPC status number: `undefined` for OK, `grpc/unknown` for an unknown number. */
 export function codeOfStatus(status: number): GrpcErrorCode | undefined {
   const name = statuses[status] ?? 'unknown'
   return name === 'ok' ? undefined : `grpc/${name}`
 }
 
-/** What a server without gRPC, or a proxy on the way, means by its HTTP status. */
+/** The error code of an HTTP status from a proxy or from a server that does not speak gRPC. */
 export function codeOfHttpStatus(status: number): GrpcErrorCode {
   switch (status) {
     case 400:

@@ -1,14 +1,12 @@
 /**
- * Messages on a stream: one byte that says whether it is compressed, four for the length, then the message. Both sides
- * of a connection read and write them so.
- *
+ * gRPC's length-prefixed messages: a one-byte compression flag, a four-byte length, then the message.
  * @see https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
  */
 import { GrpcError } from './errors.ts'
 
 const headSize = 5
 
-/** An encoded message as it goes over the wire. */
+/** Adds the length prefix to an encoded message. */
 export function frameOf(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(headSize + message.length)
   frame[0] = 0
@@ -19,14 +17,14 @@ export function frameOf(message: Uint8Array): Buffer {
 
 export type FrameReader = {
   /**
-   * The messages that are whole with this chunk. They are views of what came in, not copies.
-   *
-   * @throws GrpcError `grpc/resource-exhausted` for one that is too long, `grpc/internal` for a compressed one
+   * Returns the messages that this chunk completes, as views of the input.
+   * @throws GrpcError `grpc/resource-exhausted` for a message above the size limit, `grpc/internal` for a compressed
+   *   one
    */
   readonly read: (chunk: Buffer) => readonly Buffer[]
 }
 
-/** Finds the messages in chunks of any size. */
+/** Splits a stream of arbitrary chunks into messages. */
 export function createFrameReader(sizeBytesMax: number): FrameReader {
   let parts: Buffer[] = []
   let sizeBytes = 0
@@ -35,7 +33,7 @@ export function createFrameReader(sizeBytesMax: number): FrameReader {
     read(chunk) {
       parts.push(chunk)
       sizeBytes += chunk.length
-      // Joined once for each message, not for each chunk.
+      // Concatenate only when a message is complete, to avoid quadratic copying.
       if (sizeBytes < neededBytes) return []
       const bytes = parts.length === 1 ? chunk : Buffer.concat(parts, sizeBytes)
       const messages: Buffer[] = []

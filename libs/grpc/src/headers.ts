@@ -1,12 +1,12 @@
-/** What stands in the header fields of a call. */
+/** Encodes and decodes the values of gRPC headers. */
 
-/** A time as `grpc-timeout` has it: at most eight digits and a unit. */
+/** Formats a `grpc-timeout` value: at most eight digits and a unit. */
 export function renderTimeout(timeoutMs: number): string {
   const wholeMs = Math.max(1, Math.ceil(timeoutMs))
   return wholeMs < 1e8 ? `${wholeMs}m` : `${Math.min(99_999_999, Math.ceil(wholeMs / 1000))}S`
 }
 
-/** The words of a `grpc-message`, which are percent-encoded UTF-8. What is not encoded properly stays as it is. */
+/** Decodes a `grpc-message` value, which is percent-encoded UTF-8. Invalid escapes are kept. */
 export function readStatusMessage(text: string): string {
   const bytes = text.replace(/%[0-9a-f]{2}/gi, (found) => String.fromCharCode(Number.parseInt(found.slice(1), 16)))
   return Buffer.from(bytes, 'latin1').toString('utf8')

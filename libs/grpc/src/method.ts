@@ -1,6 +1,6 @@
 import type { Message } from './message.ts'
 
-/** A call that a server offers: where it is, what it takes and what it answers. */
+/** A gRPC method: its path, and the codecs of its request and response. */
 export type Method<Request, Response> = {
   /** `/package.Service/Method` */
   readonly path: string
@@ -8,7 +8,7 @@ export type Method<Request, Response> = {
   readonly decode: (bytes: Uint8Array) => Response
 }
 
-/** A method by its path and its two messages. */
+/** Declares a method by its path, request type and response type. */
 export const method = <Request, Response>(
   path: `/${string}/${string}`,
   request: Pick<Message<unknown, Request>, 'encode'>,

@@ -1,4 +1,4 @@
-/** A server for tests: does with each call what the test says. */
+/** A gRPC server for tests, which supply the handler. */
 import { once } from 'node:events'
 import {
   createSecureServer,
@@ -24,7 +24,7 @@ export type GrpcServer = AsyncDisposable & {
   readonly sessions: ReadonlySet<ServerHttp2Session>
 }
 
-/** Starts one on a free port of this machine, with TLS if it is given a key. */
+/** Starts a server on a free local port; with TLS if a key is given. */
 export async function startGrpcServer(
   serve: (call: ServedCall) => void | Promise<void>,
   tls?: { readonly key: string; readonly cert: string },

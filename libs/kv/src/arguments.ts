@@ -1,19 +1,17 @@
 /**
- * What a caller hands to a store, read once and checked before anything is begun with it. TypeScript lets through what
- * comes from `JSON.parse` or plain JavaScript, and a getter may throw, or say something else the second time. Every
- * adapter begins here: what is wrong is refused for its caller alone, and no store ever works with it.
+ * Validates the arguments of `Kv` methods; every adapter calls these functions first. Callers may be plain JavaScript,
+ * so the types prove nothing. Each property is read only once, because a getter may throw or change its value.
  */
 import { KvError } from './errors.ts'
 import { checkKey, checkPrefix, describeFound } from './key.ts'
 import type { DeleteOptions, Key, Precondition, PutOptions, Revision } from './kv.ts'
 import { isRevision } from './revision.ts'
 
-/** The longest time to live: about thirty years. Beyond it stores overflow, and each does something else then. */
+/** The maximum TTL, about thirty years. Larger values overflow in stores, each in a different way. */
 export const ttlSecondsMax = 1_000_000_000
 
 /**
- * The options of a put, read and checked; key and value are checked, too.
- *
+ * Validates the key, value and options of a put, and returns a copy of the options.
  * @throws KvError `kv/invalid-key`, or `kv/invalid-argument`, which names the argument
  */
 export function readPut(key: Key, value: string, options: PutOptions = {}): PutOptions {
@@ -34,7 +32,7 @@ export function readPut(key: Key, value: string, options: PutOptions = {}): PutO
   return { onlyIf, ttlSeconds, isRefresh, signal }
 }
 
-/** The options of a removal, read and checked; the key is checked, too. Errors as `readPut`. */
+/** Validates the key and options of a delete, and returns a copy of the options. Throws as `parsePutOptions`. */
 export function readDelete(key: Key, options: DeleteOptions = {}): DeleteOptions {
   checkKey(key)
   return readCommon(options, ['onlyIf', 'signal'])
@@ -43,7 +41,7 @@ export function readDelete(key: Key, options: DeleteOptions = {}): DeleteOptions
 function readCommon(options: DeleteOptions, known: readonly string[]): DeleteOptions {
   if (typeof options !== 'object' || options === null) throw invalid('options', options, 'an object')
   const unknown = orUnreadable('options', () => Object.keys(options)).find((name) => !known.includes(name))
-  // Passed over in silence, a `ttl` would be an entry that never ends.
+  // Reject unknown options: ignoring a mistyped `ttl` would write a key that never expires.
   if (unknown !== undefined) {
     throw new KvError('kv/invalid-argument', `${unknown} is no option here`, {
       hint: `options are ${known.join(', ')}`,
@@ -55,7 +53,7 @@ function readCommon(options: DeleteOptions, known: readonly string[]): DeleteOpt
   return { onlyIf: onlyIf === undefined ? undefined : readPrecondition(onlyIf), signal }
 }
 
-/** Refuses a watch that could not begin. Errors as `readPut`. */
+/** Validates the arguments of a watch. Throws as `parsePutOptions`. */
 export function checkWatch(prefix: Key, after: Revision, signal: AbortSignal): void {
   checkPrefix(prefix)
   if (!isRevision(after)) throw invalid('after', after, revisionForm)
@@ -63,7 +61,7 @@ export function checkWatch(prefix: Key, after: Revision, signal: AbortSignal): v
   checkSignal(signal)
 }
 
-/** Refuses what is given for a signal and is none. Errors as `readPut`. */
+/** Rejects a value that is neither an `AbortSignal` nor `undefined`. Throws as `parsePutOptions`. */
 export function checkSignal(signal: AbortSignal | undefined): void {
   if (signal === undefined) return
   const isSignal = orUnreadable(
@@ -92,7 +90,7 @@ function readPrecondition(onlyIf: Precondition): Precondition {
       return { kind, revision }
     }
     default:
-      // Passed over in silence it would be a write without a condition.
+      // Ignoring an unknown kind would make the write unconditional.
       throw invalid('onlyIf.kind', kind, 'absent, present, value or revision')
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The loop that everything which acts on the store runs on: read a prefix, watch it from there, read again when
- * history is gone, wait and say so while the store cannot be reached. Never hands out an empty view for want of data.
+ * List and watch, like a Kubernetes reflector: read a prefix, watch from that revision, and read again after a
+ * compaction. An outage is reported and retried with backoff; it never appears as an empty view.
  */
 import { type Backoff, type Clock, jitteredBackoffMs, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -8,44 +8,43 @@ import { isKvError, type KvError } from './errors.ts'
 import type { Key, Kv, KvEntry, KvEvent, Revision, WatchOptions } from './kv.ts'
 import { createMirror, type Mirror } from './mirror.ts'
 
-/** What stands below the prefix now, and how it differs from the view before. */
+/** The current entries below the prefix, and the changes since the previous view. */
 export type FollowView = {
   readonly kind: 'view'
   readonly revision: Revision
-  /** The follower's own map, whole at every moment; it moves when the next update is asked for. Copy it to keep it. */
+  /** The live map, not a copy: it changes when the caller requests the next update. */
   readonly entries: ReadonlyMap<Key, KvEntry>
-  /** Keys that appeared, vanished or got another value since the last view; empty when only TTLs were refreshed. */
+  /** Keys that were created, deleted or changed since the previous view. A TTL refresh is not a change. */
   readonly changedKeys: ReadonlySet<Key>
-  /** Keys whose expiry was seen as it happened. Always empty in a view that was read anew. */
+  /** Keys that a watch event reported as expired. Always empty when `resync` is true. */
   readonly expiredKeys: ReadonlySet<Key>
   /**
-   * The view was read anew, not built from events: it is the first, or comes after an outage or lost history. What
-   * vanished may have expired long ago or just now, and things may have come and gone unseen.
+   * The view comes from a full read: at the start, or after an outage or a compaction. Events may have been missed, so
+   * it is unknown when or why a key disappeared.
    */
   readonly resync: boolean
 }
 
 export type FollowUpdate =
   | FollowView
-  /** The store cannot be reached since then. Said once per outage; the next update is a view with `resync: true`. */
+  /** The store is unreachable. Reported once for each outage; the next update is a view with `resync: true`. */
   | { readonly kind: 'unavailable'; readonly sinceMonotonicMs: number; readonly error: KvError }
 
 export type FollowOptions = WatchOptions & {
-  /** Default: none; it then ends when you leave the loop. */
+  /** Without a signal, `follow` ends when the caller leaves the loop. */
   readonly signal?: AbortSignal | undefined
-  /** Default: those of this computer. */
+  /** Default: the system's clock and random source. */
   readonly clock?: Clock | undefined
   readonly random?: Random | undefined
   readonly log?: Logger | undefined
-  /** First and longest wait between two attempts while the store is away; each is jittered down to its half. */
+  /** The delay between retries during an outage, before jitter. */
   readonly backoff?: Backoff
 }
 
 /**
- * Views of everything below `prefix`, one per batch of events, until the signal fires (then it returns). Closing the
- * store is an outage like any other: end this first, or it keeps the process alive.
- *
- * @throws KvError `kv/invalid-key` for a prefix that is none; every other failure is an update and tried again
+ * Yields a view of the entries below `prefix` for each batch of events, and returns when the signal aborts. A closed
+ * store counts as an outage, so stop this loop first, or it keeps the process alive.
+ * @throws KvError `kv/invalid-key` for an invalid prefix; any other store error is yielded as an update and retried
  */
 export async function* follow(
   kv: Kv,
@@ -62,7 +61,10 @@ export async function* follow(
   let mirror: Mirror | undefined
   let outageSinceMs: number | undefined
   let failures = 0
-  /** It may forget what happens sooner than everything is read, so from then on it is watched meanwhile. */
+  /**
+   * Set after a compaction. The store's history may be shorter than a full read, so the watch then starts before the
+   * read.
+   */
   let isForgetful = false
 
   while (!signal.aborted) {
@@ -105,7 +107,7 @@ export async function* follow(
       attempt.abort()
     }
     if (watchingSinceMs !== undefined && clock.monotonicMs() - watchingSinceMs > backoff.maxMs) failures = 0
-    // The first re-read after lost history is at once; whatever goes wrong again without an event in between, waits.
+    // Read again at once after the first compaction. Back off if another failure follows with no event in between.
     if (outageSinceMs !== undefined || failures > 0) {
       await clock.sleep(jitteredBackoffMs(backoff, failures, random), signal)
     }
@@ -114,8 +116,8 @@ export async function* follow(
 }
 
 /**
- * Events from now on, also while nobody asks for them. etcd's v2 API knows the last thousand writes of the whole store,
- * refreshes included: a thousand machines make these in about a second.
+ * Starts a watch at the current revision, before the caller iterates. etcd's v2 API keeps only the last 1,000 writes of
+ * the whole store, including TTL refreshes; 1,000 machines produce that many in about a second.
  */
 async function watchFromNow(
   kv: Kv,
@@ -123,10 +125,10 @@ async function watchFromNow(
   signal: AbortSignal,
   options: WatchOptions,
 ): Promise<AsyncIterable<readonly KvEvent[]>> {
-  // A read of nothing tells the revision as well.
+  // Read an empty prefix, which is a cheap way to get the current revision.
   const { revision } = await kv.range(prefix === '/' ? '/-' : `${prefix}/-`, signal)
   const events = kv.watch(prefix, revision, signal, options)[Symbol.asyncIterator]()
-  // The first question begins the watch. If it fails, whoever reads the events is told.
+  // The first `next()` starts the watch. Its error reaches the caller on iteration.
   const first = events.next()
   first.catch(() => undefined)
   return (async function* () {

@@ -1,13 +1,12 @@
-/** Rules and order of keys; see `Key` for the form. Adapters check with these before they ask a store. */
+/** Validation and ordering of keys; `Key` describes the format. */
 import { KvError } from './errors.ts'
 import type { Key, KvEntry } from './kv.ts'
 
-/** The longest key in characters. A key is a path of names; what is longer is a mistake. */
+/** The maximum length of a key, in characters. */
 export const keyLengthMax = 4096
 
 /**
- * Refuses what is not a key.
- *
+ * Validates a key.
  * @throws KvError `kv/invalid-key`, naming the key and the rule
  */
 export function checkKey(key: Key): void {
@@ -15,7 +14,7 @@ export function checkKey(key: Key): void {
   checkPrefix(key)
 }
 
-/** Refuses what is not a prefix: a key, or `/`. Errors as `checkKey`. */
+/** Validates a prefix: a key, or `/`. Throws as `checkKey`. */
 export function checkPrefix(prefix: Key): void {
   if (prefix === '/') return
   if (typeof prefix !== 'string') {
@@ -28,7 +27,7 @@ export function checkPrefix(prefix: Key): void {
     )
   }
   if (!prefix.startsWith('/')) throw invalidKey(prefix, 'does not start with a slash')
-  // UTF-8 has no form for it: two keys would become one.
+  // UTF-8 cannot encode a lone surrogate, so two different keys would collide.
   if (/\p{Surrogate}/u.test(prefix)) throw invalidKey(prefix, 'has half of a surrogate pair')
   for (const part of prefix.slice(1).split('/')) {
     if (part === '') throw invalidKey(prefix, 'has an empty part: a doubled or trailing slash')
@@ -41,7 +40,7 @@ const invalidKey = (key: Key, why: string): KvError =>
 
 const keyHint = 'a key is an absolute path of non-empty parts, such as /fleet/job/a.service/target'
 
-/** What was found where something else belongs, short enough for a message: `5`, `"text"`, `a list`. */
+/** Describes an invalid value briefly, for an error message: `5`, `"text"`, `a list`. */
 export function describeFound(found: unknown): string {
   if (typeof found === 'string') return JSON.stringify(found.slice(0, 60))
   if (Array.isArray(found)) return 'a list'
@@ -49,11 +48,11 @@ export function describeFound(found: unknown): string {
   return typeof found === 'function' ? 'a function' : String(found)
 }
 
-/** Whether `key` stands below `prefix`; the prefix itself does not. */
+/** Whether `key` is a descendant of `prefix`. The prefix itself is not. */
 export const isBelow = (prefix: Key, key: Key): boolean =>
   prefix === '/' ? key !== '/' : key.length > prefix.length && key[prefix.length] === '/' && key.startsWith(prefix)
 
-/** The directories on the way to a key, outermost first: `/a`, `/a/b` for `/a/b/c`. The root is left out. */
+/** The ancestors of a key, outermost first and without the root: `/a`, `/a/b` for `/a/b/c`. */
 export function directoriesOf(key: Key): readonly Key[] {
   const directories: Key[] = []
   for (let slash = key.indexOf('/', 1); slash !== -1; slash = key.indexOf('/', slash + 1)) {
@@ -68,7 +67,7 @@ export function compareKeys(left: Key, right: Key): number {
   for (let at = 0; at < length; at++) {
     const a = left.charCodeAt(at)
     const b = right.charCodeAt(at)
-    // Half of a pair stands for a character above all others: lift the pairs over U+E000 to U+FFFF.
+    // A surrogate encodes a code point above U+FFFF, so it must sort after U+E000 to U+FFFF.
     if (a !== b) return liftPairs(a) - liftPairs(b)
   }
   return left.length - right.length
@@ -79,6 +78,6 @@ const liftPairs = (unit: number): number => (unit >= 0xd800 && unit <= 0xdfff ? 
 /** `compareKeys` for entries. */
 export const compareEntries = (left: KvEntry, right: KvEntry): number => compareKeys(left.key, right.key)
 
-/** The text with each half of a broken pair replaced by U+FFFD, as UTF-8 would. What a store gives back for it. */
+/** Replaces lone surrogates with U+FFFD, as a round trip through UTF-8 does. */
 export const wellFormed = (text: string): string =>
   text.replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, (found) => (found.length === 2 ? found : '\ufffd'))

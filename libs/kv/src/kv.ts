@@ -1,6 +1,6 @@
 /**
- * What fleet and flannel need of a store, and no more: a tree of text values, read as of one revision, written
- * under a precondition, watched from a revision on. Adapters: the model here, `@cluster/kv-client` for etcd.
+ * The store interface that fleet and flannel use: a tree of text values with snapshot reads, conditional writes and
+ * watches. `@cluster/kv-client` implements it for etcd.
  */
 import type { Brand, Result, Text } from '@cluster/prelude'
 
@@ -11,25 +11,27 @@ import type { Brand, Result, Text } from '@cluster/prelude'
  */
 export type Key = Text
 
-/** Where in the store's history something happened; grows with every write, safe integers only. */
+/** A position in the store's history. It increases with every write and is a safe integer. */
 export type Revision = Brand<number, 'Revision'>
 
 export type KvEntry = {
   readonly key: Key
   readonly value: Text
-  /** The write that gave the entry this value. */
+  /** The revision of the last write to this key. */
   readonly revision: Revision
   /**
-   * The write that made the key, where writes on a condition have changed it since; absent: `revision`. In stores with
-   * directories a write without a condition makes a key anew. Of entries that were read; a mirror does not learn it from
-   * events.
+   * The revision that created the key; absent if it equals `revision`. In etcd v2 an unconditional write recreates the
+   * key. Only reads set this field; watch events do not carry it.
    */
   readonly createdRevision?: Revision
-  /** Seconds left to live when it was read; absent: lives until deleted. */
+  /** The remaining TTL at the time of the read; absent if the key does not expire. */
   readonly ttlSeconds?: number
 }
 
-/** What stood below a prefix at one revision, in byte order of the keys. Empty means: known to be empty. */
+/**
+ * The entries below a prefix at one revision, in byte order of the keys. An empty list means that the prefix is empty,
+ * never that a read failed.
+ */
 export type KvSnapshot = {
   readonly revision: Revision
   readonly entries: readonly KvEntry[]
@@ -44,7 +46,7 @@ export type KvEvent =
       readonly ttlSeconds?: number
     }
   | { readonly type: 'delete'; readonly key: Key; readonly revision: Revision; readonly expired: boolean }
-  /** A whole subtree vanished: `key` and everything below it. */
+  /** A subtree was deleted: `key` and everything below it. */
   | { readonly type: 'delete-prefix'; readonly key: Key; readonly revision: Revision; readonly expired: boolean }
 
 export type Precondition =
@@ -53,16 +55,16 @@ export type Precondition =
   | { readonly kind: 'value'; readonly value: Text }
   | { readonly kind: 'revision'; readonly revision: Revision }
 
-/** The precondition did not hold; nothing was written. `found` is what stood there, where the store says so. */
+/** The precondition failed, and nothing was written. `found` is the current entry, if the store reports it. */
 export type Conflict = { readonly kind: 'conflict'; readonly key: Key; readonly found: KvEntry | undefined }
 
 export type PutOptions = {
   readonly onlyIf?: Precondition | undefined
-  /** Whole seconds, at least 1. The entry is gone that long after the last put. Absent: it stays. */
+  /** Whole seconds, at least 1, counted from the last put. Absent: the key does not expire. */
   readonly ttlSeconds?: number | undefined
   /**
-   * "Still here": the value stands there already (`onlyIf` names it), and only its time to live begins anew. Stores that
-   * can do so tell no watcher: a thousand programs would wake each other all the time.
+   * Only renew the TTL; `onlyIf` must name the current value. A store that supports refreshes sends no watch event, so
+   * that heartbeats do not wake every watcher.
    */
   readonly isRefresh?: boolean | undefined
   readonly signal?: AbortSignal | undefined
@@ -75,15 +77,15 @@ export type DeleteOptions = {
 
 export type WatchOptions = {
   /**
-   * Of which deleted keys somebody has to know whether they ran out of time. Some stores do not tell, and are asked for each;
-   * the others count as not expired there. Default: of all.
+   * Selects the keys for which a delete event must report `expired` accurately. etcd v3 needs an extra request for each
+   * such key, and reports all others as not expired. Default: all keys.
    */
   readonly needsExpiry?: ((key: Key) => boolean) | undefined
 }
 
 /**
- * A store for one program. A call with an argument of a wrong type is refused with `kv/invalid-argument` or
- * `kv/invalid-key` and does nothing else, to nobody.
+ * A key-value store. A call with an invalid argument fails with `kv/invalid-argument` or `kv/invalid-key`, and does not
+ * affect other calls.
  */
 export interface Kv {
   /**
@@ -96,23 +98,22 @@ export interface Kv {
   /** One entry; `undefined` when it is not there. Errors as `range`. */
   get(key: Key, signal?: AbortSignal): Promise<KvEntry | undefined>
 
-  /** Writes one value. Parts of the path that do not exist are made. Errors as `range`, and `kv/invalid-key`. */
+  /** Writes one value, creating missing parent directories. Throws as `range`, and `kv/invalid-key`. */
   put(key: Key, value: Text, options?: PutOptions): Promise<Result<Revision, Conflict>>
 
-  /** Removes one entry. Absent already: a conflict with `found: undefined`. */
+  /** Deletes one entry. A missing key gives a conflict with `found: undefined`. */
   delete(key: Key, options?: DeleteOptions): Promise<Result<Revision, Conflict>>
 
-  /** Removes `prefix` itself and everything below it; absent already: nothing happens. */
+  /** Deletes `prefix` and everything below it. A missing prefix is not an error. */
   deletePrefix(prefix: Key, signal?: AbortSignal): Promise<Revision>
 
   /**
-   * What happened below `prefix` after the revision, in order, in batches that never split a revision; survives cuts
-   * of the connection by itself, as long as some endpoint answers. Ends (returns) when the signal fires.
-   * When something above or at the prefix is removed as a whole, the event names the prefix: `delete-prefix`. Stores
-   * without directories tell of each entry.
-   *
-   * @throws KvError `kv/compacted` when the store no longer knows what happened since: read again and watch from there
-   * @throws KvError as `range` when no endpoint answers any more: nothing was missed, watch again after the last event
+   * Yields the events below `prefix` after the given revision, in order, in batches that never split a revision. It
+   * reconnects as long as some endpoint answers, and returns when the signal aborts.
+   * Deleting the prefix or one of its ancestors gives a `delete-prefix` event for the prefix. Stores without
+   * directories report each key instead.
+   * @throws KvError `kv/compacted` if the history is gone: read again, and watch from the new revision
+   * @throws KvError as `range` if no endpoint answers: no event was lost, so watch again from the last one
    */
   watch(prefix: Key, after: Revision, signal: AbortSignal, options?: WatchOptions): AsyncIterable<readonly KvEvent[]>
 }

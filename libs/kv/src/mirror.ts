@@ -1,6 +1,6 @@
 /**
- * A prefix of the store, kept current from one snapshot and the events after it. Pure: it never reads, it says when
- * somebody must.
+ * An in-memory copy of a prefix, built from a snapshot and later events. Pure: it reports when the caller must read
+ * again.
  */
 import { isBelow } from './key.ts'
 import type { Key, KvEntry, KvEvent, KvSnapshot, Revision } from './kv.ts'
@@ -10,23 +10,23 @@ export type MirrorChange =
   | {
       readonly kind: 'moved'
       readonly revision: Revision
-      /** Keys that appeared, vanished or got another value. A put of the same value (a TTL refresh) is none. */
+      /** Keys that were created, deleted or changed. A put of the same value (a TTL refresh) is not a change. */
       readonly changedKeys: ReadonlySet<Key>
-      /** Those of the vanished that ran out of time and did not come back in the same batch. */
+      /** The keys that expired and were not recreated in the same batch. */
       readonly expiredKeys: ReadonlySet<Key>
     }
-  /** The events do not fit what the mirror holds, so something was missed. The mirror is as before the batch. */
+  /** The events contradict the mirror, so some were missed. The batch was not applied. */
   | { readonly kind: 'must-read'; readonly reason: string }
 
 export type Mirror = {
   readonly prefix: Key
-  /** Up to where the mirror knows what happened. */
+  /** The revision of the last applied snapshot or event. */
   readonly revision: () => Revision
-  /** The mirror's own map: whole at every moment, in no particular order; moves with the next `apply…`. */
+  /** The live, unordered map; `applySnapshot` and `applyEvents` change it. */
   readonly entries: ReadonlyMap<Key, KvEntry>
-  /** Takes a fresh snapshot; the change is what differs from before. */
+  /** Replaces the content with a snapshot, and returns the difference. */
   readonly applySnapshot: (snapshot: KvSnapshot) => MirrorChange & { readonly kind: 'moved' }
-  /** Takes one batch of events. Events that the mirror knows already are passed over. */
+  /** Applies a batch of events, skipping those at or before the current revision. */
   readonly applyEvents: (events: readonly KvEvent[]) => MirrorChange
 }
 
@@ -85,10 +85,10 @@ export function createMirror(prefix: Key, snapshot: KvSnapshot): Mirror {
   }
 }
 
-/** The first sign that events are missing or out of order, found before anything is touched. */
+/** Checks a batch before it is applied. Returns a reason if events are missing or out of order. */
 function whatWasMissed(entries: ReadonlyMap<Key, KvEntry>, events: readonly KvEvent[]): string | undefined {
   let latest = 0
-  // Only batches with deletes need to know which keys stand there in between.
+  // Track the keys that exist partway through the batch, to check its deletes.
   const added = new Set<Key>()
   const removed = new Set<Key>()
   for (const event of events) {

@@ -1,25 +1,25 @@
 /**
- * What a daemon tells of its store. All its parts meet the same trouble, again and again: it is said once, by whoever meets
- * it first, with the remedy.
+ * Logs a daemon's store errors without repetition. All of its loops hit the same outage, so only the first report is
+ * logged, with its hint.
  */
 import { type Clock, describeError, type LogFields, type Logger } from '@cluster/prelude'
 import { isKvError, type KvError } from './errors.ts'
 
 export type StoreLog = {
-  /** A request failed. Gives whether the store is to blame; then it was said, now or before. */
+  /** Reports a failed request. Returns true for a failure of the store, which the caller then need not log. */
   readonly failed: (error: unknown, fields?: LogFields) => boolean
-  /** A follower has lost the store: see `FollowUpdate`. */
+  /** Reports the start of an outage, from an `unavailable` update of `follow`. */
   readonly away: (error: KvError) => void
-  /** The follower has read everything again. Without an outage this does nothing. */
+  /** Reports that `follow` has resynchronised. Does nothing if there was no outage. */
   readonly back: () => void
 }
 
-/** Trouble that was not met for so long is over, and said anew. */
+/** An error that has not occurred for this long is logged again. */
 const overAfterMs = 60_000
-/** Requests that were under way when the store came back may still fail. */
+/** Grace period after an outage, in which requests that were already in flight may still fail. */
 const stragglersMs = 5000
 
-/** @param meanwhile what the operator need not fear for: `units keep running` */
+/** @param meanwhile ends the warning, and says what still works: `units keep running` */
 export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): StoreLog {
   const metMs = new Map<string, number>()
   let awaySinceMs: number | undefined
@@ -58,7 +58,9 @@ export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): St
   }
 }
 
-/** Of one kind is what has one remedy. `undefined`: the request is to blame, not the store. */
+/**
+ * The deduplication key: errors with the same remedy share one. `undefined` if the request is at fault, not the store.
+ */
 function kindOf({ code, hint }: KvError): string | undefined {
   switch (code) {
     case 'kv/unavailable':

@@ -1,11 +1,10 @@
-/** A bug of ours: what must hold did not. Nobody catches it; the process ends. */
+/** A broken invariant, which is a bug. Do not catch it: the process must exit. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError'
 }
 
 /**
- * Ends the program when what must hold does not.
- *
+ * Checks an invariant.
  * @throws InvariantError
  */
 export function assert(condition: unknown, whatMustHold: string): asserts condition {

@@ -1,31 +1,31 @@
 /**
- * Bytes as text: a JavaScript string in which every character is one byte (0 to 255). Keys and values of the store are
- * byte strings: nothing is normalised or lost, comparing two of them compares their bytes, and V8 keeps them in one
- * byte a character. Sockets and logs take them as `latin1`.
+ * Byte strings: JavaScript strings with one character for each byte (0 to 255). The store keeps keys and values this
+ * way, because it is lossless, string comparison is byte comparison, and V8 uses one byte for each character. Node's
+ * `latin1` encoding reads and writes them.
  */
 import { pureLatin1 } from './latin1.ts'
 
 declare const characters: unique symbol
 
 /**
- * A string whose characters are bytes. What people read (UTF-8) becomes one with `byteStringOf`. The compiler refuses a
- * `Text` in its place; a plain `string`, such as a literal or a part of another string, passes for either.
+ * A string whose characters are bytes. `byteStringOf` converts Unicode text to it. The compiler rejects a `Text` in its
+ * place; a plain `string` passes for either.
  */
 export type ByteString = string & { readonly [characters]?: 'bytes' }
 
-/** A string of characters as people read them, where it meets byte strings. */
+/** A Unicode string. Use this type where it could be confused with a `ByteString`. */
 export type Text = string & { readonly [characters]?: 'text' }
 
 /** The UTF-8 bytes of a text, as a byte string. */
 export function byteStringOf(text: Text): ByteString {
-  // Every character is its own byte.
+  // ASCII is the same in both forms.
   const plain: string = text
   if (isAscii(plain)) return plain
   const bytes = new TextEncoder().encode(text)
   return pureLatin1.latin1Slice(bytes, 0, bytes.length)
 }
 
-/** The text whose UTF-8 bytes these are; what is not UTF-8 becomes U+FFFD. */
+/** Decodes a byte string as UTF-8. Invalid sequences become U+FFFD. */
 export function textOf(byteString: ByteString): Text {
   const plain: string = byteString
   if (isAscii(plain)) return plain
@@ -35,8 +35,8 @@ export function textOf(byteString: ByteString): Text {
 }
 
 /**
- * Bytes of the valid UTF-8 sequence beyond ASCII at a place, 2 to 4; 0 when there is none: no surrogates, nothing overlong
- * or above U+10FFFF.
+ * The length (2 to 4) of the multi-byte UTF-8 sequence at an offset. 0 if there is none, or if it is overlong, a
+ * surrogate or above U+10FFFF.
  */
 export function utf8SequenceLength(bytes: ByteString, at: number): number {
   const first = bytes.charCodeAt(at)

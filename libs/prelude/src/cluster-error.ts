@@ -1,10 +1,10 @@
 /**
- * The world failed: disk, network, peer, rights. One hierarchy for all libraries; recognised by `code`,
- * which is API: `lib/kebab-case`, never reused, never renamed.
+ * The base class of operational errors (disk, network, peer, permissions) in all libraries. Recognise an error by its
+ * `code`, which is API: `lib/kebab-case`, never reused or renamed.
  */
 
 export type ClusterErrorOptions = {
-  /** What to do next, for the person who reads it. */
+  /** What the user should do next. */
   readonly hint?: string | undefined
   readonly cause?: unknown
 }
@@ -28,10 +28,7 @@ export function isClusterError<Code extends string>(error: unknown, code?: Code)
   return code === undefined || error.code === code
 }
 
-/**
- * An error and its causes as lines for a person: what, why (one line per cause), what to do.
- * No text is said twice.
- */
+/** Formats an error as lines: its message, one line for each cause, then the hint. Repeated text is omitted. */
 export function describeError(error: unknown): readonly string[] {
   const lines: string[] = []
   let hint: string | undefined

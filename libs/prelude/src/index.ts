@@ -1,6 +1,6 @@
 /**
- * The few things every library here shares: results, brands, bytes as text, one error hierarchy, assertions,
- * and the ports for time, chance, logs and figures.
+ * Basics that all libraries share: results, brands, byte strings, errors, assertions, backoff, and the ports for time,
+ * randomness, logs and metrics.
  * @packageDocumentation
  */
 export { assert, InvariantError, unreachable } from './assert.ts'

@@ -1,28 +1,28 @@
 /**
- * Byte strings in and out of typed arrays. `TextDecoder('latin1')` is windows-1252 and would change 0x80 to 0x9f, so
- * this is done by hand; a program on Node may hand in what `Buffer` does natively.
+ * Converts between byte strings and typed arrays. `TextDecoder('latin1')` cannot do this: it is windows-1252 and
+ * changes 0x80 to 0x9f. Programs on Node can supply a faster codec that uses `Buffer`.
  */
-/** How byte strings (`ByteString`) become bytes and bytes become byte strings. */
+/** Converts between `ByteString` and bytes. */
 export type Latin1Codec = {
-  /** `bytes[start]` to `bytes[end - 1]`. */
+  /** Decodes the bytes from `start` up to, but not including, `end`. */
   readonly latin1Slice: (bytes: Uint8Array, start: number, end: number) => string
-  /** All of `text` from `bytes[at]` on; there is room for it. */
+  /** Writes `text` at offset `at`. The caller guarantees that it fits. */
   readonly latin1Write: (bytes: Uint8Array, text: string, at: number) => void
 }
 
-/** So many arguments fit on the stack of a call everywhere. */
+/** Safely below every JavaScript engine's limit on the number of arguments. */
 const charactersPerCall = 4096
 
-/** The codec that needs nothing but the language. */
+/** A codec in plain JavaScript, which also runs in browsers. */
 export const pureLatin1: Latin1Codec = {
   latin1Slice: (bytes, start, end) => {
     let text = ''
     let at = start
-    // Long ones in pieces that are flat: a text of a million concatenations costs more than it holds.
+    // Convert long input in large chunks: a string built from many small concatenations uses much more memory.
     for (; end - at > charactersPerCall; at += charactersPerCall) {
       text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + charactersPerCall))
     }
-    // Eight at a time: half of what a call with all of them as arguments costs.
+    // Eight bytes at a time is twice as fast as one call with spread arguments.
     for (; at + 8 <= end; at += 8) {
       text += String.fromCharCode(
         bytes[at] ?? 0,

@@ -1,13 +1,13 @@
-/** Which known word did the person mean? */
+/** "Did you mean" suggestions, by edit distance. */
 
 export type EditCosts = {
-  /** What two neighbours in the wrong order cost: 1 as a typing error of its own, 2 (the default) as two replacements. */
+  /** The cost of transposing two adjacent characters. Default 2, the same as two substitutions. */
   readonly swap?: 1 | 2
-  /** Distances above this need not be exact; looking ends as soon as it is certain. */
+  /** Stop early once the distance exceeds this; the result is then not exact. */
   readonly atMost?: number
 }
 
-/** How many characters must be inserted, removed or replaced to make one text the other, letter case included. */
+/** The Levenshtein distance between two strings, case-sensitive. */
 export function editDistance(one: string, other: string, { swap = 2, atMost = Infinity }: EditCosts = {}): number {
   if (Math.abs(one.length - other.length) > atMost) return Math.abs(one.length - other.length)
   let before: number[] = []
@@ -28,7 +28,7 @@ export function editDistance(one: string, other: string, { swap = 2, atMost = In
       current.push(cost)
       if (cost < least) least = cost
     }
-    // A swap reaches back two rows, and adds at least one to what stands there.
+    // Allow one extra, because a transposition builds on the row before this one.
     if (least > atMost + 1) return least
     before = above
     above = current
@@ -37,8 +37,8 @@ export function editDistance(one: string, other: string, { swap = 2, atMost = In
 }
 
 /**
- * The known words that a mistyped one may mean: those that begin with it, or else the nearest, at most two typing errors
- * away, in a short word one; letter case aside. Two neighbours in the wrong order are one error, a wrong ending is two.
+ * Suggestions for a mistyped word, ignoring case: the known words that start with it, or else the closest ones within
+ * two edits (one for a short word). A transposition counts as one edit, and an extra suffix as two.
  */
 export function nearestWords(word: string, known: Iterable<string>): readonly string[] {
   const wanted = word.toLowerCase()
@@ -57,5 +57,5 @@ export function nearestWords(word: string, known: Iterable<string>): readonly st
   return near
 }
 
-/** The first of them. */
+/** The first suggestion of `nearestWords`. */
 export const nearestWord = (word: string, known: Iterable<string>): string | undefined => nearestWords(word, known)[0]

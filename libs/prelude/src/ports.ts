@@ -1,9 +1,9 @@
-/** What libraries are given instead of reaching for it: time, chance, logs and figures. Types only. */
+/** The ports that are injected into libraries: time, randomness, logs and metrics. */
 
 export type Clock = {
   /** Wall time in milliseconds since 1970. May jump. */
   readonly nowMs: () => number
-  /** Milliseconds that only grow; for deadlines and durations. */
+  /** Monotonic time in milliseconds, for deadlines and durations. */
   readonly monotonicMs: () => number
   /** Resolves after `ms`, or at once when the signal fires. Never rejects. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>
@@ -29,7 +29,7 @@ export type Counter = { readonly add: (labels?: Labels, by?: number) => void }
 export type Gauge = { readonly set: (value: number, labels?: Labels) => void }
 export type Histogram = { readonly observe: (value: number, labels?: Labels) => void }
 
-/** Figures by name; names end in their unit (`_seconds`, `_bytes`, `_total`). Labels have few values. */
+/** Creates metrics. Names end in their unit (`_seconds`, `_bytes`, `_total`), and labels have low cardinality. */
 export type Meter = {
   readonly counter: (name: string, help: string, labelNames?: readonly string[]) => Counter
   readonly gauge: (name: string, help: string, labelNames?: readonly string[]) => Gauge
@@ -38,10 +38,10 @@ export type Meter = {
 
 const nothing = (): void => undefined
 
-/** A logger that says nothing. */
+/** A logger that discards all messages. */
 export const silentLogger: Logger = { debug: nothing, info: nothing, warn: nothing, error: nothing }
 
-/** A meter that counts nothing. */
+/** A meter that discards all measurements. */
 export const silentMeter: Meter = {
   counter: () => ({ add: nothing }),
   gauge: () => ({ set: nothing }),

@@ -1,4 +1,4 @@
-/** Value or why not. For outcomes that the caller must handle; failures of the world are thrown as `ClusterError`. */
+/** A value or an expected error that the caller must handle. I/O failures are thrown as `ClusterError` instead. */
 
 export type Ok<T> = { readonly ok: true; readonly value: T }
 export type Err<E> = { readonly ok: false; readonly error: E }

@@ -1,8 +1,7 @@
 import type { Random } from './ports.ts'
 
 /**
- * The same numbers for the same seed, everywhere (mulberry32). Not for secrets.
- *
+ * A deterministic random number generator (mulberry32). Not for secrets.
  * @param seed taken modulo 2^32
  */
 export function seededRandom(seed: number): Random {

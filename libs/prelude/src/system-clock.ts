@@ -3,7 +3,7 @@ import type { Clock } from './ports.ts'
 /** The longest that one timer of Node can wait: 2^31 − 1 ms, about 25 days. */
 export const timerMsMax = 2_147_483_647
 
-/** Time as the machine has it. A sleep keeps the process alive; end it through its signal. */
+/** The system's clock. A pending sleep keeps the process alive; abort its signal to end it. */
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
@@ -16,7 +16,7 @@ export const systemClock: Clock = {
         signal?.removeEventListener('abort', done)
         resolve()
       }
-      // a longer wait is made of several timers: one alone would fire at once
+      // Chain several timers for a long wait: Node fires a timer above the maximum at once.
       const wait = (remaining: number): void => {
         const next = Math.min(Math.max(remaining, 0), timerMsMax)
         timer = setTimeout(() => (remaining > next ? wait(remaining - next) : done()), next)

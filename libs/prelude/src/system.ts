@@ -1,6 +1,5 @@
 /**
- * Time and chance of this computer, behind the ports. Everything else here is pure: import this where a program begins, or
- * leave it to the defaults of the libraries that need it.
+ * The real clock and random source. They have their own entry because the rest of the prelude is pure.
  * @packageDocumentation
  */
 export { systemClock, timerMsMax } from './system-clock.ts'

@@ -1,6 +1,6 @@
 /**
- * Lines that whoever reaches the store could make us write. The first of a kind is told with its details, then one line
- * every ten minutes at most, with the number of those since: nobody fills a log through the store.
+ * Rate-limits log lines that a client of the store can trigger, so that it cannot flood the log. The first line of each
+ * kind is logged, then at most one every ten minutes, with the number of suppressed lines.
  */
 import type { Clock, LogFields } from './ports.ts'
 
@@ -8,12 +8,11 @@ const apartMs = 600_000
 
 export type Tally = {
   /**
-   * Counts one more of a kind; there are only a few kinds.
-   *
-   * @param linesMax how many lines of the kind there may be within ten minutes
+   * Queues a line for the next `flush`. The number of kinds must be small.
+   * @param linesMax the maximum number of lines of this kind in ten minutes
    */
   readonly add: (kind: string, tell: (fields: LogFields) => void, fields: LogFields, linesMax?: number) => void
-  /** Tells what was counted and may be told now. */
+  /** Logs the queued lines that the rate limit allows. */
   readonly flush: () => void
 }
 
@@ -24,7 +23,7 @@ type Waiting = {
   count: number
 }
 
-/** Nothing was counted yet. */
+/** Creates a rate limiter for log lines. */
 export function createTally(clock: Clock): Tally {
   const waiting = new Map<string, Waiting>()
   const told = new Map<string, { readonly lines: number; readonly sinceMs: number }>()

@@ -1,13 +1,15 @@
 import type { Clock } from './ports.ts'
 
-/** "Look again", said any number of times, heard once. A ring while nobody waits is kept for the next to wait. */
+/**
+ * Wakes a loop. Several notifications coalesce into one, and a notification with no waiter is kept for the next `wait`.
+ */
 export type Trigger = {
   readonly notify: () => void
-  /** Resolves at the next ring, after `ms`, or when the signal fires. One waiter at a time. */
+  /** Resolves at the next notification, after `ms`, or when the signal aborts. Supports one waiter at a time. */
   readonly wait: (ms: number, signal: AbortSignal) => Promise<void>
 }
 
-/** A doorbell on the given clock. */
+/** Creates a trigger whose timeouts use the given clock. */
 export function createTrigger(clock: Clock): Trigger {
   let isRung = false
   let wake: (() => void) | undefined
@@ -19,7 +21,8 @@ export function createTrigger(clock: Clock): Trigger {
     async wait(ms, signal) {
       if (!isRung && !signal.aborted && ms > 0) {
         const stopSleeping = new AbortController()
-        // With a reason, no exception is made. Not `AbortSignal.any`: on Node 20, `signal` keeps a little of each one for ever.
+        // Passing a reason avoids creating a DOMException. `AbortSignal.any` is not used because it leaks memory on
+        // Node 20.
         const stop = (): void => stopSleeping.abort('woken')
         wake = stop
         signal.addEventListener('abort', stop)

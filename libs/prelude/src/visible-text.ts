@@ -1,25 +1,25 @@
-/** What would steer a terminal, begin a line or turn the direction of a text; a tab does none of that. */
+/** Characters that control a terminal, break a line or change the text direction. Tabs are harmless. */
 const controls = /(?!\t)[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 
 /**
- * The text with control characters as their numbers: `a<U+001B>[2J`. What comes from elsewhere goes through this before it
- * is shown, so that it can neither steer a terminal nor forge a line.
+ * Replaces control characters with their code points: `a<U+001B>[2J`. Use it before printing untrusted text, to prevent
+ * terminal escapes and forged log lines.
  */
 export const visibleControls = (text: string): string => text.replace(controls, shownAsNumber)
 
-/** The text with everything in it that cannot be seen as numbers: `10.5.0.0/16<U+00A0>`. */
+/** Replaces all invisible characters except the space with their code points: `10.5.0.0/16<U+00A0>`. */
 export const visibleText = (text: string): string => text.replace(/(?! )[\p{Z}\p{C}]/gu, shownAsNumber)
 
-/** The longest piece of somebody's text that is shown to people. */
+/** The maximum length of an excerpt. */
 const excerptLengthMax = 100
 
-/** The beginning of a text from elsewhere, for messages: {@link visibleText}, and cut short. */
+/** Truncates untrusted text for a message, and escapes it with {@link visibleText}. */
 export const excerpt = (text: string): string =>
   text.length <= excerptLengthMax
     ? visibleText(text)
     : `${visibleText(text.slice(0, excerptLengthMax))}… (${text.length} characters)`
 
-/** The number of a character, as Unicode's tables have it: `U+00A0`. */
+/** Formats the code point of a character: `U+00A0`. */
 export const characterNumber = (character: string): string =>
   `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`
 
