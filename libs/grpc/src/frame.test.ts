@@ -19,7 +19,7 @@ it('messages come out as they went in, however the stream is cut', () => {
   )
 })
 
-it('what is too long is refused at its first bytes, and what is compressed', () => {
+it('rejects an oversized or compressed message by its prefix', () => {
   const code = (bytes: number[]) => {
     try {
       return createFrameReader(4).read(Buffer.from(bytes)).length

@@ -66,7 +66,7 @@ async function startRaw(onSocket: (socket: Socket) => void) {
   return { url: `http://127.0.0.1:${typeof address === 'object' && address !== null ? address.port : 0}` }
 }
 
-describe('a call', () => {
+describe('a unary call', () => {
   it('gives the answer, of any size, also many at once', async () => {
     const client = connect(await start(echoing))
     const texts = ['', 'a', 'ä'.repeat(1_000_000), ...Array.from({ length: 300 }, (_, count) => String(count))]
@@ -104,7 +104,7 @@ describe('a call', () => {
     expect((await failure(connect(server).call(echo, {}))).code).toBe('grpc/data-loss')
   })
 
-  it('fails where nobody listens, and has certainly not arrived', async () => {
+  it('fails if the connection is refused, and has certainly not arrived', async () => {
     const server = await startGrpcServer(echoing)
     await server[Symbol.asyncDispose]()
     const error = await failure(connect(server).call(echo, {}))
@@ -124,7 +124,7 @@ describe('a call', () => {
     expect(await client.call(echo, { text: 'again' })).toEqual({ text: 'again' })
   })
 
-  it('goes on after a server that says goodbye', async () => {
+  it('reconnects after GOAWAY', async () => {
     const server = await start(echoing)
     const client = connect(server)
     await client.call(echo, {})
@@ -174,7 +174,7 @@ describe('a call', () => {
     expect(await connect(server).call(echo, {}, { idleTimeoutMs: 2000 })).toEqual({ text: 'slow but sure' })
   })
 
-  it.each(['timeoutMs', 'idleTimeoutMs'])('reads what has come before it gives up, with %s', async (limit) => {
+  it.each(['timeoutMs', 'idleTimeoutMs'])('reads pending input before it times out, with %s', async (limit) => {
     stopTime()
     const server = await start(({ send, end }) => {
       // A program that was busy or asleep finds its time over, and the answer not read yet.
@@ -221,7 +221,7 @@ describe('a call', () => {
     expect((await failure(connect(url).call(echo, {}))).cause).toMatchObject({ code: 'http/invalid-answer' })
   })
 
-  it('goes over TLS, to whom it trusts', async () => {
+  it('uses TLS and verifies the server', async () => {
     const tls = selfSigned('localhost')
     const server = await start(echoing, tls)
     expect(await connect(server, { tls: { ca: tls.cert } }).call(echo, { text: 'safe' })).toEqual({ text: 'safe' })
@@ -230,7 +230,7 @@ describe('a call', () => {
   })
 })
 
-describe('a call with many messages', () => {
+describe('a streaming call', () => {
   it('gives them in order, in both directions, until the server ends', async () => {
     const stream = await connect(await start(echoing)).open(echo)
     for (const text of ['a', 'b', 'c']) stream.send({ text })

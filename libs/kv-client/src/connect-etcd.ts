@@ -1,4 +1,4 @@
-/** For programs that are told where a store is, and not which API it has. */
+/** Connects to an etcd, and detects whether to use its v2 or its v3 API. */
 import { checkSignal, type Kv, KvError } from '@cluster/kv'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -8,34 +8,33 @@ import { unlessAborted } from './unless-aborted.ts'
 
 export type ConnectEtcdOptions = EtcdConnectOptions & {
   /**
-   * Keeps over a restart which API was used at these endpoints. An upgrade to etcd 3.6 takes the v2 API away: without a
-   * memory, the empty store behind the v3 API would be taken for one whose keys were all deleted.
+   * Persists which API was used at these endpoints. An upgrade to etcd 3.6 removes the v2 API; without this record, the
+   * empty v3 keyspace would look as if all keys had been deleted.
    */
   readonly memory?: ApiMemory | undefined
 }
 
-/** A small text that outlives the program. */
+/** A small file that records the detected API across restarts. */
 export type ApiMemory = {
-  /** The file, so that a person can remove it. */
+  /** The path of the file, for error messages. */
   readonly path: string
-  /** `undefined`: nothing is kept yet. */
+  /** `undefined` if nothing has been written yet. */
   readonly read: () => Promise<string | undefined>
   readonly write: (text: string) => Promise<void>
 }
 
 /**
- * A store in any etcd, or in a kvd: by the v2 API where there is one, else by the v3 API. That is found out with the first
- * request that is answered and stays so, since the two APIs of an etcd show two stores, and the other one is empty.
- *
+ * Connects to an etcd or a kvd, by the v2 API if it has one, else by the v3 API. The first successful request decides,
+ * and the choice is final, because etcd's two APIs have separate keyspaces.
  * @throws KvClientError `kv-client/invalid-endpoint`
- * @throws KvError `kv/invalid-key` for a prefix that is none
+ * @throws KvError `kv/invalid-key` for an invalid prefix
  */
 export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdStore {
   const v2 = connectEtcd2(options)
   let v3: EtcdStore | undefined
   let found: EtcdStore | undefined
   const closing = new AbortController()
-  // At other endpoints there is another store, and the choice is free.
+  // The record applies only to the same endpoints; others may be a different store.
   const endpoints = options.endpoints.toSorted().join(' ')
 
   const warn = (error: unknown): undefined => {
@@ -45,14 +44,14 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
   const find = async (): Promise<EtcdStore> => {
     const before = await memory?.read().catch(warn)
     const use = async (store: EtcdStore, text: string): Promise<EtcdStore> => {
-      // A disk that takes nothing is no reason to be without a store.
+      // A failure to persist the choice must not prevent using the store.
       if (text !== before) await memory?.write(text).catch(warn)
       const { log, clock = systemClock, random = systemRandom } = options
       if (log !== undefined) {
         const urls = [...new Set(options.endpoints.map((url) => new URL(url).origin))]
         void reportMembers({ endpoints: urls, ask: store.check, clock, random, log }, closing.signal)
       }
-      // Also for who asks next, if all who waited have given up.
+      // Keep the result even if every waiting caller has aborted.
       found = store
       return store
     }
@@ -63,7 +62,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
         hint: `start an etcd up to 3.5 with --enable-v2; to begin anew in the v3 API, remove ${memory?.path}`,
       })
     }
-    // Its code is loaded only where it is used.
+    // Load gRPC and protobufjs only if they are needed.
     const { connectEtcd3 } = await import('./v3/connect.ts')
     if (closing.signal.aborted) throw new KvError('kv/aborted', 'the store was closed')
     v3 ??= connectEtcd3(options)
@@ -111,8 +110,8 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
 }
 
 /**
- * Whether the API is there. Only an answer that no such API gives says no: a store that is away or without a leader is an
- * error, else its other, empty store would be taken for it.
+ * Whether the server has this API. Only an invalid response means no. An outage or a missing leader throws, so that the
+ * client does not switch to the other, empty keyspace.
  */
 async function answers(kv: Kv): Promise<boolean> {
   try {

@@ -1,4 +1,4 @@
-/** From endpoints and credentials to a store. */
+/** Connects to an etcd by its v2 API. */
 import { type ClientTls, createHttpClient, type HttpClient } from '@cluster/http'
 import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
@@ -11,50 +11,45 @@ import { followMembers, type KnownMembers, listClientUrls } from './follow-membe
 export type EtcdConnectOptions = {
   /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
   readonly endpoints: readonly string[]
-  /** Also use the members that the store lists, and ask for them every few seconds. By the v2 API only. */
+  /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
   readonly members?: KnownMembers | undefined
-  /** Everything is kept below this prefix, which callers do not see. Default `/`: the whole store. */
+  /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
   readonly prefix?: Key
   readonly username?: string | undefined
   readonly password?: string | undefined
   /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
   readonly tls?: ClientTls | undefined
-  /** Every connection goes to this socket, the near end of a tunnel to the endpoint. */
+  /** Connect through this Unix socket, such as the local end of an SSH tunnel. */
   readonly socketPath?: string | undefined
-  /**
-   * How long one endpoint may take to begin its answer, and to stay silent in the middle of it. Default 1000. A read
-   * may take that long for each endpoint.
-   */
+  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
   readonly requestTimeoutMs?: number
   /**
-   * How often a quiet watch looks whether its server still lives, unless that answered another request meanwhile.
-   * Default 1000. Keep this and the request timeout together well below the times to live in the store: a store that
-   * stood still for longer lets keys expire when it goes on, and a watch that did not notice would tell of them as if
-   * their owners had vanished.
+   * How often an idle watch checks that its server is alive. Default 1000. Keep this plus the request timeout well
+   * below the TTLs in the store: a store that stalls for longer expires keys when it resumes, and a watch that missed
+   * the stall would report their owners as lost.
    */
   readonly probeMs?: number
-  /** Default: those of this computer. */
+  /** Default: the system's clock and random source. */
   readonly clock?: Clock | undefined
   readonly random?: Random | undefined
   readonly log?: Logger | undefined
 }
 
-/** A store and its connections. */
+/** A `Kv` backed by etcd. Dispose of it to close its connections. */
 export type EtcdStore = Kv &
   AsyncDisposable &
   Pick<HttpClient, 'addresses'> & {
-    /** By which API it is used: for what people are told to type. `v2` as long as that is not known. */
+    /** The API in use, for hints that name a command. `v2` until it has been detected. */
     readonly api: () => 'v2' | 'v3'
-    /** Whether one of the endpoints serves. Errors as `get`. */
+    /** Checks the health of one endpoint. Throws as `get`. */
     readonly check: (endpoint: string) => Promise<void>
   }
 
 /**
- * A store in an etcd that speaks the v2 API. No key is read yet: the first request finds out whether anybody is there.
- * Dispose of it to close the connections it keeps. `addresses` tells where it really is, whatever names it was given by.
- *
+ * Connects to an etcd by its v2 API. Connections open with the first request. `addresses` returns the IP addresses that
+ * the endpoints resolved to.
  * @throws KvClientError `kv-client/invalid-endpoint`
- * @throws KvError `kv/invalid-key` for a prefix that is none
+ * @throws KvError `kv/invalid-key` for an invalid prefix
  */
 export function connectEtcd2({
   endpoints,

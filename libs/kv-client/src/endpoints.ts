@@ -1,6 +1,6 @@
 /**
- * Which endpoint to ask next. The one that answered last is asked first; one that failed rests, longer each time, and
- * is asked in that time only when no other is left: nothing is ever refused for want of an endpoint.
+ * Orders the endpoints for failover. The last one that answered comes first. A failed endpoint moves to the end for a
+ * backoff period, but is never left out.
  */
 import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { KvClientError } from './errors.ts'
@@ -10,13 +10,13 @@ export type Endpoint = string
 
 export type Endpoints = {
   readonly all: readonly Endpoint[]
-  /** These are all from now on. */
+  /** Replaces the list of endpoints. */
   readonly replace: (endpoints: readonly Endpoint[]) => void
-  /** All of them, in the order to ask. */
+  /** All endpoints, in the order in which to try them. */
   readonly inOrder: () => readonly Endpoint[]
   readonly succeeded: (endpoint: Endpoint) => void
   readonly failed: (endpoint: Endpoint) => void
-  /** When it last answered somebody, by the monotonic clock. */
+  /** The monotonic time of the endpoint's last successful response. */
   readonly answeredAtMs: (endpoint: Endpoint) => number
 }
 
@@ -24,8 +24,7 @@ const restFirstMs = 200
 const restLongestMs = 10_000
 
 /**
- * Keeps score of the endpoints. The first to be asked is a random one, so that many clients spread out.
- *
+ * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
  * @throws KvClientError `kv-client/invalid-endpoint`
  */
 export function createEndpoints(urls: readonly string[], clock: Clock, random: Random): Endpoints {
@@ -76,7 +75,7 @@ function parseEndpoint(text: string): Endpoint {
   if (!URL.canParse(text)) throw invalid('is not a URL')
   const url = new URL(text)
   if (url.protocol !== 'http:' && url.protocol !== 'https:') throw invalid('is neither http nor https')
-  // The text is not repeated: there is a password in it.
+  // This error does not quote the URL, because it contains a password.
   if (url.username !== '' || url.password !== '') {
     throw new KvClientError(
       'kv-client/invalid-endpoint',

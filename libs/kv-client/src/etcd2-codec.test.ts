@@ -50,11 +50,11 @@ describe('an answer', () => {
       '{"action":"get","node":{"key":"/a","dir":true,"modifiedIndex":1,"nodes":[{"key":"/a/b","modifiedIndex":2,"value":3}]}}',
       'status 200 with node.nodes[0].value: expected text, found number',
     ],
-  ])('of %s is nonsense', (_, text, found) =>
+  ])('of %s is invalid', (_, text, found) =>
     expect(decodeAnswer(200, headers, text)).toEqual({ ok: false, error: { found } }),
   )
 
-  it('without an index is nonsense', () => {
+  it('without an index is invalid', () => {
     const text = '{"action":"get","node":{"dir":true}}'
     expect(decodeAnswer(200, [], text).ok).toBe(false)
     expect(decodeAnswer(200, [['X-Etcd-Index', 'x']], text).ok).toBe(false)
@@ -73,7 +73,7 @@ describe('an answer', () => {
     expect(entriesOf(decoded.value.node, (key) => key)).toHaveLength(1)
   })
 
-  it('of a thousand levels is nonsense, not a crash', () => {
+  it('of a thousand levels with wrong keys is invalid, and does not overflow the stack', () => {
     const deep = `{"key":"/a","dir":true,"modifiedIndex":1,"nodes":[`
     const text = `{"action":"get","node":${deep.repeat(1000)}${']}'.repeat(1000)}}`
     expect(decodeAnswer(200, headers, text)).toMatchObject({ ok: false })

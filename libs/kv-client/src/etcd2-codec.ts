@@ -2,10 +2,10 @@
 import { isBelow, type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
 import type { Answer, V2Node } from './v2-response.ts'
 
-/** All values in a tree of nodes, the top one left out. */
+/** The entries of all leaves below a node. */
 export function entriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
   const entries: KvEntry[] = []
-  // No recursion: the depth of a tree is up to whoever writes to the store.
+  // No recursion: any client of the store can create a tree that is deep enough to overflow the stack.
   const open = [...top.nodes]
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     if (node.isDirectory) for (const child of node.nodes) open.push(child)
@@ -14,7 +14,7 @@ export function entriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEnt
   return entries
 }
 
-/** The value at a node as an entry. */
+/** Converts a leaf node to an entry. */
 export function entryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
   const { key, value = '', modifiedIndex, createdIndex } = node
   const ttlSeconds = remainingSeconds(node)
@@ -23,7 +23,10 @@ export function entryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
   return ttlSeconds === undefined ? entry : { ...entry, ttlSeconds }
 }
 
-/** What an answer to a watch means for those below `prefix`; both with the keys of the wire. `undefined`: nothing. */
+/**
+ * Converts a v2 watch response to an event below `prefix`; `undefined` if it affects no value there. Keys include the
+ * client's namespace.
+ */
 export function eventOf(answer: Answer & { kind: 'done' }, prefix: Key): KvEvent | undefined {
   const { action, node, previous } = answer
   const revision = toRevision(node.modifiedIndex)
@@ -41,7 +44,7 @@ export function eventOf(answer: Answer & { kind: 'done' }, prefix: Key): KvEvent
   }
   if (!isBelow(prefix, key)) return undefined
   if (node.isDirectory) {
-    // A directory that is made or gets another time to live says nothing about values, unless it took a value's place.
+    // Creating a directory or changing its TTL affects no value, unless the directory replaced one.
     const replacedValue = previous !== undefined && !previous.isDirectory
     return replacedValue ? { type: 'delete', key, revision, expired: false } : undefined
   }

@@ -1,7 +1,5 @@
 /**
- * The port over etcd's v2 API. Reads go through consensus (`quorum=true`), so that a snapshot is never older than what
- * the caller or anybody else has seen.
- *
+ * Implements `Kv` with etcd's v2 API. Reads use `quorum=true`, so they are linearizable.
  * @see docs/rules/etcd-v2.md §1
  */
 import {
@@ -37,15 +35,15 @@ export type Etcd2Options = {
   readonly connection: Connection
   readonly clock: Clock
   readonly random: Random
-  /** Everything is kept below it; `/` for the whole store. */
+  /** The namespace of all keys; `/` for the whole store. */
   readonly root: Key
   readonly probeMs: number
 }
 
-/** What a form may hold: etcd refuses more than 10 MiB of it. */
+/** etcd rejects a form body above 10 MiB. */
 const formSizeBytesMax = 10 * 1024 * 1024
 
-/** The port, for one etcd. */
+/** Creates a `Kv` on a v2 connection. */
 export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd2Options): Kv {
   const canRefresh = createSilentRefresh(connection)
   let clusterId: string | undefined
@@ -88,7 +86,8 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
   }
 
   /**
-   * The revision to compare with in place of an empty value, which etcd cannot compare; the entry that is in the way.
+   * etcd ignores an empty `prevValue`, so compare the revision instead. Fails with the current entry if that is not
+   * empty.
    */
   const revisionIfEmpty = async (
     key: Key,
@@ -114,7 +113,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     const fields: Fields = [...what, ...ttl, ...conditionFields(onlyIf)]
     const { answer, endpoint } = await ask('PUT', pathOf(key), signal, fields)
     if (answer.kind === 'done') {
-      // An update with an empty value of a directory changes its time to live, and nothing else.
+      // etcd accepts an update of a directory with an empty value, and changes only its TTL.
       if (answer.node.isDirectory) throw namesDirectory(key)
       return ok(revisionOf(answer.node, endpoint))
     }
@@ -137,7 +136,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
 
   const remove = async (key: Key, options: DeleteOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, signal } = options
-    // Removing what must be absent never does anything; neither does what no revision can fulfil.
+    // These preconditions cannot hold for an existing key, so the delete always conflicts.
     if (onlyIf?.kind === 'absent' || (onlyIf?.kind === 'revision' && onlyIf.revision === 0)) {
       return conflict(key, await readEntry(key, signal))
     }
@@ -150,7 +149,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     const query = renderFields(onlyIf?.kind === 'present' ? [] : conditionFields(onlyIf))
     const { answer, endpoint } = await ask('DELETE', query === '' ? pathOf(key) : `${pathOf(key)}?${query}`, signal)
     if (answer.kind === 'done') return ok(revisionOf(answer.node, endpoint))
-    // 102: a directory, which is no entry.
+    // Error 101: the comparison failed. Error 102: the key is a directory, not an entry.
     if (isNothingThere(answer) || answer.errorCode === 101 || answer.errorCode === 102) return conflict(key, undefined)
     throw refused(answer, endpoint)
   }
@@ -183,7 +182,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
       checkPrefix(prefix)
       checkSignal(signal)
       if (prefix !== '/' || root !== '/') return removeTree(prefix, signal)
-      // etcd does not remove its root: one branch after the other, then.
+      // etcd cannot delete its root, so delete each child.
       const { answer, endpoint } = await ask('GET', `${pathOf('/')}?quorum=true`, signal)
       if (answer.kind === 'refused') throw refused(answer, endpoint)
       let revision = toRevision(answer.index)
@@ -243,7 +242,7 @@ const escapeKey = (key: Key): string =>
 
 type Refused = Answer & { readonly kind: 'refused' }
 
-/** 100: nothing at the key or on the way; 104: a value on the way. Either way no entry is there. */
+/** Error 100: key not found. Error 104: an ancestor is not a directory. In both cases the key does not exist. */
 const isNothingThere = (answer: Refused): boolean => answer.errorCode === 100 || answer.errorCode === 104
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>

@@ -2,7 +2,7 @@ import { bodyTooLarge } from '@cluster/http'
 import { expect, it } from 'vitest'
 import { toKvError } from './exchange.ts'
 
-it('a listing that is too large is said to be that, and not to be nonsense', () => {
+it('a listing that is too large is reported as too large, not as malformed', () => {
   const error = toKvError(bodyTooLarge(1), 'http://10.0.0.1:2379')
   expect(error).toMatchObject({
     code: 'kv/invalid-answer',

@@ -1,6 +1,6 @@
 /**
- * One request and its answer, over as many endpoints as it takes. What may be said twice is asked elsewhere when an
- * endpoint fails; a write is, only if it certainly did not arrive.
+ * Sends a v2 request with failover, and maps failures to `KvError`. A read is retried on the next endpoint after a
+ * failure; a write only if it certainly was not executed.
  */
 
 import {
@@ -25,26 +25,25 @@ export type Connection = {
   readonly client: HttpClient
   readonly endpoints: Endpoints
   readonly requestTimeoutMs: number
-  /** Of the header `Authorization`. */
+  /** The value of the `Authorization` header. */
   readonly authorization: string | undefined
   readonly log: Logger
 }
 
 export type Exchange = {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE'
-  /** From the root of the server, escaped, with its query. */
+  /** The escaped path and query. */
   readonly target: string
-  /** An encoded form. */
+  /** A URL-encoded request body. */
   readonly form?: string
   readonly signal?: AbortSignal | undefined
 }
 
-/** The answer and who gave it. */
+/** A decoded response, and the endpoint that sent it. */
 export type Answered = { readonly endpoint: Endpoint; readonly answer: Answer; readonly clusterId: string | undefined }
 
 /**
- * Asks the endpoints in turn until one gives an answer that makes sense.
- *
+ * Tries the endpoints in order until one sends a valid response.
  * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/aborted`
  */
 export async function exchange(connection: Connection, request: Exchange): Promise<Answered> {
@@ -63,7 +62,7 @@ export async function exchange(connection: Connection, request: Exchange): Promi
   throw result.error.ambiguous ?? noEndpointLeft(result.error.failures, endpoints.all, requestTimeoutMs)
 }
 
-/** Whether one endpoint serves. The question is one that it answers alone, and costs the others nothing. */
+/** Checks the health of one endpoint with a local read, which puts no load on the other members. */
 export async function checkEndpoint(connection: Connection, endpoint: Endpoint): Promise<void> {
   const attempt = await tryEndpoint(connection, endpoint, { method: 'GET', target: '/v2/keys/any' })
   if (attempt.kind === 'failed' && attempt.isHealthy !== true) throw attempt.failure
@@ -85,7 +84,7 @@ async function tryEndpoint(
   }
   const decoded = decodeAnswer(response.status, response.headers, text)
   if (!decoded.ok) {
-    // Proxies say with 502 to 504 that there is nobody behind them.
+    // A proxy answers 502 to 504 when its backend is unreachable.
     const error = [502, 503, 504].includes(response.status)
       ? cannotServe(endpoint, `status ${response.status}`)
       : invalidAnswer(endpoint, decoded.error.found)
@@ -101,7 +100,7 @@ async function tryEndpoint(
   return { kind: 'answered', value: { endpoint, answer, clusterId: clusterIdOf(response.headers) } }
 }
 
-/** With these causes a server says for certain that it has written nothing; what to do about each. */
+/** Error causes that guarantee that nothing was written, each with a hint for the operator. */
 const remedies: ReadonlyMap<string, string> = new Map([
   ['etcdserver: no space', 'make room on the disk of the store: writing goes on by itself'],
   ['etcdserver: too many requests', 'write fewer at once'],
@@ -112,19 +111,18 @@ type Refused = Answer & { readonly kind: 'refused' }
 
 const wordsOf = ({ reason, cause }: Refused): string => (cause === '' ? reason : `${reason}: ${cause}`)
 
-/** The server's refusal in its own words. */
+/** Converts an etcd error to `kv/refused`, quoting its message. */
 export const refusedBy = (endpoint: Endpoint, answer: Refused, hint?: string): KvError =>
   new KvError('kv/refused', `${endpoint} refused: ${wordsOf(answer)} (etcd error ${answer.errorCode})`, { hint })
 
-/** Which cluster the server belongs to, as it says. */
+/** The cluster ID from the response headers. */
 export const clusterIdOf = (headers: HttpHeaders): string | undefined => headerOf(headers, 'x-etcd-cluster-id')
 
 export type FetchFrom = Exchange & { readonly idleTimeoutMs: number }
 
 /**
- * Sends the request to one endpoint. The head must come within the request timeout, after each redirect anew.
- *
- * @throws HttpError, and KvError `kv/invalid-answer` for redirects that lead nowhere
+ * Sends a request to one endpoint. The request timeout applies to the response headers, and restarts at each redirect.
+ * @throws HttpError, and KvError `kv/invalid-answer` for an invalid redirect
  */
 export function fetchFrom(
   { client, endpoints, requestTimeoutMs, authorization }: Connection,
@@ -145,7 +143,7 @@ export function fetchFrom(
   )
 }
 
-/** A failure on the wire, in the words of the port. Errors of the port pass unchanged. */
+/** Converts a transport error to a `KvError`. A `KvError` passes unchanged. */
 export function toKvError(error: unknown, endpoint: Endpoint): KvError {
   if (error instanceof KvError) return error
   if (!isClusterError<HttpErrorCode>(error)) {
@@ -173,7 +171,7 @@ export function toKvError(error: unknown, endpoint: Endpoint): KvError {
   if (wasNotSent(error)) {
     return new KvError('kv/unavailable', `${endpoint} cannot be reached`, { hint: error.hint, cause: error })
   }
-  // How long it was waited for is in the words of the time-out.
+  // Keep the message of a timeout, because it states the duration.
   const message = error.code === 'http/timeout' ? error.message : `${endpoint} was asked and did not answer`
   const hint = 'check that the server is not overloaded or stopped'
   return new KvError('kv/timeout', message, { hint, cause: error })
@@ -181,7 +179,7 @@ export function toKvError(error: unknown, endpoint: Endpoint): KvError {
 
 const nonsenseHint = 'check that the endpoint is the client address of an etcd with its v2 API on (--enable-v2)'
 
-/** An answer that no etcd gives. */
+/** The error for a response that is not valid for etcd. */
 export const invalidAnswer = (endpoint: Endpoint, found: string): KvError =>
   new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does: found ${found}`, { hint: nonsenseHint })
 
@@ -190,7 +188,7 @@ const cannotServe = (endpoint: Endpoint, said: string): KvError =>
     hint: 'check that a majority of the members is running',
   })
 
-/** What to say when nobody is left to ask: the most telling of what went wrong decides about the code. */
+/** Combines the failures of all endpoints into one error, with the most informative code among them. */
 export function noEndpointLeft(failures: readonly KvError[], all: readonly Endpoint[], timeoutMs: number): KvError {
   const [only, ...others] = failures
   if (only !== undefined && others.length === 0) return only
@@ -209,7 +207,7 @@ export function noEndpointLeft(failures: readonly KvError[], all: readonly Endpo
   })
 }
 
-/** Of several failures only the messages are printed, and "cannot be reached" would hide a bad certificate. */
+/** An `AggregateError` prints only top-level messages, where "cannot be reached" would hide a certificate error. */
 function withTlsReason(failure: KvError): KvError {
   for (let cause = failure.cause; cause instanceof Error; cause = cause.cause) {
     if (!isClusterError(cause, 'http/tls') || !(cause.cause instanceof Error)) continue

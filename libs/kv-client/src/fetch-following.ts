@@ -1,6 +1,6 @@
 /**
- * Sends a request to an endpoint and follows its redirects, with method and body, but never from https to http. User and
- * password go to endpoints only.
+ * Sends a request and follows redirects, keeping the method and body, but never from https to http. Credentials are
+ * sent only to configured endpoints.
  */
 import { type FetchRequest, type FetchResponse, type HttpClient, headerOf } from '@cluster/http'
 
@@ -11,18 +11,18 @@ export type FollowingRequest = Pick<FetchRequest, 'method' | 'signal' | 'timeToH
 
 export type FollowingOptions = {
   readonly client: HttpClient
-  /** Of the header `Authorization`. */
+  /** The value of the `Authorization` header. */
   readonly authorization: string | undefined
   readonly endpoints: readonly string[]
-  /** Told of each address before it is asked. */
+  /** Called with each URL before it is requested. */
   readonly onRequest?: (url: string) => void
-  /** Makes the error for a redirect that leads nowhere. */
+  /** Creates the error for an invalid redirect. */
   readonly refuse: (found: string) => Error
 }
 
 const redirectsMax = 10
 
-/** The first answer that is no redirect. @throws HttpError, and what `refuse` makes */
+/** Returns the first response that is not a redirect. @throws HttpError, or the error from `refuse` */
 export async function fetchFollowing(
   { client, authorization, endpoints, onRequest, refuse }: FollowingOptions,
   { url: first, body, ...request }: FollowingRequest,

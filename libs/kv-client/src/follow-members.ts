@@ -1,4 +1,7 @@
-/** Lets a client use all members of the store, also those that come later. The endpoints that it was given stay in use. */
+/**
+ * Keeps a client's endpoints in sync with the store's membership, like etcd's auto-sync. The configured endpoints
+ * always stay in use.
+ */
 
 import { readText } from '@cluster/http'
 import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
@@ -6,9 +9,9 @@ import { type Connection, fetchFrom } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
 
 export type KnownMembers = {
-  /** What `keep` was last given, in an earlier run. */
+  /** The text that `keep` saved in a previous run. */
   readonly before: string | undefined
-  /** Called when the members have changed, with a small text for the next run. */
+  /** Saves the member list for the next run. Called when the list changes. */
   readonly keep: (text: string) => Promise<void>
 }
 
@@ -23,7 +26,7 @@ export type FollowMembersOptions = KnownMembers & {
 
 const lookMs = 10_000
 
-/** Takes up the members of the earlier run at once, then looks from time to time until the signal fires. */
+/** Adds the members saved by the previous run at once, then polls the member list until the signal aborts. */
 export async function followMembers(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, before = '', keep, list, clock, random, log } = options
   const given = endpoints.all
@@ -31,12 +34,12 @@ export async function followMembers(options: FollowMembersOptions, signal: Abort
   const schemes = given.map((url) => new URL(url).protocol)
   const usable = (urls: readonly string[]): readonly string[] =>
     urls.flatMap((url) => (URL.canParse(url) && schemes.includes(new URL(url).protocol) ? [new URL(url).origin] : []))
-  // At other endpoints there may be another store.
+  // The saved list applies only to the same endpoints; others may be a different store.
   const head = `members of ${given.toSorted().join(' ')}\n`
   if (before.startsWith(head)) endpoints.replace([...given, ...usable(before.slice(head.length).split('\n'))])
   let kept = before
   while (!signal.aborted) {
-    // A store that is away is reported by those who need it.
+    // Ignore errors here: the requests that need the store report an outage.
     const members = usable(await list().catch(() => [])).toSorted()
     const text = `${head}${members.join('\n')}\n`
     if (members.length > 0 && text !== kept) {
@@ -51,7 +54,7 @@ export async function followMembers(options: FollowMembersOptions, signal: Abort
   }
 }
 
-/** Asks the endpoint that is in use. */
+/** Lists the client URLs of all members, from the preferred endpoint. */
 export async function listClientUrls(connection: Connection, signal: AbortSignal): Promise<readonly string[]> {
   const [endpoint = ''] = connection.endpoints.inOrder()
   const request = { method: 'GET', target: '/v2/members', signal, idleTimeoutMs: connection.requestTimeoutMs } as const

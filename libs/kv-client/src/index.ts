@@ -7,7 +7,7 @@ export { connectEtcd2, type EtcdConnectOptions, type EtcdStore } from './connect
 export { type ApiMemory, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 
-// The v2 API as it is, with members, users and roles: for programs that administer a store.
+// The full v2 API, with members, users and roles, for administration tools.
 
 export type { V2Auth, V2Permissions, V2Role, V2User } from './v2-api/auth.ts'
 export { isV2ApiError, V2ApiError, type V2Attempt, type V2Failure, type V2Refusal } from './v2-api/failure.ts'

@@ -1,2 +1,2 @@
-/** A listing of a million small keys; above it something is wrong with the store or the prefix. */
+/** The maximum size of a response: enough to list a million small keys. */
 export const answerSizeBytesMax = 256 * 1024 * 1024

@@ -17,7 +17,7 @@ function start(endpoints: readonly string[]) {
   return { clock, lines, down, stop, ended }
 }
 
-it('one member of three that is away is said once, with the remedy, and so is its return', async () => {
+it('logs once, with a hint, when one of three members is down, and once when it recovers', async () => {
   const { clock, lines, down, stop, ended } = start(['m1', 'm2', 'm3'])
   down.add('m2')
   await clock.advance(300_000)
@@ -31,7 +31,7 @@ it('one member of three that is away is said once, with the remedy, and so is it
   await ended
 })
 
-it('an outage of all members is said by those who need the store, and a short pause by nobody', async () => {
+it('logs neither an outage of all members nor a short pause', async () => {
   const { clock, lines, down, stop, ended } = start(['m1', 'm2'])
   for (const member of ['m1', 'm2']) down.add(member)
   await clock.advance(120_000)

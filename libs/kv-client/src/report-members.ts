@@ -1,24 +1,26 @@
 /**
- * Says when one of several members is away. Nobody else would: requests go to the others, and all is well until one more
- * fails.
+ * Logs a warning when one of several members is down. Failover would otherwise hide it until the cluster loses quorum.
  */
 import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
 
 export type ReportMembersOptions = {
   readonly endpoints: readonly string[]
-  /** Asks one of them anything, and throws when it does not serve. */
+  /** Checks one endpoint, and throws if it is unhealthy. */
   readonly ask: (endpoint: string) => Promise<void>
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
 }
 
-/** A thousand machines that look at three members are a hundred small requests per second. */
+/** With 1,000 machines and three members, this interval costs about 100 small requests a second. */
 const lookMs = 30_000
-/** A member that is only busy has answered by then. */
+/** Delay before a failed check is repeated, so that a member that is only busy is not reported. */
 const confirmMs = 5000
 
-/** Looks from time to time until the signal fires. An outage of all members is not its business. */
+/**
+ * Checks all members periodically until the signal aborts. It does not report an outage of all members; failing
+ * requests do.
+ */
 export async function reportMembers(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, ask, clock, random, log } = options
   if (endpoints.length < 2) return

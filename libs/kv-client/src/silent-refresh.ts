@@ -1,11 +1,14 @@
 /**
- * Whether a store can begin a time to live anew without telling anybody: `refresh=true`, of etcd 2.3 on. Before 2.3.7 it
- * spoils the history that watches live on, and before 2.3 it empties the value; so the version is asked for first, once.
+ * Detects support for `refresh=true`, which renews a TTL without a watch event. Before etcd 2.3.7 it corrupts the event
+ * history, and before 2.3 it empties the value, so the client checks the version first.
  */
 import { readText } from '@cluster/http'
 import { type Connection, fetchFrom } from './exchange.ts'
 
-/** Asks on first use. A store that does not say its version is written to in the old way. */
+/**
+ * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
+ * normal put.
+ */
 export function createSilentRefresh(connection: Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
   let answer: boolean | undefined
   return async (signal) => {
@@ -14,7 +17,7 @@ export function createSilentRefresh(connection: Connection): (signal: AbortSigna
   }
 }
 
-/** `undefined` when nobody answered: asked again next time. */
+/** `undefined` if the request failed, so that the next call asks again. */
 async function askVersion(connection: Connection, signal: AbortSignal | undefined): Promise<boolean | undefined> {
   const [endpoint] = connection.endpoints.inOrder()
   if (endpoint === undefined) return undefined
@@ -28,9 +31,8 @@ async function askVersion(connection: Connection, signal: AbortSignal | undefine
 }
 
 /**
- * Whether all members can; `undefined`: the cluster has not agreed on its version yet.
- *
- * @param text the answer of `/version`: of the member, and of the whole cluster, which may have older ones
+ * Whether all members support refreshes; `undefined` while the cluster has not agreed on its version.
+ * @param text the body of `/version`, with the version of the member and that of the cluster
  */
 export function canRefresh(text: string): boolean | undefined {
   if (text.includes('"etcdcluster":"not_decided"')) return undefined

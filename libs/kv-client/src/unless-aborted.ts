@@ -1,4 +1,4 @@
-/** What is done for many callers goes on when one of them leaves. */
+/** Lets one caller abort its wait without cancelling an operation that other callers share. */
 import { KvError } from '@cluster/kv'
 
 /** @throws KvError `kv/aborted` */

@@ -85,7 +85,7 @@ export function decodeAnswer(
   }
 }
 
-/** The store's index from the head of an answer; `undefined` when it says none, or none that is a number. */
+/** Parses the `X-Etcd-Index` header; `undefined` if it is absent or invalid. */
 export function indexHeader(headers: HttpHeaders): number | undefined {
   const text = headerOf(headers, 'x-etcd-index')
   if (text === undefined || !/^\d{1,16}$/.test(text)) return undefined
@@ -97,7 +97,7 @@ class Mismatch extends Error {}
 
 type JsonObject = Readonly<Record<string, unknown>>
 
-/** A node and all below it. No recursion: the depth of a tree is up to whoever writes to the store. */
+/** Decodes a node and its descendants. No recursion: any client of the store can create a very deep tree. */
 function nodeOf(top: unknown, topPath: string): V2Node {
   const tops: V2Node[] = []
   const open: Open[] = [{ value: top, path: topPath, below: undefined, into: tops }]
@@ -110,7 +110,7 @@ function nodeOf(top: unknown, topPath: string): V2Node {
       throw new Mismatch(`${path}.key: expected one below its parent`)
     into.push(node)
     const children = optionalAt(value, 'nodes', path, 'a list', isList) ?? []
-    // The last one is taken first.
+    // Push in reverse, so that the stack pops the children in order.
     for (let at = children.length - 1; at >= 0; at--)
       open.push({ value: children[at], path: `${path}.nodes[${at}]`, below: node.key || '/', into: nodes })
   }

@@ -1,13 +1,13 @@
 /**
- * A watch as one long poll after the other. Each asks for what follows the last event, so that a cut loses nothing; a
- * second request now and then finds out whether the server at the other end still lives.
+ * A v2 watch as a series of long polls. Each poll starts after the last event, so a lost connection loses nothing. A
+ * periodic probe detects a server that has frozen.
  *
- * etcd answers each poll with one event. kvd knows `batch=true` and answers with all that it has: with one request for
- * each event, a watcher falls out of the history of a busy store.
+ * etcd returns one event for each poll. kvd supports `batch=true` and returns all pending events, so that a watcher can
+ * keep up with a busy store.
  *
- * The index to ask from moves with events only. It could follow the store's index while a prefix is quiet, so that it
- * never falls out of etcd's thousand events; but no sign on the wire proves that the last event below the prefix had
- * come through before a cut. So history may be gone after a cut, and then the caller reads again.
+ * Only events advance `waitIndex`. Advancing it to the store's index while the prefix is idle would be unsafe: nothing
+ * proves that the last event arrived before a disconnect. An idle watch can therefore fall out of etcd's 1,000-event
+ * history, and the caller then reads again.
  *
  * @see docs/rules/etcd-v2.md §2
  */
@@ -27,17 +27,17 @@ export type WatchOptions = {
   readonly random: Random
   /** The path of the prefix on the server, escaped: `/v2/keys/a`. */
   readonly path: string
-  /** The prefix as the server knows it. */
+  /** The prefix, including the client's namespace. */
   readonly prefix: Key
   readonly after: Revision
-  /** How often to see whether a quiet server still lives. */
+  /** How often an idle watch checks that its server is alive. */
   readonly probeMs: number
   readonly signal: AbortSignal
-  /** The cluster that the revision came from, as far as known. */
+  /** The ID of the cluster that `after` belongs to, if known. */
   readonly clusterId: string | undefined
 }
 
-/** More than this between two turns of the caller, and it is told to read again. */
+/** The maximum number of buffered events. A slower caller gets `kv/compacted` and must read again. */
 const pendingMax = 100_000
 const failuresInRowMax = 5
 const backoff = { initialMs: 50, maxMs: 2000 }
@@ -104,7 +104,7 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
       }
       continue
     }
-    // A poll that lasted was a good one, whatever ended it.
+    // A long-lived poll resets the backoff, however it ended.
     if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
     failuresInRow += 1
     connection.endpoints.failed(opened.endpoint)
@@ -116,7 +116,7 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
 
 type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; readonly cut: AbortController }
 
-/** A poll that some server has taken up: its head has come. Asks all endpoints once. */
+/** Opens a long poll, trying each endpoint once. Resolves when the response headers have arrived. */
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   const { connection, path, signal, clusterId } = options
   const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
@@ -150,7 +150,7 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   throw result.error.failures.reduce(worse)
 }
 
-/** Of two failures the one that tells more: nonsense, then silence, then absence. */
+/** Picks the more informative error: an invalid response, then a timeout, then an unreachable endpoint. */
 function worse(one: KvError, other: KvError): KvError {
   const rank = (error: KvError): number => ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'].indexOf(error.code)
   return rank(other) > rank(one) ? other : one
@@ -172,8 +172,8 @@ async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvE
 }
 
 /**
- * A server whose index is below what was seen elsewhere either lags behind, and will come to it, or its store was
- * replaced by an older or empty one. A read through consensus tells: it cannot lag.
+ * A member whose index is below the last seen one either lags behind, or its store was restored or replaced. A quorum
+ * read tells which, because it cannot lag.
  */
 async function checkNotRewound({ connection, path, signal }: WatchOptions, seen: number): Promise<void> {
   const { answer, endpoint } = await exchange(connection, { method: 'GET', target: `${path}?quorum=true`, signal })
@@ -187,7 +187,7 @@ type PollOutcome =
   | { readonly kind: 'events'; readonly answers: readonly (Answer & { kind: 'done' })[] }
   | { readonly kind: 'cut'; readonly error: KvError }
 
-/** Waits for the events of an open poll, as long as its server lives. */
+/** Waits for the events of an open poll, and aborts it if the probe finds the server dead. */
 async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Opened): Promise<PollOutcome> {
   let dead: KvError | undefined
   const done = new AbortController()
@@ -197,7 +197,7 @@ async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Op
   })
   try {
     const text = await readText(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
-    // A server that ends closes its polls with nothing in them.
+    // A server that shuts down ends its polls with an empty body.
     if (text === '') return { kind: 'cut', error: new KvError('kv/unavailable', `${endpoint} ended the watch`) }
     const answers: (Answer & { kind: 'done' })[] = []
     for (const line of text.split(/\n(?=\{)/)) {
@@ -216,13 +216,13 @@ async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Op
   }
 }
 
-/** Returns why the server counts as dead, or nothing when the signal fires. */
+/** Probes the server until a probe fails, and returns that error; `undefined` when the signal aborts. */
 async function probe(options: WatchOptions, endpoint: Endpoint, signal: AbortSignal): Promise<KvError | undefined> {
   const { connection, clock, path, probeMs } = options
   for (;;) {
     await clock.sleep(probeMs, signal)
     if (signal.aborted) return undefined
-    // What it answers to others tells as much.
+    // A recent response to another request already proves that the server is alive.
     if (clock.monotonicMs() - connection.endpoints.answeredAtMs(endpoint) < probeMs) continue
     try {
       const { requestTimeoutMs } = connection

@@ -85,7 +85,7 @@ it('which API a server has is found out once', async () => {
   await server.close(0)
 })
 
-it('a memory that cannot be read or written is no reason to be without a store', async () => {
+it('the store is usable even if the API record cannot be read or written', async () => {
   const node = { key: '/a', value: 'x', modifiedIndex: 3, createdIndex: 3 }
   const answer = (): HttpResponse => jsonResponse(200, { action: 'get', node }, [['X-Etcd-Index', '7']])
   const server = await serve(answer, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
@@ -118,7 +118,7 @@ it('if there is another store where one with the v3 API was, the failure says wh
   await server.close(0)
 })
 
-it('who gives up a request does not wait until the API is found out', async () => {
+it('an aborted request does not wait for the API detection', async () => {
   const stop = new AbortController()
   const server = await serve(
     () => {
@@ -135,7 +135,7 @@ it('who gives up a request does not wait until the API is found out', async () =
   await server.close(0)
 })
 
-it('what was found out for somebody who has given up is not found out again', async () => {
+it('the detected API is kept even if the caller has aborted', async () => {
   const stop = new AbortController()
   let hasFound = (): void => undefined
   const isFound = new Promise<void>((resolve) => {

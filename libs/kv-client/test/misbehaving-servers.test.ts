@@ -85,7 +85,7 @@ const refusing = (status: number, errorCode: number, message: string, cause = ''
 const fallSilent = (): void => void setImmediate(() => setImmediate(() => vi.advanceTimersByTime(requestTimeoutMs)))
 const frozen = () => listenRaw((socket) => socket.once('data', fallSilent))
 
-describe('a server that talks nonsense', () => {
+describe('a server that sends invalid responses', () => {
   it.each<[string, () => HttpResponse]>([
     ['garbage', () => textResponse(200, 'hello')],
     [
@@ -186,7 +186,7 @@ describe('several endpoints', () => {
     expect((await connect([full, await listen(() => good())]).put('/a', 'x')).ok).toBe(true)
   })
 
-  it('are asked in turn until one answers with sense, for reads', async () => {
+  it('are tried in order until one gives a valid response, for reads', async () => {
     const endpoints = [await frozen(), await listen(() => textResponse(200, '<html>')), await listen(() => good())]
     expect(await connect(endpoints).get('/a')).toMatchObject({ value: 'x' })
   })
@@ -298,7 +298,7 @@ describe('a watch', () => {
   const forever = new AbortController().signal
   const revisions = (events: readonly KvEvent[]) => events.map(({ revision }) => revision)
 
-  it('goes on after an empty answer, a cut one and nonsense, where it was', async () => {
+  it('resumes at the same index after an empty, truncated or invalid response', async () => {
     const asked: number[] = []
     const url = await pollServer(({ waitIndex }) => {
       asked.push(waitIndex)

@@ -111,7 +111,7 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
     },
   )
 
-  it('is used while somebody looks whether another member is there, which does not answer', async () => {
+  it('stays usable during a health check of an unresponsive member', async () => {
     const cluster = await start()
     const frozen = createServer((socket) => toStop.push(() => socket.destroy())).listen(0, '127.0.0.1')
     toStop.push(() => frozen.close())
@@ -210,7 +210,7 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
     expect(await refresh(kv, '/p/a', 'here', 100)).toMatchObject({ ok: true })
   })
 
-  it('is asked whether a key has expired only if somebody needs to know', async () => {
+  it('is asked whether a key has expired only if needsExpiry selects it', async () => {
     const cluster = await start()
     const kv = connect(cluster.urls)
     const [revision] = [await put(kv, '/p/a', 'x', 100), await put(kv, '/p/b', 'x', 100)]
@@ -250,7 +250,7 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
     expect((await kv.get('/p/a'))?.value).toBe('here')
   })
 
-  it('lets in who has rights, as far as they go, and tells others what is missing', async () => {
+  it("grants access according to the user's permissions, and names a missing one", async () => {
     const cluster = await start()
     const { admin } = cluster
     const base64 = (text: string): string => Buffer.from(text).toString('base64')

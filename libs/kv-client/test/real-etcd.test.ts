@@ -117,7 +117,7 @@ describe.skipIf(reason !== undefined)('a real etcd', () => {
     expect(events.map((event) => event.type === 'put' && event.value)).toEqual(['2', '3'])
   })
 
-  it('asked for who may, says so', async () => {
+  it('with authentication enabled rejects a client without valid credentials', async () => {
     const { etcd } = await start()
     const ask = (path: string, body: object) =>
       fetch(`${etcd.url}${path}`, {

@@ -40,7 +40,7 @@ describe('following a prefix', () => {
     expect(await next(updates)).toBe('ended')
   })
 
-  it('library 9: needs no signal: it ends when its reader leaves the loop', async () => {
+  it('needs no signal: it ends when the caller leaves the loop', async () => {
     const { store } = start()
     await store.put('/p/a', '1')
     const seen: string[] = []

@@ -14,7 +14,7 @@ function start() {
 
 const failure = (code: KvErrorCode, hint?: string) => new KvError(code, 'it failed', { hint })
 
-it('an outage that all parts meet is said once, with the remedy, and so is its end', async () => {
+it('logs an outage once, with the hint, and logs its end', async () => {
   const { clock, lines, store } = start()
   store.failed(failure('kv/timeout', 'look at the store'))
   store.away(failure('kv/unavailable', 'start the store'))
@@ -33,7 +33,7 @@ it('an outage that all parts meet is said once, with the remedy, and so is its e
   expect(lines).toHaveLength(3)
 })
 
-it('what has another remedy is said as well, and again once it had been well for a minute', async () => {
+it('logs an error with another hint separately, and again after a quiet minute', async () => {
   const { clock, lines, store } = start()
   for (let count = 0; count < 100; count++) {
     store.failed(failure('kv/refused', 'make room'), { unit: `${count}` })
@@ -46,7 +46,7 @@ it('what has another remedy is said as well, and again once it had been well for
   expect(lines).toHaveLength(3)
 })
 
-it.each(['kv/invalid-key', 'kv/aborted', 'kv/compacted'] as const)('%s is not for the store to answer for', (code) => {
+it.each(['kv/invalid-key', 'kv/aborted', 'kv/compacted'] as const)('%s is not a failure of the store', (code) => {
   const { lines, store } = start()
   expect(store.failed(failure(code))).toBe(false)
   expect(store.failed(new Error('ours'))).toBe(false)

@@ -20,7 +20,7 @@ it('monotonic time does not go back', () => {
   expect(systemClock.monotonicMs()).toBeGreaterThanOrEqual(before)
 })
 
-it('chance is in [0, 1)', () => {
+it('a random number is in [0, 1)', () => {
   const value = systemRandom.next()
   expect(value >= 0 && value < 1).toBe(true)
 })

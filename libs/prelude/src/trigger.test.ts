@@ -15,7 +15,7 @@ const clock: Clock = {
 }
 const never = new AbortController().signal
 
-it('wakes who waits, and keeps a ring for who comes later, but only one', async () => {
+it('wakes the waiter, and keeps at most one notification for a later wait', async () => {
   const doorbell = createTrigger(clock)
   const waiting = doorbell.wait(1000, never)
   doorbell.notify()

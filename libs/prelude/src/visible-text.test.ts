@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { visibleControls } from './visible-text.ts'
 
-it('what steers a terminal or begins a line is shown, all else stays', () => {
+it('escapes terminal controls and line breaks, and nothing else', () => {
   expect(visibleControls('\u001b[2J\u001b]0;x\u0007 a\nb\r\u009b\u202e\u2028')).toBe(
     '<U+001B>[2J<U+001B>]0;x<U+0007> a<U+000A>b<U+000D><U+009B><U+202E><U+2028>',
   )

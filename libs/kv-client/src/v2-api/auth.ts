@@ -1,6 +1,5 @@
 /**
- * The auth API: the switch, users and roles. Passwords go to the server and nowhere else.
- *
+ * The v2 auth API: enabling authentication, users and roles. Passwords are masked in the request log.
  * @see docs/rules/etcd-v2.md §4.3
  */
 import * as v from 'valibot'
@@ -12,7 +11,7 @@ import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }
 
-/** Patterns; one that ends in `*` stands for all that begins with it. */
+/** Key patterns; a trailing `*` matches any suffix. */
 export type V2Permissions = { readonly read: readonly string[]; readonly write: readonly string[] }
 
 export type V2Role = { readonly name: string; readonly permissions: V2Permissions }
@@ -73,7 +72,7 @@ export function createV2Auth(requester: Requester): V2Auth {
     const answer = await requester.ask({
       method,
       target,
-      // Each of them fails when it is said twice: "already exists", "granting duplicate".
+      // These writes are not idempotent: a repeat fails with "already exists" or "granting duplicate".
       isOnce: method !== 'GET',
       signal,
       ...(body === undefined ? {} : { body: jsonOf(body) }),

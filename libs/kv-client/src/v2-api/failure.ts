@@ -1,27 +1,27 @@
-/** How a request of the v2 API fails, with all that the server or the wire said about it. */
+/** The errors of `createV2Api`, with the details from the server or the transport. */
 import { isClusterError } from '@cluster/prelude'
 import { KvClientError, type KvClientErrorCode } from '../errors.ts'
 
 /** Why one endpoint gave no answer. */
 export type V2Attempt =
-  /** Nothing of HTTP came back in time; `error` is an `HttpError` with what the system said as its cause. */
+  /** No HTTP response arrived. `error` is an `HttpError` whose cause is the system error. */
   | { readonly kind: 'unreachable'; readonly endpoint: string; readonly error: unknown }
-  /** It answered with a status of 500 or above, and not with a reason of the store's own: that would be a refusal. */
+  /** The status was 500 or above, without an error message from the store. */
   | { readonly kind: 'server-error'; readonly endpoint: string; readonly status: number }
 
-/** What the server refused with. */
+/** An error response from the server. */
 export type V2Refusal =
-  /** Of the keys API: one of its error codes (docs/rules/etcd-v2.md §1.10). */
+  /** An error of the keys API, with etcd's error code (docs/rules/etcd-v2.md §1.10). */
   | {
       readonly kind: 'keys'
       readonly status: number
       readonly errorCode: number
       readonly message: string
-      /** Empty for none. */
+      /** Empty if the server gave no cause. */
       readonly cause: string
       readonly index: number
     }
-  /** Of the other paths: a message, or nothing that could be read. */
+  /** An error of the members or auth API. `message` is undefined if the body has none. */
   | { readonly kind: 'plain'; readonly status: number; readonly message: string | undefined }
 
 export type V2Failure =
@@ -29,7 +29,7 @@ export type V2Failure =
   | { readonly kind: 'refused'; readonly refusal: V2Refusal }
   | { readonly kind: 'other' }
 
-/** A failed request, in data: `failure` says what the code only names. */
+/** A failed v2 API request. `failure` has the structured details. */
 export class V2ApiError extends KvClientError {
   override readonly name = 'V2ApiError'
   readonly failure: V2Failure
@@ -54,7 +54,7 @@ export type V2ApiErrorOptions = {
 export const isV2ApiError = (error: unknown): error is V2ApiError =>
   error instanceof V2ApiError && isClusterError(error)
 
-/** A refusal as an error. */
+/** Creates the error for a request that the server rejected. */
 export function refused(refusal: V2Refusal): V2ApiError {
   const said =
     refusal.kind === 'keys'
@@ -63,7 +63,7 @@ export function refused(refusal: V2Refusal): V2ApiError {
   return new V2ApiError('kv-client/refused', `the store refused: ${said}`, { failure: { kind: 'refused', refusal } })
 }
 
-/** An answer that no etcd gives. */
+/** Creates the error for a response that is not valid for etcd. */
 export const notEtcd = (found: string): V2ApiError =>
   new V2ApiError('kv-client/not-etcd', `the answer is not one of etcd's v2 API: found ${found}`, {
     hint: 'check that the endpoint is the client address of a store that speaks the etcd v2 API',

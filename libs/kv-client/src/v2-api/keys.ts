@@ -1,6 +1,5 @@
 /**
- * The keys API: every request that etcd's own client can make, and its answer as a value.
- *
+ * The v2 keys API, with every request that etcd's Go client can make.
  * @see docs/rules/etcd-v2.md §1, §2
  */
 
@@ -16,7 +15,7 @@ export type V2Event = {
   readonly action: string
   readonly node: V2Node
   readonly prevNode?: V2Node
-  /** `X-Etcd-Index` of the answer: of a watch, when it began. 0 when the server did not say. */
+  /** `X-Etcd-Index` of the response, or 0 if absent. For a watch, it is the index at which the watch started. */
   readonly index: number
 }
 
@@ -33,12 +32,12 @@ export type V2Conditions = { readonly prevValue?: string; readonly prevIndex?: b
 
 export type V2SetOptions = V2Signal &
   V2Conditions & {
-    /** Seconds; 0 and less: for ever. */
+    /** 0 or less: the key does not expire. */
     readonly ttlSeconds?: bigint | number
     readonly prevExist?: boolean
-    /** A directory: the value is not sent. */
+    /** Create a directory; the value is not sent. */
     readonly isDirectory?: boolean
-    /** Only the time to live is taken. */
+    /** Only renew the TTL; the value is not sent. */
     readonly isRefresh?: boolean
   }
 
@@ -47,7 +46,7 @@ export type V2DeleteOptions = V2Signal &
 
 export type V2WatchOptions = V2Signal & {
   readonly isRecursive?: boolean
-  /** The first event after this index; 0: from now on. */
+  /** Start with the first event after this index; 0 starts now. */
   readonly afterIndex?: bigint | number
 }
 
@@ -60,10 +59,7 @@ export type V2Keys = {
     options?: V2Signal & { readonly ttlSeconds?: bigint | number },
   ) => Promise<V2Event>
   readonly delete: (key: string, options?: V2DeleteOptions) => Promise<V2Event>
-  /**
-   * Events one after the other without end, each asked for where the last one left off. An answer that was cut before
-   * its event is asked for again.
-   */
+  /** Yields events without end, one long poll for each. A poll that is cut off before its event is repeated. */
   readonly watch: (key: string, options?: V2WatchOptions) => AsyncIterable<V2Event>
 }
 
@@ -130,7 +126,7 @@ async function* watch(
     ]
     const target = keyTarget(key, query)
     const answer = await requester.ask({ method: 'GET', target, isLongPoll: true, signal }).catch(cutAnswer)
-    // A server that ends sends the head of an answer and no more: the same question again.
+    // A server that shuts down ends its polls with an empty body, so poll again.
     if (answer === 'cut' || (answer.status === 200 && answer.text.trim() === '')) {
       if (++cuts > cutsMax) throw notEtcd(`${cuts} answers in a row without an event`)
       continue
@@ -142,7 +138,7 @@ async function* watch(
   }
 }
 
-/** In a row; a server that restarts leaves one. */
+/** The maximum number of consecutive polls without an event. A server restart causes one. */
 const cutsMax = 100
 
 function cutAnswer(error: unknown): 'cut' {

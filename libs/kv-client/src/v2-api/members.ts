@@ -1,6 +1,5 @@
 /**
- * The members API: who belongs to the cluster.
- *
+ * The v2 members API: list, add, update and remove members.
  * @see docs/rules/etcd-v2.md §3.1
  */
 import * as v from 'valibot'
@@ -11,9 +10,9 @@ import type { Requester, V2Answer } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
-  /** Hex, shortest form. */
+  /** Hexadecimal, without leading zeros. */
   readonly id: string
-  /** Empty until it has started. */
+  /** Empty until the member has started. */
   readonly name: string
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
@@ -22,7 +21,7 @@ export type V2Member = {
 export type V2Members = {
   readonly list: (options?: V2Signal) => Promise<readonly V2Member[]>
   readonly leader: (options?: V2Signal) => Promise<V2Member>
-  /** On a kvd, the member counts when it has caught up. On an etcd, it counts at once. */
+  /** kvd adds the member as a learner and promotes it when it has caught up. etcd makes it a voter at once. */
   readonly add: (peerUrls: readonly string[], options?: V2Signal) => Promise<V2Member>
   readonly update: (id: string, peerUrls: readonly string[], options?: V2Signal) => Promise<void>
   readonly remove: (id: string, options?: V2Signal) => Promise<void>
@@ -85,7 +84,7 @@ function expect(answer: V2Answer, wanted: number): V2Answer {
   throw plainRefusal(answer)
 }
 
-/** What a path outside the keys refused with. */
+/** Creates the error for a response that has only a message, and no etcd error code. */
 export function plainRefusal({ status, text }: V2Answer) {
   return refused({ kind: 'plain', status, message: messageIn(text) })
 }

@@ -1,7 +1,6 @@
 /**
- * One request, over as many endpoints as it takes: the one that answered last is asked first. A failed connection and a
- * status of 500 or above lead to the next endpoint, unless the request might then be carried out twice. When none does
- * better, what the first server has said for itself is the answer: it lives, and knows best why it did not do it.
+ * Sends the requests of `createV2Api` with failover. A connection error or a 5xx status moves on to the next endpoint,
+ * unless the request could then run twice. If all fail, the first 5xx with an error message from the store is returned.
  */
 
 import { type HttpClient, type HttpHeaders, readText, wasNotSent } from '@cluster/http'
@@ -12,23 +11,23 @@ import { answerSizeBytesMax } from '../limits.ts'
 import { notEtcd, V2ApiError, type V2Attempt } from './failure.ts'
 import { messageIn } from './json.ts'
 
-/** A request as it is about to be sent. Passwords in it are masked; credentials are not part of it. */
+/** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
 export type V2Request = { readonly method: string; readonly url: string; readonly body?: string | undefined }
 
-/** What is asked. */
+/** A request to send. */
 export type V2Call = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** From the root of the server, escaped, with its query. */
+  /** The escaped path and query. */
   readonly target: string
   readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown: string }
-  /** Carrying it out twice is not carrying it out once: it is not sent again when it may have arrived. */
+  /** The request is not idempotent, so it is not retried if it may have arrived. */
   readonly isOnce?: boolean
-  /** The head comes at once and the rest when it comes: no limit on the silence. */
+  /** The body may take any time to arrive, so there is no idle timeout. */
   readonly isLongPoll?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
-/** A whole answer, and whose it is. From 500 on it has the server's own words in JSON. */
+/** A complete response and its endpoint. A 5xx response always has the store's JSON error body. */
 export type V2Answer = {
   readonly endpoint: string
   readonly status: number
@@ -41,7 +40,7 @@ export type Requester = {
   readonly replaceEndpoints: (endpoints: readonly string[]) => void
   /** @throws V2ApiError `kv-client/unavailable`, `kv-client/aborted`, `kv-client/not-etcd` */
   readonly ask: (call: V2Call) => Promise<V2Answer>
-  /** Asks one address, whatever the endpoints are. @throws HttpError */
+  /** Sends a GET to one URL, without failover. @throws HttpError */
   readonly askAt: (url: string, signal?: AbortSignal) => Promise<V2Answer>
 }
 
@@ -54,10 +53,10 @@ export type RequesterOptions = {
   readonly onRequest: (request: V2Request) => void
 }
 
-/** The head of a watch comes at once, but a watch is not given up as quickly as another request. */
+/** Minimum timeout for the response headers of a watch. */
 const longPollToHeadersMs = 30_000
 
-/** Makes the one place through which all requests of a client go. */
+/** Creates the requester that all APIs of one client share. */
 export function createRequester(options: RequesterOptions): Requester {
   let endpoints = options.endpoints
   let first = 0

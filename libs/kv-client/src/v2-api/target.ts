@@ -1,6 +1,6 @@
-/** Paths, queries and forms as Go programs write them, so that what goes over the wire is what etcd's own client sends. */
+/** Encodes paths, queries and forms as Go's net/url does, so that requests match those of etcd's own client. */
 
-/** For each byte the character that stands for it, 0 where it is escaped. */
+/** Maps each byte to its output character, or to 0 if it must be percent-encoded. */
 type Alphabet = Uint8Array
 
 function alphabetOf(characters: string): Alphabet {
@@ -17,7 +17,7 @@ inQuery[0x20] = 0x2b // a space is a plus
 /** A value may be text or, where it came from a file, any bytes. */
 export type V2Value = string | Uint8Array
 
-/** A path with everything escaped that has another meaning in a URL. */
+/** Percent-encodes a URL path. */
 export const escapePath = (path: string): string => escapeBytes(path, inPath)
 
 /** One name or value of a query or form; a space is `+`. */
@@ -25,7 +25,7 @@ export const escapeQuery = (value: V2Value): string => escapeBytes(value, inQuer
 
 const hexDigits = Buffer.from('0123456789ABCDEF')
 
-/** In one pass over bytes: a value may have megabytes. */
+/** A single pass over the bytes, because a value may be megabytes long. */
 function escapeBytes(value: V2Value, alphabet: Alphabet): string {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value
   const escaped = Buffer.allocUnsafe(3 * bytes.length)
@@ -54,8 +54,8 @@ export const encodeFields = (fields: Fields): string =>
     .join('&')
 
 /**
- * A key as the store knows it: begins with a slash, no empty parts, no `.` and `..`. A slash at the end stays, since
- * rights are checked on the path as it was sent. It never leads out of the tree.
+ * Cleans a key as the store does: a leading slash, no empty segments, no `.` or `..`. A trailing slash is kept, because
+ * permissions are checked on the path as sent. The result never escapes the root.
  */
 export function canonicalKey(key: string): string {
   const parts: string[] = []

@@ -1,6 +1,4 @@
-/**
- * The whole v2 API of an etcd as typed calls: what a program like etcdctl needs, and more than the `Kv` port offers.
- */
+/** A typed client for etcd's whole v2 API, for tools like etcdctl that need more than the `Kv` port. */
 
 import { type ClientTls, createHttpClient } from '@cluster/http'
 import type { Random } from '@cluster/prelude'
@@ -19,15 +17,15 @@ export type V2ApiOptions = {
   readonly password?: string | undefined
   /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
   readonly tls?: ClientTls | undefined
-  /** How long one endpoint may take to begin its answer, and to stay silent inside it. Default 1000. */
+  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
   readonly requestTimeoutMs?: number
-  /** Mixes the endpoints that `sync` finds, so that many clients spread out. */
+  /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
   readonly random: Random
-  /** Told of each request before it is sent, redirects and fail-over included. */
+  /** Called before each request is sent, including redirects and failover. */
   readonly onRequest?: (request: V2Request) => void
 }
 
-/** What the health path of a member said. `unclear` is an answer that says neither. */
+/** The result of a member's `/health`. `unclear` means that the body has no `health` field. */
 export type V2Health =
   | { readonly kind: 'healthy' }
   | { readonly kind: 'unclear' }
@@ -38,24 +36,22 @@ export type V2Api = AsyncDisposable & {
   /** The endpoints in use. */
   readonly endpoints: () => readonly string[]
   /**
-   * Asks who the members are, and goes on with the addresses that they publish.
-   *
-   * @throws V2ApiError `kv-client/no-published-endpoints` and all that a request throws
+   * Replaces the endpoints with the client URLs that the members advertise.
+   * @throws V2ApiError `kv-client/no-published-endpoints`, or any error of a request
    */
   readonly sync: (options?: V2Signal) => Promise<void>
   readonly keys: V2Keys
   readonly members: V2Members
   readonly auth: V2Auth
-  /** Asks the health path at one client address, no other. @throws HttpError when it gives no answer */
+  /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>
-  /** What the kvd at one client address says is wrong. An etcd says nothing. @throws HttpError when it gives no answer */
+  /** Gets the health problems that a kvd member reports; empty for etcd. @throws HttpError if it does not answer */
   readonly problems: (clientUrl: string, options?: V2Signal) => Promise<readonly string[]>
 }
 
 /**
- * A client of the v2 API. Nothing is asked yet. Dispose of it to close the connections it keeps. Requests fail with
- * `V2ApiError`; its `failure` has the particulars.
- *
+ * Creates a v2 API client. Connections open with the first request; dispose of the client to close them. Requests fail
+ * with `V2ApiError`.
  * @throws V2ApiError `kv-client/invalid-endpoint`
  */
 export function createV2Api({

@@ -1,4 +1,4 @@
-/** Conditions of a transaction, in etcd's numbers. */
+/** Builds the `Compare` messages of an etcd transaction. */
 import type { Precondition, Revision } from '@cluster/kv'
 import type { Compare } from './messages.ts'
 
@@ -7,7 +7,7 @@ const [creation, modification, content] = [1, 2, 3]
 
 export const isAbsent = (key: string): Compare => ({ key, target: creation, result: equal, createRevision: 0 })
 export const isPresent = (key: string): Compare => ({ key, target: creation, result: greater, createRevision: 0 })
-/** The key is as this revision left it. What is absent has revision 0 for etcd. */
+/** Holds if the key's `mod_revision` equals `revision`. A missing key has revision 0. */
 export const isUnchanged = (key: string, revision: Revision): Compare => ({
   key,
   target: modification,
@@ -15,7 +15,7 @@ export const isUnchanged = (key: string, revision: Revision): Compare => ({
   modRevision: revision,
 })
 
-/** A precondition of the port as comparisons. */
+/** Converts a `Precondition` to comparisons. */
 export function comparisonsOf(key: string, onlyIf: Precondition): readonly Compare[] {
   switch (onlyIf.kind) {
     case 'absent':

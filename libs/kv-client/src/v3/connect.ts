@@ -1,4 +1,4 @@
-/** From endpoints and credentials to a store in an etcd of today. */
+/** Connects to an etcd by its v3 API. */
 import { checkPrefix } from '@cluster/kv'
 import { silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -7,16 +7,17 @@ import { createEndpoints } from '../endpoints.ts'
 import { createEtcd3Kv } from './etcd3.ts'
 import { createMembers } from './members.ts'
 
-/** As for the v2 API. Whether a quiet server lives is looked at every six seconds: etcd does not take more. */
+/**
+ * The options of `connectEtcd2` without `probeMs`: keepalive pings are fixed at six seconds, because etcd rejects more
+ * frequent ones.
+ */
 export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
 
 /**
- * A store in an etcd 3.4 or newer, by its v3 API. Nothing is asked yet: the first request finds out whether anybody is
- * there. Dispose of it to close the connections it keeps. With a certificate in `tls` and no username, the certificate
- * says who the user is.
- *
+ * Connects to etcd 3.4 or newer by its v3 API. Connections open with the first request. With a client certificate and
+ * no username, etcd takes the user from the certificate.
  * @throws KvClientError `kv-client/invalid-endpoint`
- * @throws KvError `kv/invalid-key` for a prefix that is none
+ * @throws KvError `kv/invalid-key` for an invalid prefix
  */
 export function connectEtcd3({
   endpoints: urls,

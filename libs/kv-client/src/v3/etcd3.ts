@@ -1,6 +1,6 @@
 /**
- * The port over etcd's v3 API. Every write is one transaction that compares, writes, and tells what stood in the way.
- *
+ * Implements `Kv` with etcd's v3 API. Each write is one transaction that returns the current value if its comparison
+ * fails.
  * @see docs/rules/etcd-v3.md §4
  */
 import {
@@ -36,26 +36,29 @@ export type Etcd3Options = {
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
-  /** Everything is kept below it; `/` for the whole store. */
+  /** The namespace of all keys; `/` for the whole store. */
   readonly root: Key
 }
 
-/** A large prefix is read in parts, all as of one revision. */
+/** The page size of a range. All pages are read at the same revision. */
 const entriesInPart = 5000
-/** etcd takes 128 comparisons. A value this far above a key is not looked for. */
+/**
+ * A put checks that no ancestor of its key holds a value. It checks only this many, because etcd allows 128
+ * comparisons.
+ */
 const directoriesMax = 100
 
-/** The port, for one cluster. */
+/** Creates a `Kv` on the members of one cluster. */
 export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: Etcd3Options): Kv {
   const leases = createLeases(members, clock, random)
   const base = root === '/' ? '' : root
   let clusterId: bigint | undefined
-  /** Users who may not read above their own prefix do not find a value there either. */
+  /** Cleared after "permission denied": a user who may not read the ancestors of a key writes without checking them. */
   let mayLookAbove = true
 
   const onWire = (key: Key): string => (key === '/' ? base : base + key)
   const fromWire = (key: string): Key => key.slice(base.length)
-  /** Everything below a prefix: `0` follows the slash. */
+  /** The key range below a prefix; `0` is the character after `/`. */
   const below = (prefix: Key) => ({ key: `${onWire(prefix)}/`, rangeEnd: `${onWire(prefix)}0` })
 
   const entryOf = (
@@ -79,7 +82,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
     return answer
   }
 
-  /** Everything from `first` on, before `end`, as of one revision. */
+  /** Reads the range [first, end) page by page, at one revision. */
   const readAll = async (
     first: string,
     end: string,
@@ -95,7 +98,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
       try {
         part = await readPart(`${last.key}\0`, end, revision, signal)
       } catch (error) {
-        // The store was compacted while we read.
+        // If the revision was compacted between two pages, start again.
         if (!isClusterError(error, 'kv/compacted')) throw error
         return readAll(first, end, signal)
       }
@@ -168,7 +171,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
         return await putOnce(key, text, given)
       } catch (error) {
         if (!isClusterError(error, 'kv/refused')) throw error
-        // The lease ended between the two requests, or the rights end at a prefix: nothing was written yet.
+        // Retry once if the lease expired before the put, or if the ancestor check was denied. Neither wrote anything.
         const isLeaseLost = error.message.includes('lease not found')
         const isAboveForbidden = mayLookAbove && error.message.includes('permission denied')
         if (!isLeaseLost && !isAboveForbidden) throw error

@@ -1,6 +1,5 @@
 /**
- * What a call that failed means: for the caller, and for whether another member may be asked. Pure.
- *
+ * Classifies a failed v3 call: which `KvError` it is, and whether to try another member. Pure.
  * @see docs/rules/etcd-v3.md §7
  */
 import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
@@ -9,13 +8,16 @@ import { isClusterError } from '@cluster/prelude'
 
 export type Judgement = {
   readonly error: KvError
-  /** `final`: every member would say the same. `choosing`: the members have no leader now, and will soon. */
+  /**
+   * `final`: every member would give this error. `failed`: try the next member. `no-leader`: wait for an election.
+   * `log-in`: authenticate again.
+   */
   readonly kind: 'final' | 'failed' | 'choosing' | 'log-in'
-  /** Whether a write may have been done. */
+  /** Whether a write may have been executed. */
   readonly mayHaveHappened: boolean
 }
 
-/** Words of etcd that decide what its code leaves open, and what an operator does about them. */
+/** etcd error messages that mean a final rejection whatever the status code, each with a hint for the operator. */
 const refusals: readonly (readonly [words: string, hint?: string])[] = [
   [
     'database space exceeded',
@@ -30,10 +32,10 @@ const refusals: readonly (readonly [words: string, hint?: string])[] = [
   ['permission denied', 'the user needs to read and write everything below the prefix: etcdctl role grant-permission'],
 ]
 
-/** With these a member says that it has not begun. */
+/** Error messages that guarantee that the request was not proposed. */
 const notBegun = ['no leader', 'not capable', 'not supported for learner']
 
-/** etcd's own proxy passes on the words, and not the code. */
+/** etcd's grpc-proxy keeps the message but loses the status code, so recover the code from the message. */
 const codes: readonly (readonly [words: string, code: GrpcErrorCode])[] = [
   ['required revision', 'grpc/out-of-range'],
   ['invalid auth token', 'grpc/unauthenticated'],
@@ -47,7 +49,7 @@ const codes: readonly (readonly [words: string, code: GrpcErrorCode])[] = [
 const codeByWords = (details: string): GrpcErrorCode =>
   codes.find(([words]) => details.includes(words))?.[1] ?? 'grpc/unknown'
 
-/** Judges the failure of a call to `endpoint`. */
+/** Classifies the failure of a call to `endpoint`. */
 export function judgeFailure(failure: GrpcError, endpoint: string): Judgement {
   const { details, cause, hint } = failure
   const code = failure.code === 'grpc/unknown' ? codeByWords(details) : failure.code
@@ -69,7 +71,7 @@ export function judgeFailure(failure: GrpcError, endpoint: string): Judgement {
       if (details === '') return judged('final', 'kv/aborted', 'the caller gave up the request')
       break
     case 'grpc/out-of-range':
-      // Also for a revision that the store has not reached: it was restored or replaced.
+      // This also covers a future revision, which means that the store was restored or replaced.
       return judged('final', 'kv/compacted', `${endpoint}: ${said}`, 'read again')
     case 'grpc/unauthenticated':
       return judged('log-in', 'kv/refused', `${endpoint} refused: ${said}`, 'check user and password')

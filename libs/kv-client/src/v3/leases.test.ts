@@ -58,7 +58,7 @@ it('a removal that fails is tried again, and keeps no other key from its refresh
   expect(asked.filter((name) => name === 'Delete')).toHaveLength(2)
 })
 
-it('who was away for longer than a life removes nothing: all are late then', async () => {
+it('a client that missed a whole TTL deletes no keys', async () => {
   const { asked, clock, leases, write } = start()
   await write('/one')
   await write('/other')
@@ -69,7 +69,7 @@ it('who was away for longer than a life removes nothing: all are late then', asy
   expect(asked).not.toContain('Delete')
 })
 
-it('an identity that another one has is not taken; the life can be read from ours', async () => {
+it('a lease ID that is taken is replaced, and the new ID encodes the TTL', async () => {
   const { asked, leases } = start({ taken: 2 })
   const lease = await leases.take(10)
   expect(await leases.lifetimes([lease, 0n])).toEqual(new Map([[lease, 10]]))

@@ -1,6 +1,6 @@
 /**
- * Times to live. etcd knows them of leases only, so keys that live equally long share one: a machine that says "still
- * here" of a hundred keys renews one lease and looks at the keys in one request, and writes nothing.
+ * Implements per-key TTLs with etcd v3 leases. Keys with the same TTL share one lease, so refreshing a hundred keys
+ * costs one keep-alive and one read, and no write.
  */
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, isClusterError, type Random } from '@cluster/prelude'
@@ -11,17 +11,20 @@ import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
 export type LeaseId = bigint
 
 export type Leases = {
-  /** A lease that lives for `ttlSeconds` from now, or longer. */
+  /** Returns a lease that lasts at least `ttlSeconds` from now. */
   readonly take: (ttlSeconds: number) => Promise<LeaseId>
-  /** A key was written by us, and lives as long as the lease. */
+  /** Records that this client wrote a key with a lease. */
   readonly wrote: (key: Key, written: Written) => void
-  /** A key was written without a time to live, or removed. */
+  /** Records that a key was deleted, or written without a TTL. */
   readonly forget: (key: Key) => void
-  /** Begins the time to live of a key anew; `undefined` when it is not as we wrote it and has to be written. */
+  /**
+   * Renews the TTL of a key. `undefined` if the key has changed since this client wrote it; the caller must then put
+   * it.
+   */
   readonly refresh: (key: Key, value: string, ttlSeconds: number) => Promise<Revision | undefined>
-  /** Seconds that leases have left; those that have ended, and 0 for "none", are not in it. */
+  /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
   readonly secondsLeft: (leases: readonly LeaseId[]) => Promise<ReadonlyMap<LeaseId, number>>
-  /** The same where seconds do not matter: nobody is asked of a short life, which is renewed all the time. */
+  /** Like `secondsLeft`, but for a short lease it returns the full TTL from the lease ID, without a request. */
   readonly lifetimes: (leases: readonly LeaseId[]) => Promise<ReadonlyMap<LeaseId, number>>
 }
 
@@ -35,7 +38,7 @@ export type Written = {
 
 type Member = Pick<Written, 'value' | 'revision' | 'lease'> & { askedMs: number }
 
-/** All keys with one time to live. */
+/** The keys that share one TTL, and their lease. */
 type Group = {
   readonly ttlSeconds: number
   readonly members: Map<Key, Member>
@@ -44,15 +47,18 @@ type Group = {
   readonly renew: () => Promise<LeaseId>
 }
 
-/** etcd takes 128 operations in one request. */
+/** Below etcd's limit of 128 operations in one transaction. */
 const operationsMax = 100
 
-/** If a thousand machines asked for a thousand leases each, all at once, no answer would come before they give up. */
+/**
+ * Limits concurrent LeaseTimeToLive calls. If 1,000 machines each queried 1,000 leases at once, all calls would time
+ * out.
+ */
 const questionsAtOnce = 4
 
 /**
- * A short life is written into the lease's identity: a thousand machines that each ask etcd how long the keys of all others
- * live would keep it busy for minutes.
+ * A TTL up to this length is encoded in the lease ID. Otherwise 1,000 machines that query each other's leases would
+ * keep etcd busy for minutes.
  */
 const shortLifeSeconds = 3600
 const mark = 0x5_c1e7n
@@ -84,7 +90,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
         group.renewedMs = nowMs
         return group.lease
       }
-      // It ended, and all its keys with it.
+      // The lease has expired, and etcd has deleted its keys.
       group.members.clear()
     }
     group.lease = await grant(ttlSeconds)
@@ -94,12 +100,12 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
 
   const grant = async (ttl: number): Promise<LeaseId> => {
     const chance = BigInt(Math.floor(random.next() * 2 ** 32))
-    // With 0 the server chooses.
+    // With ID 0, the server chooses the ID.
     const id = ttl <= shortLifeSeconds ? (mark << 44n) | (BigInt(ttl) << 32n) | chance : 0n
     try {
       return (await members.ask(leaseGrant, { ttl, id }, { isRepeatable: true })).id
     } catch (error) {
-      // Of another machine, or our own from a request whose answer was lost.
+      // The ID is taken by another machine, or by an earlier attempt whose response was lost. Try a new one.
       if (isClusterError(error) && error.message.includes('lease already exists')) return grant(ttl)
       throw error
     }
@@ -122,27 +128,27 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
     return left
   }
 
-  /** A key that nobody refreshes would live as long as others keep its lease. */
+  /** Deletes keys that were not refreshed within their TTL. The shared lease would otherwise keep them alive. */
   const removeOverdue = async ({ members: keys, renewedMs, ttlSeconds }: Group, nowMs: number): Promise<void> => {
     const ttlMs = ttlSeconds * 1000
-    // We were away ourselves, and all are late: who is alive comes soon.
+    // This client missed a whole TTL, so every key looks overdue. Give them all another TTL to be refreshed.
     if (nowMs - renewedMs > ttlMs) for (const member of keys.values()) member.askedMs = nowMs
     const overdue = [...keys].filter(([, { askedMs }]) => nowMs - askedMs > ttlMs)
     const remove = async ([key, member]: readonly [Key, Member]): Promise<void> => {
-      // First: who refreshes it from now on has to write it.
+      // Forget the key before the delete, so that a concurrent refresh writes it again.
       keys.delete(key)
       const request = { compare: [isUnchanged(key, member.revision)], success: [{ delete: { key } }] }
       try {
         await members.ask(txn, request, { isRepeatable: true })
       } catch {
-        // Tried again with the next renewal. Keys that are refreshed do not wait for it.
+        // Retry at the next renewal, without failing the refresh of the other keys.
         if (!keys.has(key)) keys.set(key, member)
       }
     }
     await Promise.all(overdue.map(remove))
   }
 
-  /** The revisions at which all keys of interest were written. Not an answer of one member from its own memory. */
+  /** Reads the `mod_revision` of all keys that are being refreshed, in linearizable batches. */
   const look = together(async (): Promise<ReadonlyMap<Key, number>> => {
     const keys = [...toLookAt]
     toLookAt.clear()
@@ -191,7 +197,9 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
   }
 }
 
-/** Does it once for all who ask at a time. Who asks while it is being done is served by the next time, never by an old answer. */
+/**
+ * Coalesces concurrent calls into one run. A call during a run waits for the next run, so it never gets a stale result.
+ */
 function together<T>(act: () => Promise<T>): () => Promise<T> {
   let running: Promise<unknown> = Promise.resolve()
   let next: Promise<T> | undefined

@@ -1,6 +1,6 @@
 /**
- * The members of one cluster as one server: a call goes to the member that answered last, and on to the next one when
- * that fails. While the members choose a leader it waits, so that a change of leaders is a delay and no outage.
+ * Sends v3 calls to a cluster, with authentication and failover. During a leader election it retries, so that a leader
+ * change is a delay and not an outage.
  */
 
 import { createGrpcClient, type GrpcClient, GrpcError, type GrpcStream, type Method } from '@cluster/grpc'
@@ -28,7 +28,7 @@ export type MembersOptions = {
 
 export type AskOptions = {
   readonly signal?: AbortSignal | undefined
-  /** Doing it twice is the same as once: it may be asked elsewhere although it may have happened. */
+  /** The call may be retried on another member even if it may have been executed. */
   readonly isRepeatable: boolean
   /** See `CallOptions` of `@cluster/grpc`. */
   readonly endsAfterAnswer?: boolean | undefined
@@ -41,15 +41,15 @@ export type Members = AsyncDisposable & {
     request: Request,
     options: AskOptions,
   ) => Promise<Response>
-  /** A call with many messages to one member. Errors are `GrpcError`s: see `judgeFailure`. */
+  /** Opens a stream to one member. It throws `GrpcError`; see `classifyFailure`. */
   readonly open: <Request, Response>(
     endpoint: Endpoint,
     method: Method<Request, Response>,
     signal: AbortSignal,
   ) => Promise<GrpcStream<Request, Response>>
-  /** Whether one member serves. Errors as `ask`, but for what it refuses: then it lives. */
+  /** Checks the health of one member. Throws as `call`, except that a rejection counts as healthy. */
   readonly check: (endpoint: Endpoint) => Promise<void>
-  /** The user has to log in again: what it had is not valid any more. */
+  /** Discards the auth token, so that the next call authenticates again. */
   readonly logOut: () => void
   readonly addresses: () => readonly string[]
 }
@@ -83,7 +83,7 @@ export function createMembers(options: MembersOptions): Members {
     return client
   }
 
-  /** `undefined`: the server does not ask who somebody is. */
+  /** Returns an auth token; `undefined` if authentication is disabled. */
   const logIn = async (client: GrpcClient, name: string): Promise<string | undefined> => {
     try {
       return (await client.call(authenticate, { name, password }, { timeoutMs: logInTimeoutMs(requestTimeoutMs) }))
@@ -95,7 +95,7 @@ export function createMembers(options: MembersOptions): Members {
     }
   }
 
-  /** A member that has no leader says so instead of waiting for one. */
+  /** With `hasleader`, a member without a leader fails the call instead of blocking. */
   const metadataWith = (given: string | undefined) =>
     given === undefined ? { hasleader: 'true' } : { hasleader: 'true', token: given }
   const metadataFor = async (client: GrpcClient) => {
@@ -117,7 +117,7 @@ export function createMembers(options: MembersOptions): Members {
       return await client.call(method, request, { metadata, idleTimeoutMs: requestTimeoutMs, ...options })
     } catch (failure) {
       const isLoggedOut = failure instanceof GrpcError && judgeFailure(failure, endpoint).kind === 'log-in'
-      // Of many requests that are refused together, the first one logs in for all.
+      // When concurrent calls are rejected, only the first discards the token, so the client authenticates once.
       if (isLoggedOut && token === used) token = undefined
       throw failure
     }
@@ -174,7 +174,8 @@ export function createMembers(options: MembersOptions): Members {
     },
 
     async check(endpoint) {
-      // It logs in nowhere: all requests would wait for a member that is away. Who refuses a stranger lives.
+      // Do not authenticate here: all calls would wait for a login at a member that may be down. An auth error proves
+      // that the member is up.
       const metadata = metadataWith(await token?.catch(() => undefined))
       try {
         const request = { key: '/any', countOnly: true }
@@ -192,5 +193,5 @@ export function createMembers(options: MembersOptions): Members {
   }
 }
 
-/** A password takes the server a tenth of a second of work, and on a busy one much longer. */
+/** Checking a password takes the server about 100 ms of CPU time, and much longer under load. */
 const logInTimeoutMs = (requestTimeoutMs: number): number => Math.max(5000, requestTimeoutMs)

@@ -1,7 +1,6 @@
 /**
- * What we ask of etcd's v3 API and what it answers, as tables. Only these requests are ever sent: some others, such as a
- * sort order that there is not, end the process of an etcd 3.4.
- *
+ * The messages and methods of etcd's v3 API that this client uses. Add fields with care: some requests, such as an
+ * invalid sort order, crash etcd 3.4.
  * @see docs/rules/etcd-v3.md §2
  */
 import { field, type InputOf, message, method, type ValueOf } from '@cluster/grpc'

@@ -1,6 +1,5 @@
 /**
- * A watch that goes on over cuts: each stream begins behind the last event, on the member that answered last.
- *
+ * A v3 watch that reconnects: each new stream starts after the last event, on the preferred endpoint.
  * @see docs/rules/etcd-v3.md §5
  */
 import { GrpcError } from '@cluster/grpc'
@@ -19,12 +18,12 @@ export type WatchOptions = {
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
-  /** What is watched: keys from `first` on, before `end`. */
+  /** The watched range is [first, end). */
   readonly first: string
   readonly end: string
   readonly keyOf: (key: string) => Key
   readonly after: Revision
-  /** The cluster that the revision came from, as far as known. */
+  /** The ID of the cluster that `after` belongs to, if known. */
   readonly clusterId: bigint | undefined
   /** See `WatchOptions` of `@cluster/kv`. */
   readonly needsExpiry: (key: Key) => boolean
@@ -60,18 +59,19 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
         const events = await readEvents(response.events, options)
         failuresInRow = 0
         if (events.length > 0) yield events
-        // Without events it says how far the store is, so that a quiet watch does not fall behind what is compacted.
+        // A response without events is a progress notification. It advances an idle watch, so that a compaction does
+        // not overtake it.
         next = (events.at(-1)?.revision ?? response.header?.revision ?? next - 1) + 1
       }
       throw new KvError('kv/unavailable', `${endpoint} ended the watch`)
     } catch (failure) {
       if (signal.aborted) return
-      // What was asked of all members has failed for good.
+      // `checkHistory` failed, and it has already tried every member.
       if (endpoint === undefined) throw failure
       const error = failure instanceof GrpcError ? judgeFailure(failure, endpoint).error : failure
       if (!(error instanceof KvError) || isFinal(error)) throw error
       endpoints.failed(endpoint)
-      // A stream that lasted was a good one, whatever ended it.
+      // A long-lived stream resets the backoff, however it ended.
       if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
       failuresInRow += 1
       log.debug('watch cut', { endpoint, reason: error.message, next })
@@ -84,9 +84,8 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
 const isFinal = ({ code }: KvError): boolean => code === 'kv/compacted' || code === 'kv/refused'
 
 /**
- * Whether the store still knows, and has ever known, what followed a revision: a read at that revision tells, and waits
- * for a leader. A watch alone would wait in silence for a revision that a restored store reaches some day. And where it
- * begins at the very revision that was compacted, etcd 3.4 leaves out a deletion.
+ * Reads at `revision` to check that it is neither compacted nor in the future. A watch alone would silently wait for a
+ * future revision after a restore, and etcd 3.4 drops a delete event at exactly the compacted revision.
  */
 async function checkHistory({ members, first, signal }: WatchOptions, revision: number): Promise<void> {
   if (revision === 0) return
@@ -108,9 +107,9 @@ function cancelled({ compactRevision, cancelReason }: WatchResponse, endpoint: s
 }
 
 /**
- * etcd tells neither how long an entry lives nor whether it was deleted or ran out of time. The lease says both: one that
- * is gone has taken its keys with it. It is asked for only where somebody needs the answer: when half of a thousand
- * machines vanish, the others would ask a quarter of a million times.
+ * Converts etcd events. They carry no TTL and do not distinguish expiry from deletion, so both come from the lease.
+ * Expiry is checked only for keys that `needsExpiry` selects: if 500 of 1,000 machines failed, the rest would otherwise
+ * send 250,000 queries.
  */
 async function readEvents(
   events: readonly Event[],
@@ -129,7 +128,7 @@ async function readEvents(
     const key = keyOf(kv.key)
     const revision = toRevision(kv.modRevision)
     const lease = leaseOf(event)
-    // A leader that has not got so far yet still has the lease, with nothing left.
+    // The leader may still list an expired lease, with a TTL of 0.
     const hasEnded = lease !== 0n && (left.get(lease) ?? 0) === 0
     if (type !== 0) return [{ type: 'delete', key, revision, expired: inDoubt.has(event) && hasEnded }]
     const put = { type: 'put', key, value: kv.value, revision } as const
