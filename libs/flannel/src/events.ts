@@ -3,7 +3,7 @@ import { createStoreLog, type StoreLog } from '@cluster/kv'
 import type { UdpTunnelCounters } from '@cluster/linux-net/state'
 import {
   type Clock,
-  createTally,
+  createLogLimiter,
   describeError,
   isClusterError,
   type LogFields,
@@ -100,7 +100,7 @@ export function createEvents(
   clock: Clock,
   storeApi: () => 'v2' | 'v3' = () => 'v2',
 ): FlannelEvents {
-  const tally = createTally(clock)
+  const tally = createLogLimiter(clock)
   const tellChange = (kind: string, tell: (fields: LogFields) => void, fields: LogFields): void => {
     tally.add(kind, tell, fields, changesToldMax)
     tally.flush()

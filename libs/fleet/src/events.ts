@@ -2,7 +2,7 @@
 import { createStoreLog, type StoreLog } from '@cluster/kv'
 import {
   type Clock,
-  createTally,
+  createLogLimiter,
   describeError,
   isClusterError,
   type LogFields,
@@ -71,7 +71,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
   /** Whoever can write to the store can make units fail by the thousand; what is wrong with each its state says. */
-  const tally = createTally(clock)
+  const tally = createLogLimiter(clock)
   const tell = (kind: string, say: (fields: LogFields) => void, fields: LogFields): void => {
     tally.add(kind, say, fields, unitLinesMax)
     tally.flush()

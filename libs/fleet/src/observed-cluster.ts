@@ -3,7 +3,7 @@
  * no view. That is not an empty view, so nobody plans with it.
  */
 import { type FollowUpdate, type FollowView, follow, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
-import { type Clock, createTally, type Logger, type Random, type Tally } from '@cluster/prelude'
+import { type Clock, createLogLimiter, type Logger, type LogLimiter, type Random } from '@cluster/prelude'
 import { createMachineLosses, type MachineLosses } from './engine/machine-losses.ts'
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
@@ -78,7 +78,7 @@ export function createObservedCluster({
   let unseen: { readonly revision: Revision; readonly sinceMs: number } | undefined
   let reported = new Set<string>()
   let known: ClusterView['problems'] = []
-  const tally = createTally(clock)
+  const tally = createLogLimiter(clock)
 
   const read = async ({ resync, changedKeys, entries, revision }: FollowView): Promise<ClusterView> => {
     if (resync) return await runYielding(reader.readYielding(entries.values(), revision))
@@ -121,11 +121,11 @@ export function createObservedCluster({
 
   const handle = async (update: FollowUpdate): Promise<void> => {
     if (update.kind === 'view') {
-      events.store.back()
+      events.store.outageEnded()
       await take(update)
     } else {
       health.failed()
-      events.store.away(update.error)
+      events.store.outageStarted(update.error)
       followedTo = undefined
       view = undefined
     }
@@ -203,7 +203,7 @@ const withLeaseOf = (view: ClusterView, entry: KvEntry | undefined, revision: Re
 function reportProblems(
   { problems }: ClusterView,
   before: ReadonlySet<string>,
-  { keyspace, tally, log }: { readonly keyspace: Keyspace; readonly tally: Tally; readonly log: Logger },
+  { keyspace, tally, log }: { readonly keyspace: Keyspace; readonly tally: LogLimiter; readonly log: Logger },
 ): Set<string> {
   const now = new Set<string>()
   for (const { key, problem } of problems) {

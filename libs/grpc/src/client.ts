@@ -3,9 +3,9 @@ import { constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { ClientTls } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { receive } from './call.ts'
-import { afterReading, Connection } from './connection.ts'
+import { Connection, setTimeoutAfterIo } from './connection.ts'
 import { GrpcError } from './errors.ts'
-import { frameOf } from './frame.ts'
+import { encodeFrame } from './frame.ts'
 import { renderTimeout } from './headers.ts'
 import type { Method } from './method.ts'
 
@@ -106,7 +106,7 @@ export function createGrpcClient({
       const place = url + method.path
       const headers = headersFor(method.path, metadata)
       if (timeoutMs !== undefined) Object.assign(headers, { 'grpc-timeout': renderTimeout(timeoutMs) })
-      const frame = frameOf(method.encode(request))
+      const frame = encodeFrame(method.encode(request))
       const call = { place, headers, frame, sizeBytesMax, timeoutMs, idleTimeoutMs, endsAfterAnswer, signal }
       return method.decode(await callOnce(connection, call))
     },
@@ -155,7 +155,7 @@ export function createGrpcClient({
         }
       }
       return {
-        send: (request) => void (stream.writable && stream.write(frameOf(method.encode(request)))),
+        send: (request) => void (stream.writable && stream.write(encodeFrame(method.encode(request)))),
         end: () => void stream.end(),
         [Symbol.asyncIterator]: read,
       }
@@ -194,17 +194,17 @@ function callOnce(connection: Connection, call: Call): Promise<Buffer> {
     const onAbort = (): void => cancel(cancelled(place))
     const giveUp = (limitMs: number): void => {
       if (isSettled) return
-      connection.doubt()
+      connection.pingNow()
       cancel(new GrpcError('grpc/deadline-exceeded', `${place} did not answer within ${limitMs} ms`))
     }
-    const deadline = timeoutMs === undefined ? undefined : afterReading(timeoutMs, () => giveUp(timeoutMs))
+    const deadline = timeoutMs === undefined ? undefined : setTimeoutAfterIo(timeoutMs, () => giveUp(timeoutMs))
     let heardMs = performance.now()
     const onSilence = (limitMs: number): void => {
       if (performance.now() - heardMs < limitMs) silence?.refresh()
       else giveUp(limitMs)
     }
     const silence =
-      idleTimeoutMs === undefined ? undefined : afterReading(idleTimeoutMs, () => onSilence(idleTimeoutMs))
+      idleTimeoutMs === undefined ? undefined : setTimeoutAfterIo(idleTimeoutMs, () => onSilence(idleTimeoutMs))
     const onProgress = (): void => {
       heardMs = performance.now()
     }

@@ -73,7 +73,7 @@ export class Connection {
   }
 
   /** Pings the server now, because a call has timed out. At most once in each keepalive interval. */
-  doubt(): void {
+  pingNow(): void {
     const nowMs = performance.now()
     if (nowMs - this.#doubtedMs < this.#options.keepAliveMs) return
     this.#doubtedMs = nowMs
@@ -158,7 +158,7 @@ export class Connection {
     const { url, keepAliveTimeoutMs } = this.#options
     if (session.destroyed) return
     let hasAnswered = false
-    const timer = afterReading(keepAliveTimeoutMs, () => {
+    const timer = setTimeoutAfterIo(keepAliveTimeoutMs, () => {
       if (hasAnswered) return
       const text = `${url} has not answered for ${keepAliveTimeoutMs} ms`
       const hint = 'check that the server is not overloaded or stopped'
@@ -175,7 +175,7 @@ export class Connection {
  * A timer that fires only after pending input has been read. Otherwise a process that was busy or suspended would
  * report a timeout although the response has arrived.
  */
-export const afterReading = (delayMs: number, onTime: () => void): NodeJS.Timeout =>
+export const setTimeoutAfterIo = (delayMs: number, onTime: () => void): NodeJS.Timeout =>
   setTimeout(() => setImmediate(onTime), delayMs)
 
 /** Converts a connection error to the error of a call. */

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { createFrameReader, frameOf } from './frame.ts'
+import { createFrameReader, encodeFrame } from './frame.ts'
 
 it('messages come out as they went in, however the stream is cut', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 8 })
   fc.assert(
     fc.property(messages, fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1 }), (given, sizes) => {
-      const bytes = Buffer.concat(given.map(frameOf))
+      const bytes = Buffer.concat(given.map(encodeFrame))
       const reader = createFrameReader(30)
       const read: Buffer[] = []
       for (let at = 0, turn = 0; at < bytes.length; turn++) {

@@ -7,7 +7,7 @@ import { GrpcError } from './errors.ts'
 const headSize = 5
 
 /** Adds the length prefix to an encoded message. */
-export function frameOf(message: Uint8Array): Buffer {
+export function encodeFrame(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(headSize + message.length)
   frame[0] = 0
   frame.writeUInt32BE(message.length, 1)

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { frameOf } from '../src/frame.ts'
+import { encodeFrame } from '../src/frame.ts'
 import { createGrpcClient, field, type GrpcClientOptions, type GrpcError, message, method } from '../src/index.ts'
 import { type GrpcServer, type ServedCall, startGrpcServer } from './grpc-server.ts'
 
@@ -161,7 +161,7 @@ describe('a unary call', () => {
   it('may take as long as it likes while something comes', async () => {
     stopTime()
     const server = await start(async ({ stream, end }) => {
-      const answer = frameOf(word.encode({ text: 'slow but sure' }))
+      const answer = encodeFrame(word.encode({ text: 'slow but sure' }))
       stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true })
       for (let at = 0; at < answer.length; at += 5) {
         stream.write(answer.subarray(at, at + 5))

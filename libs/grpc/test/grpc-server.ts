@@ -7,7 +7,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
-import { createFrameReader, frameOf } from '../src/frame.ts'
+import { createFrameReader, encodeFrame } from '../src/frame.ts'
 
 export type ServedCall = {
   readonly path: string
@@ -49,7 +49,7 @@ export async function startGrpcServer(
       stream,
       send: (message) => {
         respond()
-        stream.write(frameOf(message))
+        stream.write(encodeFrame(message))
       },
       end: (status, text) => {
         const trailers = { 'grpc-status': status, ...(text === undefined ? {} : { 'grpc-message': encodeURI(text) }) }

@@ -56,7 +56,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
       return store
     }
     const [oldApi, newApi] = [`v2 ${endpoints}`, `v3 ${endpoints}`]
-    if (before !== newApi && (await answers(v2))) return use(v2, oldApi)
+    if (before !== newApi && (await hasApi(v2))) return use(v2, oldApi)
     if (before === oldApi) {
       throw new KvError('kv/invalid-answer', `${endpoints} has lost its v2 API, and with it the keys of this cluster`, {
         hint: `start an etcd up to 3.5 with --enable-v2; to begin anew in the v3 API, remove ${memory?.path}`,
@@ -66,7 +66,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
     const { connectEtcd3 } = await import('./v3/connect.ts')
     if (closing.signal.aborted) throw new KvError('kv/aborted', 'the store was closed')
     v3 ??= connectEtcd3(options)
-    if (await answers(v3)) return use(v3, newApi)
+    if (await hasApi(v3)) return use(v3, newApi)
     const hint = 'check that the endpoints are client addresses of an etcd or a kvd'
     if (before === newApi) {
       throw new KvError('kv/invalid-answer', `${endpoints} has no v3 API, by which it was used before`, {
@@ -113,7 +113,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
  * Whether the server has this API. Only an invalid response means no. An outage or a missing leader throws, so that the
  * client does not switch to the other, empty keyspace.
  */
-async function answers(kv: Kv): Promise<boolean> {
+async function hasApi(kv: Kv): Promise<boolean> {
   try {
     await kv.get('/any')
     return true

@@ -20,8 +20,8 @@ export type Endpoints = {
   readonly answeredAtMs: (endpoint: Endpoint) => number
 }
 
-const restFirstMs = 200
-const restLongestMs = 10_000
+const backoffInitialMs = 200
+const backoffMaxMs = 10_000
 
 /**
  * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
@@ -59,7 +59,7 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
     answeredAtMs: (endpoint) => answered.get(endpoint) ?? Number.NEGATIVE_INFINITY,
     failed: (endpoint) => {
       const failures = (resting.get(endpoint)?.failures ?? 0) + 1
-      const restMs = jitteredBackoffMs({ initialMs: restFirstMs, maxMs: restLongestMs }, failures - 1, random)
+      const restMs = jitteredBackoffMs({ initialMs: backoffInitialMs, maxMs: backoffMaxMs }, failures - 1, random)
       resting.set(endpoint, { failures, untilMs: clock.monotonicMs() + restMs })
     },
   }

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { entriesOf, eventOf } from './etcd2-codec.ts'
-import { type Answer, decodeAnswer } from './v2-response.ts'
+import { decodeKeysResponse, type KeysResponse } from './v2-response.ts'
 
 const headers = [['X-Etcd-Index', '42']] as const
-const done = (body: unknown): Answer & { kind: 'done' } => {
-  const decoded = decodeAnswer(200, headers, JSON.stringify(body))
+const done = (body: unknown): KeysResponse & { kind: 'done' } => {
+  const decoded = decodeKeysResponse(200, headers, JSON.stringify(body))
   if (!decoded.ok || decoded.value.kind !== 'done') throw new Error('not an answer')
   return decoded.value
 }
@@ -51,14 +51,14 @@ describe('an answer', () => {
       'status 200 with node.nodes[0].value: expected text, found number',
     ],
   ])('of %s is invalid', (_, text, found) =>
-    expect(decodeAnswer(200, headers, text)).toEqual({ ok: false, error: { found } }),
+    expect(decodeKeysResponse(200, headers, text)).toEqual({ ok: false, error: { found } }),
   )
 
   it('without an index is invalid', () => {
     const text = '{"action":"get","node":{"dir":true}}'
-    expect(decodeAnswer(200, [], text).ok).toBe(false)
-    expect(decodeAnswer(200, [['X-Etcd-Index', 'x']], text).ok).toBe(false)
-    expect(decodeAnswer(200, headers, text).ok).toBe(true)
+    expect(decodeKeysResponse(200, [], text).ok).toBe(false)
+    expect(decodeKeysResponse(200, [['X-Etcd-Index', 'x']], text).ok).toBe(false)
+    expect(decodeKeysResponse(200, headers, text).ok).toBe(true)
   })
 
   it('of two thousand levels is read: one deep key must not hide all others', () => {
@@ -68,7 +68,11 @@ describe('an answer', () => {
       (_, level) => `{"key":"${'/a'.repeat(level + 1)}","dir":true,"modifiedIndex":1,"nodes":[`,
     )
     const leaf = `{"key":"${'/a'.repeat(levels)}/x","value":"x","modifiedIndex":2}`
-    const decoded = decodeAnswer(200, headers, `{"action":"get","node":${open.join('')}${leaf}${']}'.repeat(levels)}}`)
+    const decoded = decodeKeysResponse(
+      200,
+      headers,
+      `{"action":"get","node":${open.join('')}${leaf}${']}'.repeat(levels)}}`,
+    )
     if (!decoded.ok || decoded.value.kind !== 'done') throw new Error('not an answer')
     expect(entriesOf(decoded.value.node, (key) => key)).toHaveLength(1)
   })
@@ -76,7 +80,7 @@ describe('an answer', () => {
   it('of a thousand levels with wrong keys is invalid, and does not overflow the stack', () => {
     const deep = `{"key":"/a","dir":true,"modifiedIndex":1,"nodes":[`
     const text = `{"action":"get","node":${deep.repeat(1000)}${']}'.repeat(1000)}}`
-    expect(decodeAnswer(200, headers, text)).toMatchObject({ ok: false })
+    expect(decodeKeysResponse(200, headers, text)).toMatchObject({ ok: false })
   })
 
   it('never throws, whatever comes', () => {
@@ -85,12 +89,12 @@ describe('an answer', () => {
       fc.json(),
       fc.record({ action: fc.string(), node: fc.anything() }).map((body) => JSON.stringify(body) ?? ''),
     )
-    fc.assert(fc.property(fc.nat(600), text, (status, body) => void decodeAnswer(status, headers, body)))
+    fc.assert(fc.property(fc.nat(600), text, (status, body) => void decodeKeysResponse(status, headers, body)))
   })
 
   it('that refuses says why', () => {
     const text = '{"errorCode":100,"message":"Key not found","cause":"/a","index":7}'
-    expect(decodeAnswer(404, [], text)).toEqual({
+    expect(decodeKeysResponse(404, [], text)).toEqual({
       ok: true,
       value: { kind: 'refused', errorCode: 100, reason: 'Key not found', cause: '/a', index: 7 },
     })

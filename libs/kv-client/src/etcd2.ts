@@ -18,17 +18,17 @@ import {
   type KvSnapshot,
   type Precondition,
   type PutOptions,
+  parseDeleteOptions,
+  parsePutOptions,
   type Revision,
-  readDelete,
-  readPut,
   toRevision,
-  wellFormed,
+  toWellFormed,
 } from '@cluster/kv'
 import { type Clock, err, ok, type Random, type Result } from '@cluster/prelude'
 import { entriesOf, entryOf } from './etcd2-codec.ts'
-import { type Answered, type Connection, exchange, invalidAnswer, refusedBy } from './exchange.ts'
-import { createSilentRefresh } from './silent-refresh.ts'
-import type { Answer, V2Node } from './v2-response.ts'
+import { type Connection, type EndpointResponse, exchange, invalidAnswer, refusedBy } from './exchange.ts'
+import { createRefreshCheck } from './refresh-support.ts'
+import type { KeysResponse, V2Node } from './v2-response.ts'
 import { watchLoop } from './watch-loop.ts'
 
 export type Etcd2Options = {
@@ -45,7 +45,7 @@ const formSizeBytesMax = 10 * 1024 * 1024
 
 /** Creates a `Kv` on a v2 connection. */
 export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd2Options): Kv {
-  const canRefresh = createSilentRefresh(connection)
+  const canRefresh = createRefreshCheck(connection)
   let clusterId: string | undefined
   const onWire = (key: Key): Key => (root === '/' ? key : key === '/' ? root : root + key)
   const fromWire = (key: Key): Key => (root === '/' ? key : key === root ? '/' : key.slice(root.length))
@@ -56,17 +56,8 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     target: string,
     signal: AbortSignal | undefined,
     fields?: Fields,
-  ): Promise<Answered> => {
-    const form = fields === undefined ? {} : { form: renderFields(fields) }
-    if (form.form !== undefined && form.form.length > formSizeBytesMax) {
-      throw new KvError(
-        'kv/refused',
-        `the value is ${form.form.length} bytes long when encoded, etcd takes ${formSizeBytesMax}`,
-        {
-          hint: 'store less in one key',
-        },
-      )
-    }
+  ): Promise<EndpointResponse> => {
+    const form = fields === undefined ? {} : { form: renderForm(fields) }
     const answered = await exchange(connection, { method, target, signal, ...form })
     clusterId = answered.clusterId ?? clusterId
     return answered
@@ -109,7 +100,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     }
     const ttl: Fields = ttlSeconds === undefined ? [] : [['ttl', String(ttlSeconds)]]
     const what: Fields =
-      isRefresh === true && (await canRefresh(signal)) ? [['refresh', 'true']] : [['value', wellFormed(value)]]
+      isRefresh === true && (await canRefresh(signal)) ? [['refresh', 'true']] : [['value', toWellFormed(value)]]
     const fields: Fields = [...what, ...ttl, ...conditionFields(onlyIf)]
     const { answer, endpoint } = await ask('PUT', pathOf(key), signal, fields)
     if (answer.kind === 'done') {
@@ -117,21 +108,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
       if (answer.node.isDirectory) throw namesDirectory(key)
       return ok(revisionOf(answer.node, endpoint))
     }
-    switch (answer.errorCode) {
-      case 100:
-        return conflict(key, undefined)
-      case 101:
-      case 105:
-        return conflict(key, undefined)
-      case 102:
-        throw namesDirectory(key)
-      case 104:
-        throw new KvError('kv/invalid-key', `key ${key} leads through the value ${fromWire(answer.cause)}`, {
-          hint: 'choose another key, or remove that value',
-        })
-      default:
-        throw refused(answer, endpoint)
-    }
+    return failedPut(key, answer, endpoint, fromWire)
   }
 
   const remove = async (key: Key, options: DeleteOptions): Promise<Result<Revision, Conflict>> => {
@@ -176,8 +153,8 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
       checkSignal(signal)
       return readEntry(key, signal)
     },
-    put: async (key, value, options) => put(key, value, readPut(key, value, options)),
-    delete: async (key, options) => remove(key, readDelete(key, options)),
+    put: async (key, value, options) => put(key, value, parsePutOptions(key, value, options)),
+    delete: async (key, options) => remove(key, parseDeleteOptions(key, options)),
     deletePrefix: async (prefix, signal) => {
       checkPrefix(prefix)
       checkSignal(signal)
@@ -217,6 +194,20 @@ type Fields = readonly (readonly [name: string, value: string])[]
 const renderFields = (fields: Fields): string =>
   fields.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
 
+function renderForm(fields: Fields): string {
+  const form = renderFields(fields)
+  if (form.length > formSizeBytesMax) {
+    throw new KvError(
+      'kv/refused',
+      `the value is ${form.length} bytes long when encoded, etcd takes ${formSizeBytesMax}`,
+      {
+        hint: 'store less in one key',
+      },
+    )
+  }
+  return form
+}
+
 function conditionFields(onlyIf: Precondition | undefined): Fields {
   switch (onlyIf?.kind) {
     case undefined:
@@ -226,7 +217,7 @@ function conditionFields(onlyIf: Precondition | undefined): Fields {
     case 'present':
       return [['prevExist', 'true']]
     case 'value':
-      return [['prevValue', wellFormed(onlyIf.value)]]
+      return [['prevValue', toWellFormed(onlyIf.value)]]
     case 'revision':
       return [['prevIndex', String(onlyIf.revision)]]
     default:
@@ -240,13 +231,36 @@ const escapeKey = (key: Key): string =>
     .map((part) => encodeURIComponent(part))
     .join('/')
 
-type Refused = Answer & { readonly kind: 'refused' }
+type Refused = KeysResponse & { readonly kind: 'refused' }
 
 /** Error 100: key not found. Error 104: an ancestor is not a directory. In both cases the key does not exist. */
 const isNothingThere = (answer: Refused): boolean => answer.errorCode === 100 || answer.errorCode === 104
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
+
+/** Converts the etcd error of a put to a conflict, or throws it. */
+function failedPut(
+  key: Key,
+  answer: Refused,
+  endpoint: string,
+  fromWire: (key: Key) => Key,
+): Result<Revision, Conflict> {
+  switch (answer.errorCode) {
+    case 100:
+    case 101:
+    case 105:
+      return conflict(key, undefined)
+    case 102:
+      throw namesDirectory(key)
+    case 104:
+      throw new KvError('kv/invalid-key', `key ${key} leads through the value ${fromWire(answer.cause)}`, {
+        hint: 'choose another key, or remove that value',
+      })
+    default:
+      throw refused(answer, endpoint)
+  }
+}
 
 const namesDirectory = (key: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })

@@ -16,9 +16,9 @@ import { KvError } from '@cluster/kv'
 import { isClusterError, type Logger } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 import { type Attempt, failOver } from './failover.ts'
-import { fetchFollowing } from './fetch-following.ts'
 import { answerSizeBytesMax } from './limits.ts'
-import { type Answer, decodeAnswer } from './v2-response.ts'
+import { fetchWithRedirects } from './redirects.ts'
+import { decodeKeysResponse, type KeysResponse } from './v2-response.ts'
 
 /** What all requests of one client share. */
 export type Connection = {
@@ -40,13 +40,17 @@ export type Exchange = {
 }
 
 /** A decoded response, and the endpoint that sent it. */
-export type Answered = { readonly endpoint: Endpoint; readonly answer: Answer; readonly clusterId: string | undefined }
+export type EndpointResponse = {
+  readonly endpoint: Endpoint
+  readonly answer: KeysResponse
+  readonly clusterId: string | undefined
+}
 
 /**
  * Tries the endpoints in order until one sends a valid response.
  * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/aborted`
  */
-export async function exchange(connection: Connection, request: Exchange): Promise<Answered> {
+export async function exchange(connection: Connection, request: Exchange): Promise<EndpointResponse> {
   const { endpoints, requestTimeoutMs, log } = connection
   const isWrite = request.method === 'PUT' || request.method === 'DELETE'
   const result = await failOver(endpoints, { isIdempotent: !isWrite }, async (endpoint) => {
@@ -59,7 +63,7 @@ export async function exchange(connection: Connection, request: Exchange): Promi
     return attempt
   })
   if (result.ok) return result.value
-  throw result.error.ambiguous ?? noEndpointLeft(result.error.failures, endpoints.all, requestTimeoutMs)
+  throw result.error.ambiguous ?? allEndpointsFailed(result.error.failures, endpoints.all, requestTimeoutMs)
 }
 
 /** Checks the health of one endpoint with a local read, which puts no load on the other members. */
@@ -72,7 +76,7 @@ async function tryEndpoint(
   connection: Connection,
   endpoint: Endpoint,
   request: Exchange,
-): Promise<Attempt<Answered, KvError>> {
+): Promise<Attempt<EndpointResponse, KvError>> {
   let response: FetchResponse
   let text: string
   try {
@@ -82,7 +86,7 @@ async function tryEndpoint(
   } catch (error) {
     return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !wasNotSent(error) }
   }
-  const decoded = decodeAnswer(response.status, response.headers, text)
+  const decoded = decodeKeysResponse(response.status, response.headers, text)
   if (!decoded.ok) {
     // A proxy answers 502 to 504 when its backend is unreachable.
     const error = [502, 503, 504].includes(response.status)
@@ -107,7 +111,7 @@ const remedies: ReadonlyMap<string, string> = new Map([
   ['etcdserver: request is too large', 'store less in one key'],
 ])
 
-type Refused = Answer & { readonly kind: 'refused' }
+type Refused = KeysResponse & { readonly kind: 'refused' }
 
 const wordsOf = ({ reason, cause }: Refused): string => (cause === '' ? reason : `${reason}: ${cause}`)
 
@@ -130,7 +134,7 @@ export function fetchFrom(
   { method, target, form, signal, idleTimeoutMs }: FetchFrom,
 ): Promise<FetchResponse> {
   const refuse = (found: string): KvError => invalidAnswer(endpoint, found)
-  return fetchFollowing(
+  return fetchWithRedirects(
     { client, authorization, endpoints: endpoints.all, refuse },
     {
       url: endpoint + target,
@@ -164,7 +168,7 @@ export function toKvError(error: unknown, endpoint: Endpoint): KvError {
   }
   if (error.code === 'http/invalid-answer' || error.code === 'http/bad-request') {
     return new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does`, {
-      hint: nonsenseHint,
+      hint: invalidResponseHint,
       cause: error,
     })
   }
@@ -177,11 +181,13 @@ export function toKvError(error: unknown, endpoint: Endpoint): KvError {
   return new KvError('kv/timeout', message, { hint, cause: error })
 }
 
-const nonsenseHint = 'check that the endpoint is the client address of an etcd with its v2 API on (--enable-v2)'
+const invalidResponseHint = 'check that the endpoint is the client address of an etcd with its v2 API on (--enable-v2)'
 
 /** The error for a response that is not valid for etcd. */
 export const invalidAnswer = (endpoint: Endpoint, found: string): KvError =>
-  new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does: found ${found}`, { hint: nonsenseHint })
+  new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does: found ${found}`, {
+    hint: invalidResponseHint,
+  })
 
 const cannotServe = (endpoint: Endpoint, said: string): KvError =>
   new KvError('kv/timeout', `${endpoint} could not finish the request: ${said}`, {
@@ -189,7 +195,7 @@ const cannotServe = (endpoint: Endpoint, said: string): KvError =>
   })
 
 /** Combines the failures of all endpoints into one error, with the most informative code among them. */
-export function noEndpointLeft(failures: readonly KvError[], all: readonly Endpoint[], timeoutMs: number): KvError {
+export function allEndpointsFailed(failures: readonly KvError[], all: readonly Endpoint[], timeoutMs: number): KvError {
   const [only, ...others] = failures
   if (only !== undefined && others.length === 0) return only
   const codes = new Set(failures.map(({ code }) => code))

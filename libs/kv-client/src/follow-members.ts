@@ -24,7 +24,7 @@ export type FollowMembersOptions = KnownMembers & {
   readonly log: Logger
 }
 
-const lookMs = 10_000
+const syncIntervalMs = 10_000
 
 /** Adds the members saved by the previous run at once, then polls the member list until the signal aborts. */
 export async function followMembers(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
@@ -50,7 +50,7 @@ export async function followMembers(options: FollowMembersOptions, signal: Abort
       )
       log.info('members of the store', { endpoints: members.join() })
     }
-    await clock.sleep(lookMs * (0.5 + random.next() / 2), signal)
+    await clock.sleep(syncIntervalMs * (0.5 + random.next() / 2), signal)
   }
 }
 

@@ -13,7 +13,7 @@ export type ReportMembersOptions = {
 }
 
 /** With 1,000 machines and three members, this interval costs about 100 small requests a second. */
-const lookMs = 30_000
+const checkIntervalMs = 30_000
 /** Delay before a failed check is repeated, so that a member that is only busy is not reported. */
 const confirmMs = 5000
 
@@ -31,7 +31,7 @@ export async function reportMembers(options: ReportMembersOptions, signal: Abort
       (error: unknown) => error,
     )
   for (;;) {
-    await clock.sleep(lookMs * (0.5 + random.next() / 2), signal)
+    await clock.sleep(checkIntervalMs * (0.5 + random.next() / 2), signal)
     if (signal.aborted) return
     const before = await Promise.all(endpoints.map(failureOf))
     const isNews = before.some((failure, at) => failure !== undefined && !away.has(endpoints[at] ?? ''))

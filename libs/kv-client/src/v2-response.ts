@@ -25,7 +25,7 @@ export type V2Node = {
 }
 
 /** An event or an etcd error. `index` is the store's index at the time of the response. */
-export type Answer =
+export type KeysResponse =
   | {
       readonly kind: 'done'
       readonly action: string
@@ -42,19 +42,19 @@ export type Answer =
     }
 
 /** Describes an invalid response: `node.key: expected text, found number`. */
-export type Nonsense = { readonly found: string }
+export type InvalidResponse = { readonly found: string }
 
 /**
  * Decodes a response. A 5xx without etcd's error JSON is invalid, too.
  *
  * @param defaultIndex used if the response has no index; without it, such a response is invalid
  */
-export function decodeAnswer(
+export function decodeKeysResponse(
   status: number,
   headers: HttpHeaders,
   text: string,
   defaultIndex?: number,
-): Result<Answer, Nonsense> {
+): Result<KeysResponse, InvalidResponse> {
   const body = parseJson(text)
   if (!body.ok) return err({ found: `status ${status} with ${body.error}` })
   const answer = body.value

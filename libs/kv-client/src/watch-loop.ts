@@ -19,7 +19,7 @@ import type { Endpoint } from './endpoints.ts'
 import { eventOf } from './etcd2-codec.ts'
 import { type Connection, clusterIdOf, exchange, fetchFrom, invalidAnswer, toKvError } from './exchange.ts'
 import { failOver } from './failover.ts'
-import { type Answer, decodeAnswer, indexHeader } from './v2-response.ts'
+import { decodeKeysResponse, indexHeader, type KeysResponse } from './v2-response.ts'
 
 export type WatchOptions = {
   readonly connection: Connection
@@ -158,7 +158,7 @@ function worse(one: KvError, other: KvError): KvError {
 
 async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvError> {
   const text = await readText(response.body, { sizeBytesMax: 1024 * 1024 })
-  const decoded = decodeAnswer(response.status, response.headers, text)
+  const decoded = decodeKeysResponse(response.status, response.headers, text)
   if (!decoded.ok) return invalidAnswer(endpoint, decoded.error.found)
   const answer = decoded.value
   if (answer.kind === 'done') return invalidAnswer(endpoint, `status ${response.status} to a watch`)
@@ -184,7 +184,7 @@ async function checkNotRewound({ connection, path, signal }: WatchOptions, seen:
 }
 
 type PollOutcome =
-  | { readonly kind: 'events'; readonly answers: readonly (Answer & { kind: 'done' })[] }
+  | { readonly kind: 'events'; readonly answers: readonly (KeysResponse & { kind: 'done' })[] }
   | { readonly kind: 'cut'; readonly error: KvError }
 
 /** Waits for the events of an open poll, and aborts it if the probe finds the server dead. */
@@ -199,9 +199,9 @@ async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Op
     const text = await readText(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
     // A server that shuts down ends its polls with an empty body.
     if (text === '') return { kind: 'cut', error: new KvError('kv/unavailable', `${endpoint} ended the watch`) }
-    const answers: (Answer & { kind: 'done' })[] = []
+    const answers: (KeysResponse & { kind: 'done' })[] = []
     for (const line of text.split(/\n(?=\{)/)) {
-      const decoded = decodeAnswer(response.status, response.headers, line)
+      const decoded = decodeKeysResponse(response.status, response.headers, line)
       if (!decoded.ok) return { kind: 'cut', error: invalidAnswer(endpoint, decoded.error.found) }
       if (decoded.value.kind !== 'done') return { kind: 'cut', error: invalidAnswer(endpoint, decoded.value.reason) }
       answers.push(decoded.value)

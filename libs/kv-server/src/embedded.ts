@@ -19,9 +19,9 @@ import {
   type KvEvent,
   type Precondition,
   type PutOptions,
+  parseDeleteOptions,
+  parsePutOptions,
   type Revision,
-  readDelete,
-  readPut,
   toRevision,
 } from '@cluster/kv'
 import {
@@ -213,13 +213,13 @@ export function createEmbeddedKv({
       return readEntry(key)
     },
     put: async (key, value, options) => {
-      const given = readPut(key, value, options)
+      const given = parsePutOptions(key, value, options)
       checkOpen(given.signal)
       if (value.length > entryBytesMax) throw failedWith('too-large')
       return put(key, value, given)
     },
     delete: async (key, options) => {
-      const { onlyIf, signal } = readDelete(key, options)
+      const { onlyIf, signal } = parseDeleteOptions(key, options)
       checkOpen(signal)
       return remove(key, onlyIf, signal)
     },

@@ -14,7 +14,7 @@ export const ttlSecondsMax = 1_000_000_000
  * Validates the key, value and options of a put, and returns a copy of the options.
  * @throws KvError `kv/invalid-key`, or `kv/invalid-argument`, which names the argument
  */
-export function readPut(key: Key, value: string, options: PutOptions = {}): PutOptions {
+export function parsePutOptions(key: Key, value: string, options: PutOptions = {}): PutOptions {
   checkKey(key)
   if (typeof value !== 'string') {
     throw invalid('value', value, 'text', 'make text of it first: String(value), or JSON.stringify(value)')
@@ -33,7 +33,7 @@ export function readPut(key: Key, value: string, options: PutOptions = {}): PutO
 }
 
 /** Validates the key and options of a delete, and returns a copy of the options. Throws as `parsePutOptions`. */
-export function readDelete(key: Key, options: DeleteOptions = {}): DeleteOptions {
+export function parseDeleteOptions(key: Key, options: DeleteOptions = {}): DeleteOptions {
   checkKey(key)
   return readCommon(options, ['onlyIf', 'signal'])
 }

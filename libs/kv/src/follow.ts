@@ -65,13 +65,13 @@ export async function* follow(
    * Set after a compaction. The store's history may be shorter than a full read, so the watch then starts before the
    * read.
    */
-  let isForgetful = false
+  let hasCompacted = false
 
   while (!signal.aborted) {
     let watchingSinceMs: number | undefined
     const attempt = new AbortController()
     try {
-      const early = isForgetful
+      const early = hasCompacted
         ? await watchFromNow(kv, prefix, AbortSignal.any([signal, attempt.signal]), { needsExpiry })
         : undefined
       const snapshot = await kv.range(prefix, signal)
@@ -93,12 +93,12 @@ export async function* follow(
       if (signal.aborted) return
       if (!isKvError(error) || error.code === 'kv/invalid-key') throw error
       if (error.code === 'kv/compacted') {
-        const say = isForgetful ? log.debug : log.info
+        const say = hasCompacted ? log.debug : log.info
         say('the store has forgotten what was not read yet; reading everything again', {
           prefix,
           reason: error.message,
         })
-        isForgetful = true
+        hasCompacted = true
       } else if (outageSinceMs === undefined) {
         outageSinceMs = clock.monotonicMs()
         yield { kind: 'unavailable', sinceMonotonicMs: outageSinceMs, error }

@@ -25,5 +25,5 @@ export { createStoreLog, type StoreLog } from './store-log.ts'
 
 // For adapters of the port.
 
-export { checkSignal, checkWatch, readDelete, readPut } from './arguments.ts'
-export { checkKey, checkPrefix, compareEntries, compareKeys, directoriesOf, isBelow, wellFormed } from './key.ts'
+export { checkSignal, checkWatch, parseDeleteOptions, parsePutOptions } from './arguments.ts'
+export { ancestorsOf, checkKey, checkPrefix, compareEntries, compareKeys, isBelow, toWellFormed } from './key.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { compareKeys, directoriesOf, isBelow, wellFormed } from './key.ts'
+import { ancestorsOf, compareKeys, isBelow, toWellFormed } from './key.ts'
 
 describe('compareKeys', () => {
   it('is the order of UTF-8 bytes', () => {
@@ -27,12 +27,12 @@ it.each([
 it.each([
   ['/a', []],
   ['/a/b/c', ['/a', '/a/b']],
-])('the directories of %s are %j', (key, directories) => expect(directoriesOf(key)).toEqual(directories))
+])('the directories of %s are %j', (key, directories) => expect(ancestorsOf(key)).toEqual(directories))
 
 it('well-formed text is what UTF-8 gives back', () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom('a', '\ud800', '\udc00', '\u{1f600}') }), (text) => {
-      expect(wellFormed(text)).toBe(Buffer.from(text).toString())
+      expect(toWellFormed(text)).toBe(Buffer.from(text).toString())
     }),
   )
 })

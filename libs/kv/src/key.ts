@@ -53,7 +53,7 @@ export const isBelow = (prefix: Key, key: Key): boolean =>
   prefix === '/' ? key !== '/' : key.length > prefix.length && key[prefix.length] === '/' && key.startsWith(prefix)
 
 /** The ancestors of a key, outermost first and without the root: `/a`, `/a/b` for `/a/b/c`. */
-export function directoriesOf(key: Key): readonly Key[] {
+export function ancestorsOf(key: Key): readonly Key[] {
   const directories: Key[] = []
   for (let slash = key.indexOf('/', 1); slash !== -1; slash = key.indexOf('/', slash + 1)) {
     directories.push(key.slice(0, slash))
@@ -79,5 +79,5 @@ const liftPairs = (unit: number): number => (unit >= 0xd800 && unit <= 0xdfff ? 
 export const compareEntries = (left: KvEntry, right: KvEntry): number => compareKeys(left.key, right.key)
 
 /** Replaces lone surrogates with U+FFFD, as a round trip through UTF-8 does. */
-export const wellFormed = (text: string): string =>
+export const toWellFormed = (text: string): string =>
   text.replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, (found) => (found.length === 2 ? found : '\ufffd'))

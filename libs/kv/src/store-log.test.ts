@@ -17,19 +17,19 @@ const failure = (code: KvErrorCode, hint?: string) => new KvError(code, 'it fail
 it('logs an outage once, with the hint, and logs its end', async () => {
   const { clock, lines, store } = start()
   store.failed(failure('kv/timeout', 'look at the store'))
-  store.away(failure('kv/unavailable', 'start the store'))
+  store.outageStarted(failure('kv/unavailable', 'start the store'))
   for (let minute = 0; minute < 5; minute++) {
     store.failed(failure('kv/unavailable'))
     await clock.advance(61_000)
   }
-  store.back()
+  store.outageEnded()
   store.failed(failure('kv/timeout'))
-  store.back()
+  store.outageEnded()
   expect(lines).toEqual([
     'trouble with the store; units keep running {"error":"it failed: look at the store","code":"kv/timeout"}',
     'the store answers again {"outageMs":305000}',
   ])
-  store.away(failure('kv/unavailable'))
+  store.outageStarted(failure('kv/unavailable'))
   expect(lines).toHaveLength(3)
 })
 

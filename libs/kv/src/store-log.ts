@@ -9,15 +9,15 @@ export type StoreLog = {
   /** Reports a failed request. Returns true for a failure of the store, which the caller then need not log. */
   readonly failed: (error: unknown, fields?: LogFields) => boolean
   /** Reports the start of an outage, from an `unavailable` update of `follow`. */
-  readonly away: (error: KvError) => void
+  readonly outageStarted: (error: KvError) => void
   /** Reports that `follow` has resynchronised. Does nothing if there was no outage. */
-  readonly back: () => void
+  readonly outageEnded: () => void
 }
 
 /** An error that has not occurred for this long is logged again. */
 const overAfterMs = 60_000
 /** Grace period after an outage, in which requests that were already in flight may still fail. */
-const stragglersMs = 5000
+const gracePeriodMs = 5000
 
 /** @param meanwhile ends the warning, and says what still works: `units keep running` */
 export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): StoreLog {
@@ -41,14 +41,14 @@ export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): St
     failed(error, fields = {}) {
       const kind = isKvError(error) ? kindOf(error) : undefined
       if (!isKvError(error) || kind === undefined) return false
-      if (kind !== 'away' || clock.monotonicMs() - backMs > stragglersMs) say(error, kind, fields)
+      if (kind !== 'away' || clock.monotonicMs() - backMs > gracePeriodMs) say(error, kind, fields)
       return true
     },
-    away(error) {
+    outageStarted(error) {
       say(error, kindOf(error) ?? error.code, {})
       awaySinceMs ??= clock.monotonicMs()
     },
-    back() {
+    outageEnded() {
       if (awaySinceMs === undefined) return
       backMs = clock.monotonicMs()
       log.info('the store answers again', { outageMs: Math.round(backMs - awaySinceMs) })

@@ -9,6 +9,7 @@ export type { Brand } from './brand.ts'
 export { type ByteString, byteStringOf, type Text, textOf, utf8SequenceLength } from './byte-string.ts'
 export { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from './cluster-error.ts'
 export { type Latin1Codec, pureLatin1 } from './latin1.ts'
+export { createLogLimiter, type LogLimiter } from './log-limiter.ts'
 export { type EditCosts, editDistance, nearestWord, nearestWords } from './nearest-word.ts'
 export {
   type Clock,
@@ -25,6 +26,5 @@ export {
 } from './ports.ts'
 export { type Err, err, map, type Ok, ok, type Result } from './result.ts'
 export { seededRandom } from './seeded-random.ts'
-export { createTally, type Tally } from './tally.ts'
 export { createTrigger, type Trigger } from './trigger.ts'
-export { characterNumber, excerpt, visibleControls, visibleText } from './visible-text.ts'
+export { excerpt, formatCodePoint, visibleControls, visibleText } from './visible-text.ts'

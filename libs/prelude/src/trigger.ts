@@ -11,15 +11,15 @@ export type Trigger = {
 
 /** Creates a trigger whose timeouts use the given clock. */
 export function createTrigger(clock: Clock): Trigger {
-  let isRung = false
+  let isNotified = false
   let wake: (() => void) | undefined
   return {
     notify() {
-      isRung = true
+      isNotified = true
       wake?.()
     },
     async wait(ms, signal) {
-      if (!isRung && !signal.aborted && ms > 0) {
+      if (!isNotified && !signal.aborted && ms > 0) {
         const stopSleeping = new AbortController()
         // Passing a reason avoids creating a DOMException. `AbortSignal.any` is not used because it leaks memory on
         // Node 20.
@@ -30,7 +30,7 @@ export function createTrigger(clock: Clock): Trigger {
         signal.removeEventListener('abort', stop)
         wake = undefined
       }
-      isRung = false
+      isNotified = false
     },
   }
 }

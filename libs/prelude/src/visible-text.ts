@@ -20,7 +20,7 @@ export const excerpt = (text: string): string =>
     : `${visibleText(text.slice(0, excerptLengthMax))}… (${text.length} characters)`
 
 /** Formats the code point of a character: `U+00A0`. */
-export const characterNumber = (character: string): string =>
+export const formatCodePoint = (character: string): string =>
   `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`
 
-const shownAsNumber = (character: string): string => `<${characterNumber(character)}>`
+const shownAsNumber = (character: string): string => `<${formatCodePoint(character)}>`

@@ -2,7 +2,7 @@
  * Where a text stops being JSON, and what to do about it: what people paste from web pages, what a shell makes of quotes.
  * The platform's own parser says only that it is none.
  */
-import { characterNumber } from '@cluster/prelude'
+import { formatCodePoint } from '@cluster/prelude'
 
 /** The first thing that is wrong. */
 export type JsonFault = {
@@ -53,7 +53,7 @@ export function findJsonFault(text: string): JsonFault | undefined {
 function named(character: string): string {
   if (character === '\n') return 'a line break'
   if (/^[!-~]$/.test(character)) return character
-  const number = characterNumber(character)
+  const number = formatCodePoint(character)
   return /^[\p{L}\p{N}\p{P}\p{S}]$/u.test(character) ? `${character} (${number})` : number
 }
 

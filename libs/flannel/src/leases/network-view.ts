@@ -110,11 +110,11 @@ export function createNetworkView({
     for await (const update of follow(kv, keyspace.root, options)) {
       if (update.kind === 'unavailable') {
         unreachableSinceMs ??= update.sinceMonotonicMs
-        events.store.away(update.error)
+        events.store.outageStarted(update.error)
         continue
       }
       unreachableSinceMs = undefined
-      events.store.back()
+      events.store.outageEnded()
       entries = update.entries
       // No store counts backwards: this one was made anew, or from a backup.
       const isOtherStore = update.resync && update.revision < revision

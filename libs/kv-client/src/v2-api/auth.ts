@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import { optionalArray, optionalString, parseBody } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import { plainRefusal } from './members.ts'
-import type { Requester, V2Answer, V2Call } from './requester.ts'
+import type { Requester, V2Call, V2Response } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }
@@ -67,9 +67,9 @@ export function createV2Auth(requester: Requester): V2Auth {
     method: V2Call['method'],
     path: string,
     { body, signal }: V2Signal & { readonly body?: object } = {},
-  ): Promise<V2Answer> => {
+  ): Promise<V2Response> => {
     const target = `/v2/auth/${path}`
-    const answer = await requester.ask({
+    const answer = await requester.send({
       method,
       target,
       // These writes are not idempotent: a repeat fails with "already exists" or "granting duplicate".

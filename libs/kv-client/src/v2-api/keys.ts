@@ -4,11 +4,11 @@
  */
 
 import { isClusterError } from '@cluster/prelude'
-import { decodeAnswer, type V2Node } from '../v2-response.ts'
+import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcd, refused } from './failure.ts'
 import { messageIn } from './json.ts'
 import { plainRefusal } from './members.ts'
-import type { Requester, V2Answer, V2Call } from './requester.ts'
+import type { Requester, V2Call, V2Response } from './requester.ts'
 import { encodeFields, type Fields, keyTarget, type V2Value } from './target.ts'
 
 export type V2Event = {
@@ -65,7 +65,7 @@ export type V2Keys = {
 
 /** The keys API over a requester. All methods throw `V2ApiError`. */
 export function createV2Keys(requester: Requester): V2Keys {
-  const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.ask(call))
+  const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.send(call))
   return {
     get: (key, { isRecursive = false, isSorted = false, isQuorum = false, signal } = {}) => {
       const query: Fields = [
@@ -125,7 +125,7 @@ async function* watch(
       ['waitIndex', String(waitIndex)],
     ]
     const target = keyTarget(key, query)
-    const answer = await requester.ask({ method: 'GET', target, isLongPoll: true, signal }).catch(cutAnswer)
+    const answer = await requester.send({ method: 'GET', target, isLongPoll: true, signal }).catch(cutAnswer)
     // A server that shuts down ends its polls with an empty body, so poll again.
     if (answer === 'cut' || (answer.status === 200 && answer.text.trim() === '')) {
       if (++cuts > cutsMax) throw notEtcd(`${cuts} answers in a row without an event`)
@@ -162,8 +162,8 @@ function formOf(fields: Fields): { readonly type: 'form'; readonly text: string;
   return { type: 'form', text, shown: text }
 }
 
-function eventOf(response: V2Answer): V2Event {
-  const decoded = decodeAnswer(response.status, response.headers, response.text, 0)
+function eventOf(response: V2Response): V2Event {
+  const decoded = decodeKeysResponse(response.status, response.headers, response.text, 0)
   if (!decoded.ok) {
     // A server that fails before it reaches the keys API sends a message without an error code.
     if (response.status >= 500 && messageIn(response.text) !== undefined) throw plainRefusal(response)

@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import { refused } from './failure.ts'
 import { messageIn, optionalArray, optionalString, parseBody } from './json.ts'
 import type { V2Signal } from './keys.ts'
-import type { Requester, V2Answer } from './requester.ts'
+import type { Requester, V2Response } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
@@ -51,11 +51,11 @@ export function createV2Members(requester: Requester): V2Members {
   }
   return {
     list: async ({ signal } = {}) => {
-      const answer = await requester.ask({ method: 'GET', target: '/v2/members', signal })
+      const answer = await requester.send({ method: 'GET', target: '/v2/members', signal })
       return parseMembers(expect(answer, 200).text)
     },
     leader: async ({ signal } = {}) => {
-      const answer = await requester.ask({ method: 'GET', target: '/v2/members/leader', signal })
+      const answer = await requester.send({ method: 'GET', target: '/v2/members/leader', signal })
       return parseBody(memberSchema, expect(answer, 200).text)
     },
     add: async (peerUrls, { signal } = {}) => {
@@ -66,25 +66,25 @@ export function createV2Members(requester: Requester): V2Members {
         isOnce: true,
         signal,
       } as const
-      return parseBody(memberSchema, expect(await requester.ask(call), 201).text)
+      return parseBody(memberSchema, expect(await requester.send(call), 201).text)
     },
     update: async (id, peerUrls, { signal } = {}) => {
       const target = `/v2/members/${escapePath(id)}`
-      expect(await requester.ask({ method: 'PUT', target, body: body(peerUrls), signal }), 204)
+      expect(await requester.send({ method: 'PUT', target, body: body(peerUrls), signal }), 204)
     },
     remove: async (id, { signal } = {}) => {
       const target = `/v2/members/${escapePath(id)}`
-      expect(await requester.ask({ method: 'DELETE', target, isOnce: true, signal }), 204)
+      expect(await requester.send({ method: 'DELETE', target, isOnce: true, signal }), 204)
     },
   }
 }
 
-function expect(answer: V2Answer, wanted: number): V2Answer {
+function expect(answer: V2Response, wanted: number): V2Response {
   if (answer.status === wanted) return answer
   throw plainRefusal(answer)
 }
 
 /** Creates the error for a response that has only a message, and no etcd error code. */
-export function plainRefusal({ status, text }: V2Answer) {
+export function plainRefusal({ status, text }: V2Response) {
   return refused({ kind: 'plain', status, message: messageIn(text) })
 }

@@ -6,8 +6,8 @@
 import { type HttpClient, type HttpHeaders, readText, wasNotSent } from '@cluster/http'
 import { isClusterError, type Random } from '@cluster/prelude'
 import { failOver } from '../failover.ts'
-import { fetchFollowing } from '../fetch-following.ts'
 import { answerSizeBytesMax } from '../limits.ts'
+import { fetchWithRedirects } from '../redirects.ts'
 import { notEtcd, V2ApiError, type V2Attempt } from './failure.ts'
 import { messageIn } from './json.ts'
 
@@ -28,7 +28,7 @@ export type V2Call = {
 }
 
 /** A complete response and its endpoint. A 5xx response always has the store's JSON error body. */
-export type V2Answer = {
+export type V2Response = {
   readonly endpoint: string
   readonly status: number
   readonly headers: HttpHeaders
@@ -39,9 +39,9 @@ export type Requester = {
   readonly endpoints: () => readonly string[]
   readonly replaceEndpoints: (endpoints: readonly string[]) => void
   /** @throws V2ApiError `kv-client/unavailable`, `kv-client/aborted`, `kv-client/not-etcd` */
-  readonly ask: (call: V2Call) => Promise<V2Answer>
+  readonly send: (call: V2Call) => Promise<V2Response>
   /** Sends a GET to one URL, without failover. @throws HttpError */
-  readonly askAt: (url: string, signal?: AbortSignal) => Promise<V2Answer>
+  readonly getUrl: (url: string, signal?: AbortSignal) => Promise<V2Response>
 }
 
 export type RequesterOptions = {
@@ -61,7 +61,7 @@ export function createRequester(options: RequesterOptions): Requester {
   let endpoints = options.endpoints
   let first = 0
 
-  const ask = async (call: V2Call): Promise<V2Answer> => {
+  const send = async (call: V2Call): Promise<V2Response> => {
     const asked = endpoints
     // As in etcdctl, the order is a fixed rotation, and a failure alone does not change it.
     const order = [...asked.slice(first), ...asked.slice(0, first)]
@@ -72,8 +72,8 @@ export function createRequester(options: RequesterOptions): Requester {
       },
       failed: () => undefined,
     }
-    let explained: V2Answer | undefined
-    const result = await failOver<V2Answer, V2Attempt>(
+    let explained: V2Response | undefined
+    const result = await failOver<V2Response, V2Attempt>(
       rotation,
       { isIdempotent: call.isOnce !== true },
       async (endpoint) => {
@@ -100,8 +100,8 @@ export function createRequester(options: RequesterOptions): Requester {
 
   return {
     endpoints: () => endpoints,
-    ask,
-    askAt: async (url, signal) => {
+    send,
+    getUrl: async (url, signal) => {
       const { origin } = new URL(url)
       return await fetchWhole(options, [], origin, { method: 'GET', target: url.slice(origin.length), signal })
     },
@@ -115,10 +115,10 @@ export function createRequester(options: RequesterOptions): Requester {
 }
 
 type Tried =
-  | { readonly kind: 'answered'; readonly answer: V2Answer }
+  | { readonly kind: 'answered'; readonly answer: V2Response }
   | Extract<V2Attempt, { readonly kind: 'unreachable' }>
 
-const serverError = ({ endpoint, status }: V2Answer): V2Attempt => ({ kind: 'server-error', endpoint, status })
+const serverError = ({ endpoint, status }: V2Response): V2Attempt => ({ kind: 'server-error', endpoint, status })
 
 async function tryEndpoint(
   options: RequesterOptions,
@@ -142,8 +142,8 @@ async function fetchWhole(
   endpoints: readonly string[],
   endpoint: string,
   { method, target, body, isLongPoll = false, signal }: V2Call,
-): Promise<V2Answer> {
-  const response = await fetchFollowing(
+): Promise<V2Response> {
+  const response = await fetchWithRedirects(
     {
       client,
       authorization,

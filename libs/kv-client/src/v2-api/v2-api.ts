@@ -94,7 +94,7 @@ export function createV2Api({
     auth: createV2Auth(requester),
     health: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
-      const { text } = await requester.askAt(`${withoutSlash(clientUrl)}/health`, signal)
+      const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/health`, signal)
       const { health, reason } = tryParseBody(healthSchema, text) ?? {}
       if (health === 'true' || health === true) return { kind: 'healthy' }
       if (health === undefined) return { kind: 'unclear' }
@@ -102,7 +102,7 @@ export function createV2Api({
     },
     problems: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
-      const { text } = await requester.askAt(`${withoutSlash(clientUrl)}/status`, signal)
+      const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/status`, signal)
       return tryParseBody(statusSchema, text)?.problems ?? []
     },
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),

@@ -4,22 +4,22 @@
  * @see docs/rules/etcd-v3.md §4
  */
 import {
+  ancestorsOf,
   type Conflict,
   checkKey,
   checkPrefix,
   checkSignal,
   checkWatch,
-  directoriesOf,
   type Key,
   type Kv,
   type KvEntry,
   KvError,
   type PutOptions,
+  parseDeleteOptions,
+  parsePutOptions,
   type Revision,
-  readDelete,
-  readPut,
   toRevision,
-  wellFormed,
+  toWellFormed,
 } from '@cluster/kv'
 import { type Clock, err, isClusterError, type Logger, ok, type Random, type Result } from '@cluster/prelude'
 import type { Endpoints } from '../endpoints.ts'
@@ -41,7 +41,7 @@ export type Etcd3Options = {
 }
 
 /** The page size of a range. All pages are read at the same revision. */
-const entriesInPart = 5000
+const pageSize = 5000
 /**
  * A put checks that no ancestor of its key holds a value. It checks only this many, because etcd allows 128
  * comparisons.
@@ -54,7 +54,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
   const base = root === '/' ? '' : root
   let clusterId: bigint | undefined
   /** Cleared after "permission denied": a user who may not read the ancestors of a key writes without checking them. */
-  let mayLookAbove = true
+  let mayReadAncestors = true
 
   const onWire = (key: Key): string => (key === '/' ? base : base + key)
   const fromWire = (key: string): Key => key.slice(base.length)
@@ -75,36 +75,6 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
   const readEntry = async (found: KeyValue | undefined): Promise<KvEntry | undefined> =>
     found === undefined ? undefined : entryOf(found, await leases.secondsLeft([found.lease]))
 
-  const readPart = async (first: string, rangeEnd: string, revision: number, signal: AbortSignal | undefined) => {
-    const request = { key: first, rangeEnd, revision, limit: entriesInPart }
-    const answer = await members.ask(range, request, { isRepeatable: true, signal })
-    clusterId = answer.header?.clusterId
-    return answer
-  }
-
-  /** Reads the range [first, end) page by page, at one revision. */
-  const readAll = async (
-    first: string,
-    end: string,
-    signal: AbortSignal | undefined,
-  ): Promise<{ readonly revision: Revision; readonly found: readonly KeyValue[] }> => {
-    const found: KeyValue[] = []
-    let part = await readPart(first, end, 0, signal)
-    const revision = toRevision(part.header?.revision ?? 0)
-    for (;;) {
-      found.push(...part.kvs)
-      const last = part.kvs.at(-1)
-      if (!part.more || last === undefined) return { revision, found }
-      try {
-        part = await readPart(`${last.key}\0`, end, revision, signal)
-      } catch (error) {
-        // If the revision was compacted between two pages, start again.
-        if (!isClusterError(error, 'kv/compacted')) throw error
-        return readAll(first, end, signal)
-      }
-    }
-  }
-
   const conflict = async (key: Key, found: KeyValue | undefined): Promise<Result<Revision, Conflict>> =>
     err({ kind: 'conflict', key, found: await readEntry(found) })
 
@@ -114,13 +84,13 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
     operation: Operation,
     signal: AbortSignal | undefined,
   ): Promise<Result<Revision, Conflict>> => {
-    const above = mayLookAbove ? directoriesOf(key).slice(-directoriesMax).map(onWire) : []
+    const above = mayReadAncestors ? ancestorsOf(key).slice(-directoriesMax).map(onWire) : []
     const request = {
       compare: [...above.map(isAbsent), ...compare],
       success: [operation],
       failure: [onWire(key), ...above].map((key) => ({ range: { key } })),
     }
-    const { succeeded, header, responses } = await members.ask(txn, request, { isRepeatable: false, signal })
+    const { succeeded, header, responses } = await members.call(txn, request, { isIdempotent: false, signal })
     if (succeeded) return ok(toRevision(header?.revision ?? 0))
     const [found, ...blocking] = responses.map((response) => response.range?.kvs[0])
     const blocked = blocking.find((value) => value !== undefined)
@@ -152,7 +122,8 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
       checkPrefix(prefix)
       checkSignal(signal)
       const { key: first, rangeEnd } = below(prefix)
-      const { revision, found } = await readAll(first, rangeEnd, signal)
+      const { revision, found, ...read } = await readRange(members, first, rangeEnd, signal)
+      clusterId = read.clusterId
       const lifetimes = await leases.lifetimes(found.map(({ lease }) => lease))
       return { revision, entries: found.map((one) => entryOf(one, lifetimes)) }
     },
@@ -160,35 +131,35 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
     async get(key, signal) {
       checkKey(key)
       checkSignal(signal)
-      const { kvs } = await members.ask(range, { key: onWire(key) }, { isRepeatable: true, signal })
+      const { kvs } = await members.call(range, { key: onWire(key) }, { isIdempotent: true, signal })
       return readEntry(kvs[0])
     },
 
     async put(key, value, options) {
-      const given = readPut(key, value, options)
-      const text = wellFormed(value)
+      const given = parsePutOptions(key, value, options)
+      const text = toWellFormed(value)
       try {
         return await putOnce(key, text, given)
       } catch (error) {
         if (!isClusterError(error, 'kv/refused')) throw error
         // Retry once if the lease expired before the put, or if the ancestor check was denied. Neither wrote anything.
         const isLeaseLost = error.message.includes('lease not found')
-        const isAboveForbidden = mayLookAbove && error.message.includes('permission denied')
+        const isAboveForbidden = mayReadAncestors && error.message.includes('permission denied')
         if (!isLeaseLost && !isAboveForbidden) throw error
-        if (isAboveForbidden) mayLookAbove = false
+        if (isAboveForbidden) mayReadAncestors = false
         return putOnce(key, text, given)
       }
     },
 
     async delete(key, options) {
-      const { onlyIf, signal } = readDelete(key, options)
+      const { onlyIf, signal } = parseDeleteOptions(key, options)
       const wire = onWire(key)
       const request = {
         compare: [isPresent(wire), ...(onlyIf === undefined ? [] : comparisonsOf(wire, onlyIf))],
         success: [{ delete: { key: wire } }],
         failure: [{ range: { key: wire } }],
       }
-      const { succeeded, header, responses } = await members.ask(txn, request, { isRepeatable: false, signal })
+      const { succeeded, header, responses } = await members.call(txn, request, { isIdempotent: false, signal })
       if (!succeeded) return conflict(key, responses[0]?.range?.kvs[0])
       leases.forget(wire)
       return ok(toRevision(header?.revision ?? 0))
@@ -199,7 +170,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
       checkSignal(signal)
       const itself = prefix === '/' ? [] : [{ delete: { key: onWire(prefix) } }]
       const success = [...itself, { delete: below(prefix) }]
-      const { header } = await members.ask(txn, { success }, { isRepeatable: false, signal })
+      const { header } = await members.call(txn, { success }, { isIdempotent: false, signal })
       return toRevision(header?.revision ?? 0)
     },
 
@@ -209,5 +180,35 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
       const shared = { members, leases, endpoints, clock, random, log }
       yield* watchLoop({ ...shared, first, end, keyOf: fromWire, after, clusterId, needsExpiry, signal })
     },
+  }
+}
+
+/** Reads the range [first, end) page by page, at one revision. */
+async function readRange(
+  members: Members,
+  first: string,
+  end: string,
+  signal: AbortSignal | undefined,
+): Promise<{
+  readonly revision: Revision
+  readonly clusterId: bigint | undefined
+  readonly found: readonly KeyValue[]
+}> {
+  const readPage = (key: string, revision: number) =>
+    members.call(range, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
+  const found: KeyValue[] = []
+  let page = await readPage(first, 0)
+  const revision = toRevision(page.header?.revision ?? 0)
+  for (;;) {
+    found.push(...page.kvs)
+    const last = page.kvs.at(-1)
+    if (!page.more || last === undefined) return { revision, clusterId: page.header?.clusterId, found }
+    try {
+      page = await readPage(`${last.key}\0`, revision)
+    } catch (error) {
+      // If the revision was compacted between two pages, start again.
+      if (!isClusterError(error, 'kv/compacted')) throw error
+      return readRange(members, first, end, signal)
+    }
   }
 }

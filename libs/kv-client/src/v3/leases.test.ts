@@ -13,7 +13,7 @@ function start({ taken = 0, lostDeletes = 0 } = {}) {
   let takenIds = taken
   let deletesToLose = lostDeletes
   const members: Pick<Members, 'ask'> = {
-    async ask(method, request) {
+    async call(method, request) {
       const name = method.path.replace(/.*\//, '')
       const text = JSON.stringify(request, (_, value) => (typeof value === 'bigint' ? String(value) : value))
       asked.push(text.includes('"delete"') ? 'Delete' : name)
@@ -79,7 +79,7 @@ it('a lease ID that is taken is replaced, and the new ID encodes the TTL', async
 it('many leases are asked for a few at a time', async () => {
   let [open, most] = [0, 0]
   const members: Pick<Members, 'ask'> = {
-    async ask() {
+    async call() {
       open += 1
       most = Math.max(most, open)
       await setImmediate()

@@ -54,16 +54,16 @@ const operationsMax = 100
  * Limits concurrent LeaseTimeToLive calls. If 1,000 machines each queried 1,000 leases at once, all calls would time
  * out.
  */
-const questionsAtOnce = 4
+const concurrentQueriesMax = 4
 
 /**
  * A TTL up to this length is encoded in the lease ID. Otherwise 1,000 machines that query each other's leases would
  * keep etcd busy for minutes.
  */
-const shortLifeSeconds = 3600
+const shortTtlSecondsMax = 3600
 const mark = 0x5_c1e7n
 
-const shortLifeOf = (lease: LeaseId): number | undefined =>
+const shortTtlOf = (lease: LeaseId): number | undefined =>
   lease >> 44n === mark ? Number((lease >> 32n) & 0xfffn) : undefined
 
 export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random: Random): Leases {
@@ -73,7 +73,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
   const groupOf = (ttlSeconds: number): Group => {
     const found = groups.get(ttlSeconds)
     if (found !== undefined) return found
-    const renew = together(() => renewGroup(group))
+    const renew = coalesced(() => renewGroup(group))
     const group: Group = { ttlSeconds, members: new Map(), lease: undefined, renewedMs: clock.monotonicMs(), renew }
     groups.set(ttlSeconds, group)
     return group
@@ -83,8 +83,8 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
     const { ttlSeconds } = group
     const nowMs = clock.monotonicMs()
     if (group.lease !== undefined) {
-      const options = { isRepeatable: true, endsAfterAnswer: true }
-      const { ttl } = await members.ask(leaseKeepAlive, { id: group.lease }, options)
+      const options = { isIdempotent: true, endsAfterAnswer: true }
+      const { ttl } = await members.call(leaseKeepAlive, { id: group.lease }, options)
       if (ttl > 0) {
         await removeOverdue(group, nowMs)
         group.renewedMs = nowMs
@@ -99,11 +99,11 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
   }
 
   const grant = async (ttl: number): Promise<LeaseId> => {
-    const chance = BigInt(Math.floor(random.next() * 2 ** 32))
+    const randomBits = BigInt(Math.floor(random.next() * 2 ** 32))
     // With ID 0, the server chooses the ID.
-    const id = ttl <= shortLifeSeconds ? (mark << 44n) | (BigInt(ttl) << 32n) | chance : 0n
+    const id = ttl <= shortTtlSecondsMax ? (mark << 44n) | (BigInt(ttl) << 32n) | randomBits : 0n
     try {
-      return (await members.ask(leaseGrant, { ttl, id }, { isRepeatable: true })).id
+      return (await members.call(leaseGrant, { ttl, id }, { isIdempotent: true })).id
     } catch (error) {
       // The ID is taken by another machine, or by an earlier attempt whose response was lost. Try a new one.
       if (isClusterError(error) && error.message.includes('lease already exists')) return grant(ttl)
@@ -116,12 +116,12 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
     const waiting = [...new Set(leases)].filter((id) => id !== 0n)
     const ask = async (): Promise<void> => {
       for (let id = waiting.pop(); id !== undefined; id = waiting.pop()) {
-        const { ttl } = await members.ask(leaseTimeToLive, { id }, { isRepeatable: true })
+        const { ttl } = await members.call(leaseTimeToLive, { id }, { isIdempotent: true })
         if (ttl >= 0) left.set(id, ttl)
       }
     }
     try {
-      await Promise.all(Array.from({ length: questionsAtOnce }, ask))
+      await Promise.all(Array.from({ length: concurrentQueriesMax }, ask))
     } finally {
       waiting.length = 0
     }
@@ -139,7 +139,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
       keys.delete(key)
       const request = { compare: [isUnchanged(key, member.revision)], success: [{ delete: { key } }] }
       try {
-        await members.ask(txn, request, { isRepeatable: true })
+        await members.call(txn, request, { isIdempotent: true })
       } catch {
         // Retry at the next renewal, without failing the refresh of the other keys.
         if (!keys.has(key)) keys.set(key, member)
@@ -149,7 +149,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
   }
 
   /** Reads the `mod_revision` of all keys that are being refreshed, in linearizable batches. */
-  const look = together(async (): Promise<ReadonlyMap<Key, number>> => {
+  const readRevisions = coalesced(async (): Promise<ReadonlyMap<Key, number>> => {
     const keys = [...toLookAt]
     toLookAt.clear()
     const chunks = Array.from({ length: Math.ceil(keys.length / operationsMax) }, (_, at) =>
@@ -158,7 +158,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
     const answers = await Promise.all(
       chunks.map((chunk) => {
         const success = chunk.map((key) => ({ range: { key, keysOnly: true } }))
-        return members.ask(txn, { success }, { isRepeatable: true })
+        return members.call(txn, { success }, { isIdempotent: true })
       }),
     )
     const found = answers.flatMap(({ responses }) => responses.flatMap((response) => response.range?.kvs ?? []))
@@ -182,14 +182,14 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
       if (member === undefined || member.value !== value) return undefined
       member.askedMs = clock.monotonicMs()
       toLookAt.add(key)
-      const [lease, found] = await Promise.all([group.renew(), look()])
+      const [lease, found] = await Promise.all([group.renew(), readRevisions()])
       return lease === member.lease && found.get(key) === member.revision ? toRevision(member.revision) : undefined
     },
     secondsLeft,
     async lifetimes(leases) {
-      const lifetimes = await secondsLeft(leases.filter((lease) => shortLifeOf(lease) === undefined))
+      const lifetimes = await secondsLeft(leases.filter((lease) => shortTtlOf(lease) === undefined))
       for (const lease of leases) {
-        const short = shortLifeOf(lease)
+        const short = shortTtlOf(lease)
         if (short !== undefined) lifetimes.set(lease, short)
       }
       return lifetimes
@@ -200,7 +200,7 @@ export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random
 /**
  * Coalesces concurrent calls into one run. A call during a run waits for the next run, so it never gets a stale result.
  */
-function together<T>(act: () => Promise<T>): () => Promise<T> {
+function coalesced<T>(act: () => Promise<T>): () => Promise<T> {
   let running: Promise<unknown> = Promise.resolve()
   let next: Promise<T> | undefined
   return () => {

@@ -8,10 +8,10 @@ import type { ClientTls } from '@cluster/http'
 import { KvError } from '@cluster/kv'
 import { type Clock, isClusterError, type Logger, type Random } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from '../endpoints.ts'
-import { noEndpointLeft } from '../exchange.ts'
+import { allEndpointsFailed } from '../exchange.ts'
 import { type Attempt, failOver } from '../failover.ts'
 import { answerSizeBytesMax } from '../limits.ts'
-import { type Judgement, judgeFailure } from './judge-failure.ts'
+import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'
 import { authenticate, range } from './messages.ts'
 
 export type MembersOptions = {
@@ -26,20 +26,20 @@ export type MembersOptions = {
   readonly log: Logger
 }
 
-export type AskOptions = {
+export type MemberCallOptions = {
   readonly signal?: AbortSignal | undefined
   /** The call may be retried on another member even if it may have been executed. */
-  readonly isRepeatable: boolean
+  readonly isIdempotent: boolean
   /** See `CallOptions` of `@cluster/grpc`. */
   readonly endsAfterAnswer?: boolean | undefined
 }
 
 export type Members = AsyncDisposable & {
   /** @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/compacted`, `kv/aborted` */
-  readonly ask: <Request, Response>(
+  readonly call: <Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    options: AskOptions,
+    options: MemberCallOptions,
   ) => Promise<Response>
   /** Opens a stream to one member. It throws `GrpcError`; see `classifyFailure`. */
   readonly open: <Request, Response>(
@@ -56,7 +56,7 @@ export type Members = AsyncDisposable & {
 
 /** How long to wait for a new leader: etcd takes one to three seconds, a busy one longer. */
 const electionMs = 10_000
-const askAgainMs = 200
+const retryDelayMs = 200
 /** etcd closes the connection if it is pinged more often than every 5 s. */
 const keepAliveMs = 6000
 
@@ -108,7 +108,7 @@ export function createMembers(options: MembersOptions): Members {
     endpoint: Endpoint,
     method: Method<Request, Response>,
     request: Request,
-    options: Pick<AskOptions, 'signal' | 'endsAfterAnswer'> = {},
+    options: Pick<MemberCallOptions, 'signal' | 'endsAfterAnswer'> = {},
   ): Promise<Response> => {
     const client = clientOf(endpoint)
     const metadata = await metadataFor(client)
@@ -116,7 +116,7 @@ export function createMembers(options: MembersOptions): Members {
     try {
       return await client.call(method, request, { metadata, idleTimeoutMs: requestTimeoutMs, ...options })
     } catch (failure) {
-      const isLoggedOut = failure instanceof GrpcError && judgeFailure(failure, endpoint).kind === 'log-in'
+      const isLoggedOut = failure instanceof GrpcError && classifyFailure(failure, endpoint).kind === 'log-in'
       // When concurrent calls are rejected, only the first discards the token, so the client authenticates once.
       if (isLoggedOut && token === used) token = undefined
       throw failure
@@ -132,17 +132,19 @@ export function createMembers(options: MembersOptions): Members {
       await Promise.all([...clients.values()].map((client) => client[Symbol.asyncDispose]()))
     },
 
-    async ask(method, request, { isRepeatable, ...options }) {
+    async call(method, request, { isIdempotent, ...options }) {
       const { signal } = options
       const startedMs = clock.monotonicMs()
       let hasLoggedIn = false
-      const attempt = async (endpoint: Endpoint): Promise<Attempt<ReturnType<typeof method.decode>, Judgement>> => {
+      const attempt = async (
+        endpoint: Endpoint,
+      ): Promise<Attempt<ReturnType<typeof method.decode>, ClassifiedFailure>> => {
         if (signal?.aborted === true) throw new KvError('kv/aborted', 'the caller gave up the request')
         try {
           return { kind: 'answered', value: await callOnce(endpoint, method, request, options) }
         } catch (thrown) {
           if (!(thrown instanceof GrpcError)) throw thrown
-          const failure = judgeFailure(thrown, endpoint)
+          const failure = classifyFailure(thrown, endpoint)
           const { error, kind } = failure
           if (kind === 'log-in' && username !== undefined && !hasLoggedIn) {
             hasLoggedIn = true
@@ -150,26 +152,26 @@ export function createMembers(options: MembersOptions): Members {
           }
           if (kind === 'final' || kind === 'log-in') throw error
           log.debug('endpoint failed', { endpoint, code: error.code, reason: error.message })
-          return { kind: 'failed', failure, mayHaveExecuted: failure.mayHaveHappened }
+          return { kind: 'failed', failure, mayHaveExecuted: failure.mayHaveExecuted }
         }
       }
       for (;;) {
-        const result = await failOver(endpoints, { isIdempotent: isRepeatable }, attempt)
+        const result = await failOver(endpoints, { isIdempotent }, attempt)
         if (result.ok) return result.value
         const { failures, ambiguous } = result.error
         if (ambiguous !== undefined) throw ambiguous.error
         // A timeout can also mean an election: followers forward to a dead leader until their election timeout.
         const isElecting = failures.some(
-          ({ kind, error }) => kind === 'choosing' || (error.code === 'kv/timeout' && endpoints.all.length > 1),
+          ({ kind, error }) => kind === 'no-leader' || (error.code === 'kv/timeout' && endpoints.all.length > 1),
         )
         if (!isElecting || clock.monotonicMs() - startedMs > electionMs) {
-          throw noEndpointLeft(
+          throw allEndpointsFailed(
             failures.map(({ error }) => error),
             endpoints.all,
             requestTimeoutMs,
           )
         }
-        await clock.sleep(askAgainMs * (0.5 + random.next() / 2), signal)
+        await clock.sleep(retryDelayMs * (0.5 + random.next() / 2), signal)
       }
     },
 
@@ -181,7 +183,7 @@ export function createMembers(options: MembersOptions): Members {
         const request = { key: '/any', countOnly: true }
         await clientOf(endpoint).call(range, request, { metadata, idleTimeoutMs: requestTimeoutMs })
       } catch (failure) {
-        const error = failure instanceof GrpcError ? judgeFailure(failure, endpoint).error : failure
+        const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
         if (!isClusterError(error, 'kv/refused')) throw error
       }
     },

@@ -6,7 +6,7 @@ import { GrpcError } from '@cluster/grpc'
 import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, jitteredBackoffMs, type Logger, type Random } from '@cluster/prelude'
 import type { Endpoint, Endpoints } from '../endpoints.ts'
-import { judgeFailure } from './judge-failure.ts'
+import { classifyFailure } from './classify-failure.ts'
 import type { LeaseId, Leases } from './leases.ts'
 import type { Members } from './members.ts'
 import { type Event, range, type WatchResponse, watch } from './messages.ts'
@@ -68,7 +68,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       if (signal.aborted) return
       // `checkHistory` failed, and it has already tried every member.
       if (endpoint === undefined) throw failure
-      const error = failure instanceof GrpcError ? judgeFailure(failure, endpoint).error : failure
+      const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
       if (!(error instanceof KvError) || isFinal(error)) throw error
       endpoints.failed(endpoint)
       // A long-lived stream resets the backoff, however it ended.
@@ -89,7 +89,7 @@ const isFinal = ({ code }: KvError): boolean => code === 'kv/compacted' || code 
  */
 async function checkHistory({ members, first, signal }: WatchOptions, revision: number): Promise<void> {
   if (revision === 0) return
-  await members.ask(range, { key: first, revision, countOnly: true }, { isRepeatable: true, signal })
+  await members.call(range, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
 }
 
 function cancelled({ compactRevision, cancelReason }: WatchResponse, endpoint: string, members: Members): KvError {

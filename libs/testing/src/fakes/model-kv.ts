@@ -5,18 +5,18 @@
 
 import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
 import {
+  ancestorsOf,
   checkKey,
   checkPrefix,
   checkSignal,
   checkWatch,
   compareEntries,
-  directoriesOf,
   isBelow,
   KvError,
-  readDelete,
-  readPut,
+  parseDeleteOptions,
+  parsePutOptions,
   toRevision,
-  wellFormed,
+  toWellFormed,
 } from '@cluster/kv'
 import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -101,7 +101,7 @@ class Store {
 
   put(key: Key, value: string, { onlyIf, ttlSeconds, isRefresh }: PutOptions): Result<Revision, Conflict> {
     const found = this.get(key)
-    const blocking = directoriesOf(key).find((directory) => this.#entries.has(directory))
+    const blocking = ancestorsOf(key).find((directory) => this.#entries.has(directory))
     if (blocking !== undefined) throw new KvError('kv/invalid-key', `key ${key} leads through the value ${blocking}`)
     if (this.#directories.has(key)) {
       // As in etcd: a directory is in the way of a create, and an error for everything else.
@@ -109,10 +109,10 @@ class Store {
       throw new KvError('kv/invalid-key', `key ${key} names a directory`)
     }
     if (!preconditionHolds(onlyIf, found)) return conflict(key, found)
-    for (const directory of directoriesOf(key)) {
+    for (const directory of ancestorsOf(key)) {
       this.#directories.set(directory, (this.#directories.get(directory) ?? new Set<Key>()).add(key))
     }
-    const put: WithoutRevision<KvEvent> = { type: 'put', key, value: wellFormed(value), ...onlyTtl(ttlSeconds) }
+    const put: WithoutRevision<KvEvent> = { type: 'put', key, value: toWellFormed(value), ...onlyTtl(ttlSeconds) }
     const revision = isRefresh === true ? this.#next() : this.#record(put)
     const deadlineMs = ttlSeconds === undefined ? undefined : this.clock.monotonicMs() + ttlSeconds * 1000
     const createdRevision = onlyIf === undefined ? undefined : (found?.createdRevision ?? found?.revision)
@@ -189,7 +189,7 @@ class Store {
   }
 
   #remove(key: Key): boolean {
-    for (const directory of directoriesOf(key)) this.#directories.get(directory)?.delete(key)
+    for (const directory of ancestorsOf(key)) this.#directories.get(directory)?.delete(key)
     return this.#entries.delete(key)
   }
 
@@ -266,12 +266,12 @@ class Connection implements ModelKv {
   }
 
   async put(key: Key, value: string, options?: PutOptions): Promise<Result<Revision, Conflict>> {
-    const given = readPut(key, value, options)
+    const given = parsePutOptions(key, value, options)
     return this.#request('write', () => this.#store.put(key, value, given), given.signal)
   }
 
   async delete(key: Key, options?: DeleteOptions): Promise<Result<Revision, Conflict>> {
-    const given = readDelete(key, options)
+    const given = parseDeleteOptions(key, options)
     return this.#request('write', () => this.#store.delete(key, given), given.signal)
   }
 
@@ -364,7 +364,7 @@ class Connection implements ModelKv {
   }
 }
 
-const topOf = (key: Key): Key => directoriesOf(key)[0] ?? key
+const topOf = (key: Key): Key => ancestorsOf(key)[0] ?? key
 
 const onlyTtl = (ttlSeconds: number | undefined): { readonly ttlSeconds?: number } =>
   ttlSeconds === undefined ? {} : { ttlSeconds }

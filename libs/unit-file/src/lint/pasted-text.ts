@@ -2,7 +2,7 @@
  * UF018: typographic spaces, quotes and dashes pasted from web pages or word processors, which systemd does not
  * recognize.
  */
-import { characterNumber } from '@cluster/prelude'
+import { formatCodePoint } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedWords } from '../syntax/words.ts'
@@ -35,7 +35,7 @@ const isQuote = (character: string): boolean => /[\u2018-\u201f\u00ab\u00bb]/.te
 
 /** Names a character for a message: `an en dash (U+2013)`. */
 export const nameOfCharacter = (character: string): string => {
-  const code = characterNumber(character)
+  const code = formatCodePoint(character)
   const name = names[character] ?? (isQuote(character) ? 'a typographic quote' : undefined)
   return name === undefined ? code : `${name} (${code})`
 }

@@ -4,12 +4,12 @@
  */
 import { type FetchRequest, type FetchResponse, type HttpClient, headerOf } from '@cluster/http'
 
-export type FollowingRequest = Pick<FetchRequest, 'method' | 'signal' | 'timeToHeadersMs' | 'idleTimeoutMs'> & {
+export type RedirectableRequest = Pick<FetchRequest, 'method' | 'signal' | 'timeToHeadersMs' | 'idleTimeoutMs'> & {
   readonly url: string
   readonly body?: { readonly type: string; readonly text: string } | undefined
 }
 
-export type FollowingOptions = {
+export type RedirectOptions = {
   readonly client: HttpClient
   /** The value of the `Authorization` header. */
   readonly authorization: string | undefined
@@ -23,9 +23,9 @@ export type FollowingOptions = {
 const redirectsMax = 10
 
 /** Returns the first response that is not a redirect. @throws HttpError, or the error from `refuse` */
-export async function fetchFollowing(
-  { client, authorization, endpoints, onRequest, refuse }: FollowingOptions,
-  { url: first, body, ...request }: FollowingRequest,
+export async function fetchWithRedirects(
+  { client, authorization, endpoints, onRequest, refuse }: RedirectOptions,
+  { url: first, body, ...request }: RedirectableRequest,
 ): Promise<FetchResponse> {
   const isEndpoint = (origin: string): boolean => endpoints.some((endpoint) => new URL(endpoint).origin === origin)
   let url = first

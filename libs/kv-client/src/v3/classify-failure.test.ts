@@ -1,6 +1,6 @@
 import { GrpcError } from '@cluster/grpc'
 import { expect, it } from 'vitest'
-import { judgeFailure } from './judge-failure.ts'
+import { classifyFailure } from './classify-failure.ts'
 
 // Codes and words as etcd has them.
 it.each([
@@ -14,18 +14,18 @@ it.each([
   ['grpc/not-found', 'etcdserver: requested lease not found', 'final', 'kv/refused', false],
   ['grpc/out-of-range', 'etcdserver: mvcc: required revision has been compacted', 'final', 'kv/compacted', false],
   ['grpc/out-of-range', 'etcdserver: mvcc: required revision is a future revision', 'final', 'kv/compacted', false],
-  ['grpc/unavailable', 'etcdserver: no leader', 'choosing', 'kv/timeout', false],
-  ['grpc/unavailable', 'etcdserver: leader changed', 'choosing', 'kv/timeout', true],
-  ['grpc/unavailable', 'etcdserver: request timed out', 'choosing', 'kv/timeout', true],
+  ['grpc/unavailable', 'etcdserver: no leader', 'no-leader', 'kv/timeout', false],
+  ['grpc/unavailable', 'etcdserver: leader changed', 'no-leader', 'kv/timeout', true],
+  ['grpc/unavailable', 'etcdserver: request timed out', 'no-leader', 'kv/timeout', true],
   ['grpc/unavailable', '', 'failed', 'kv/timeout', true],
   // Through etcd's own proxy.
   ['grpc/unknown', 'etcdserver: mvcc: required revision has been compacted', 'final', 'kv/compacted', false],
   ['grpc/unknown', 'etcdserver: invalid auth token', 'log-in', 'kv/refused', true],
-  ['grpc/unknown', 'etcdserver: leader changed', 'choosing', 'kv/timeout', true],
+  ['grpc/unknown', 'etcdserver: leader changed', 'no-leader', 'kv/timeout', true],
   ['grpc/deadline-exceeded', '', 'failed', 'kv/timeout', true],
   ['grpc/cancelled', '', 'final', 'kv/aborted', false],
   ['grpc/unimplemented', 'unknown service etcdserverpb.KV', 'failed', 'kv/invalid-answer', true],
-] as const)('%s "%s" is %s, %s, and a write may have happened: %s', (code, details, kind, kvCode, mayHaveHappened) => {
-  const judged = judgeFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
-  expect(judged).toMatchObject({ kind, mayHaveHappened, error: { code: kvCode } })
+] as const)('%s "%s" is %s, %s, and a write may have happened: %s', (code, details, kind, kvCode, mayHaveExecuted) => {
+  const judged = classifyFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
+  expect(judged).toMatchObject({ kind, mayHaveExecuted, error: { code: kvCode } })
 })

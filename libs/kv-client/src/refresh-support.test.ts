@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { canRefresh } from './silent-refresh.ts'
+import { canRefresh } from './refresh-support.ts'
 
 it.each([
   ['2.3.8', true],

@@ -4,9 +4,9 @@
  */
 import type { Clock, LogFields } from './ports.ts'
 
-const apartMs = 600_000
+const intervalMs = 600_000
 
-export type Tally = {
+export type LogLimiter = {
   /**
    * Queues a line for the next `flush`. The number of kinds must be small.
    * @param linesMax the maximum number of lines of this kind in ten minutes
@@ -24,9 +24,9 @@ type Waiting = {
 }
 
 /** Creates a rate limiter for log lines. */
-export function createTally(clock: Clock): Tally {
+export function createLogLimiter(clock: Clock): LogLimiter {
   const waiting = new Map<string, Waiting>()
-  const told = new Map<string, { readonly lines: number; readonly sinceMs: number }>()
+  const logged = new Map<string, { readonly lines: number; readonly sinceMs: number }>()
   return {
     add(kind, tell, fields, linesMax = 1) {
       const before = waiting.get(kind)
@@ -37,11 +37,11 @@ export function createTally(clock: Clock): Tally {
       if (waiting.size === 0) return
       const nowMs = clock.monotonicMs()
       for (const [kind, { tell, fields, count, linesMax }] of waiting) {
-        const before = told.get(kind)
-        const isOver = before === undefined || nowMs - before.sinceMs >= apartMs
+        const before = logged.get(kind)
+        const isOver = before === undefined || nowMs - before.sinceMs >= intervalMs
         if (!isOver && before.lines >= linesMax) continue
         waiting.delete(kind)
-        told.set(kind, isOver ? { lines: 1, sinceMs: nowMs } : { ...before, lines: before.lines + 1 })
+        logged.set(kind, isOver ? { lines: 1, sinceMs: nowMs } : { ...before, lines: before.lines + 1 })
         tell(count === 1 ? fields : { ...fields, alike: count - 1 })
       }
     },

@@ -6,15 +6,15 @@ import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
 import { KvError } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 
-export type Judgement = {
+export type ClassifiedFailure = {
   readonly error: KvError
   /**
    * `final`: every member would give this error. `failed`: try the next member. `no-leader`: wait for an election.
    * `log-in`: authenticate again.
    */
-  readonly kind: 'final' | 'failed' | 'choosing' | 'log-in'
+  readonly kind: 'final' | 'failed' | 'no-leader' | 'log-in'
   /** Whether a write may have been executed. */
-  readonly mayHaveHappened: boolean
+  readonly mayHaveExecuted: boolean
 }
 
 /** etcd error messages that mean a final rejection whatever the status code, each with a hint for the operator. */
@@ -46,61 +46,61 @@ const codes: readonly (readonly [words: string, code: GrpcErrorCode])[] = [
   ['request timed out', 'grpc/unavailable'],
   ['context canceled', 'grpc/unavailable'],
 ]
-const codeByWords = (details: string): GrpcErrorCode =>
+const codeByMessage = (details: string): GrpcErrorCode =>
   codes.find(([words]) => details.includes(words))?.[1] ?? 'grpc/unknown'
 
 /** Classifies the failure of a call to `endpoint`. */
-export function judgeFailure(failure: GrpcError, endpoint: string): Judgement {
+export function classifyFailure(failure: GrpcError, endpoint: string): ClassifiedFailure {
   const { details, cause, hint } = failure
-  const code = failure.code === 'grpc/unknown' ? codeByWords(details) : failure.code
+  const code = failure.code === 'grpc/unknown' ? codeByMessage(details) : failure.code
   const said = details === '' ? failure.message : details
-  const judged = (
-    kind: Judgement['kind'],
+  const classified = (
+    kind: ClassifiedFailure['kind'],
     kvCode: KvError['code'],
     message: string,
     remedy: string | undefined = hint,
-  ): Judgement => {
+  ): ClassifiedFailure => {
     const error = new KvError(kvCode, message, { hint: remedy, cause })
-    return { error, kind, mayHaveHappened: kind !== 'final' && failure.mayHaveArrived }
+    return { error, kind, mayHaveExecuted: kind !== 'final' && failure.mayHaveArrived }
   }
   const refusal = refusals.find(([words]) => details.includes(words))
-  if (refusal !== undefined) return judged('final', 'kv/refused', `${endpoint} refused: ${said}`, refusal[1])
+  if (refusal !== undefined) return classified('final', 'kv/refused', `${endpoint} refused: ${said}`, refusal[1])
 
   switch (code) {
     case 'grpc/cancelled':
-      if (details === '') return judged('final', 'kv/aborted', 'the caller gave up the request')
+      if (details === '') return classified('final', 'kv/aborted', 'the caller gave up the request')
       break
     case 'grpc/out-of-range':
       // This also covers a future revision, which means that the store was restored or replaced.
-      return judged('final', 'kv/compacted', `${endpoint}: ${said}`, 'read again')
+      return classified('final', 'kv/compacted', `${endpoint}: ${said}`, 'read again')
     case 'grpc/unauthenticated':
-      return judged('log-in', 'kv/refused', `${endpoint} refused: ${said}`, 'check user and password')
+      return classified('log-in', 'kv/refused', `${endpoint} refused: ${said}`, 'check user and password')
     case 'grpc/invalid-argument': {
       const isLogin = details.includes('user name is empty') || details.includes('revision of auth store is old')
       const remedy = isLogin
         ? 'this etcd requires a login: give a user and a password, or a client certificate'
         : undefined
-      return judged(isLogin ? 'log-in' : 'final', 'kv/refused', `${endpoint} refused: ${said}`, remedy)
+      return classified(isLogin ? 'log-in' : 'final', 'kv/refused', `${endpoint} refused: ${said}`, remedy)
     }
     case 'grpc/not-found':
-      return judged('final', 'kv/refused', `${endpoint} refused: ${said}`)
+      return classified('final', 'kv/refused', `${endpoint} refused: ${said}`)
     case 'grpc/deadline-exceeded':
-      return judged('failed', 'kv/timeout', said, 'check that the server is not overloaded or stopped')
+      return classified('failed', 'kv/timeout', said, 'check that the server is not overloaded or stopped')
     case 'grpc/unavailable':
     case 'grpc/failed-precondition':
       if (details !== '') {
-        const { error } = judged('choosing', 'kv/timeout', `${endpoint} cannot serve: ${said}`, majorityHint)
+        const { error } = classified('no-leader', 'kv/timeout', `${endpoint} cannot serve: ${said}`, majorityHint)
         const isBegun = !notBegun.some((words) => details.includes(words))
-        return { error, kind: 'choosing', mayHaveHappened: isBegun }
+        return { error, kind: 'no-leader', mayHaveExecuted: isBegun }
       }
       if (isClusterError(cause, 'http/invalid-answer')) break
       return failure.mayHaveArrived
-        ? judged('failed', 'kv/timeout', `${endpoint} was asked and did not answer`)
-        : judged('failed', 'kv/unavailable', `${endpoint} cannot be reached`)
+        ? classified('failed', 'kv/timeout', `${endpoint} was asked and did not answer`)
+        : classified('failed', 'kv/unavailable', `${endpoint} cannot be reached`)
     default:
   }
   const hintForOthers = 'check that the endpoint is the client address of an etcd 3.4 or newer'
-  return judged('failed', 'kv/invalid-answer', `${endpoint} does not answer as etcd does: ${said}`, hintForOthers)
+  return classified('failed', 'kv/invalid-answer', `${endpoint} does not answer as etcd does: ${said}`, hintForOthers)
 }
 
 const majorityHint = 'check that a majority of the members is running'

@@ -9,7 +9,7 @@ import { type Connection, fetchFrom } from './exchange.ts'
  * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
  * normal put.
  */
-export function createSilentRefresh(connection: Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
+export function createRefreshCheck(connection: Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
   let answer: boolean | undefined
   return async (signal) => {
     answer ??= await askVersion(connection, signal)
