@@ -37,7 +37,7 @@ export type FlannelEvents = {
   readonly leaseRecreated: (fields: { readonly subnet: string }) => void
   readonly leaseTaken: (fields: { readonly subnet: string; readonly by: string }) => void
   readonly leaseRewritten: (fields: { readonly subnet: string; readonly found: string; readonly ours: string }) => void
-  readonly store: Pick<StoreLog, 'away' | 'back'>
+  readonly store: Pick<StoreLog, 'outageStarted' | 'outageEnded'>
   readonly leaseWriteFailed: (error: unknown, fields: { readonly subnet: string }) => void
   readonly storeWriteFailed: (error: unknown) => void
   readonly junkKey: (fault: string, fields: { readonly key: string; readonly reason: string }) => void

@@ -15,7 +15,7 @@ import { migrationEngineVersion } from './registry/codec.ts'
 export type FleetEvents = {
   readonly registered: (fields: { readonly machine: string; readonly how: 'new' | 'resumed' | 'again' }) => void
   readonly registrationRefused: (fields: { readonly machine: string; readonly reason: string }) => void
-  readonly store: Pick<StoreLog, 'away' | 'back'>
+  readonly store: Pick<StoreLog, 'outageStarted' | 'outageEnded'>
   readonly heartbeatFailed: (error: unknown) => void
   readonly storeLostData: (fields: {
     readonly revision: number

@@ -66,7 +66,7 @@ const mark = 0x5_c1e7n
 const shortTtlOf = (lease: LeaseId): number | undefined =>
   lease >> 44n === mark ? Number((lease >> 32n) & 0xfffn) : undefined
 
-export function createLeases(members: Pick<Members, 'ask'>, clock: Clock, random: Random): Leases {
+export function createLeases(members: Pick<Members, 'call'>, clock: Clock, random: Random): Leases {
   const groups = new Map<number, Group>()
   const toLookAt = new Set<Key>()
 
