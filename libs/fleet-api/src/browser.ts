@@ -6,8 +6,9 @@ import { createFleetClient, type FleetClient, type FleetClientOptions } from './
 import { FleetApiError } from './errors.ts'
 import { decodeWarnings } from './warning.ts'
 
-export type { FleetClient, FleetClientOptions, FleetLogQuery, PutOutcome, UnitChange } from './client.ts'
+export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+export type { UnitChange } from './put-unit.ts'
 export type {
   FleetAccessRules,
   FleetBrake,
@@ -24,6 +25,7 @@ export type {
   FleetUser,
   MachineVerdict,
   MetadataChange,
+  PutOutcome,
   UnitExplanation,
   UnitOrder,
   UnitReason,
@@ -63,9 +65,8 @@ export function fetchFleet({ url = '', fetch = globalThis.fetch, ...options }: F
   }
   return createFleetClient(
     endpoint,
-    async ({ method, path, body = null, isStream = false, signal = null }) => {
+    async ({ method, path, headers = {}, body = null, isStream = false, signal = null }) => {
       try {
-        const headers: Record<string, string> = body === null ? {} : { 'Content-Type': 'application/json' }
         const answer = await fetch(`${base}${path}`, { method, headers, body, signal })
         const warnings = decodeWarnings(answer.headers.get('Warning') ?? '')
         if (isStream && answer.status === 200 && answer.body !== null) {

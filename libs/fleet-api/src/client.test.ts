@@ -36,6 +36,7 @@ describe('the client', () => {
       const route: Route = name === 'getState' ? routes.listStates : routes[name]
       const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
         getState: () => client.getState('n'),
+        putUnit: () => client.putUnit('n', {}),
         cordon: () => client.cordon({ machineId: 'n', drain: true }),
         watch: () => client.watch()[Symbol.asyncIterator]().next(),
       }

@@ -4,28 +4,14 @@
  */
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
 import { isFleetApiError } from './errors.ts'
+import { putUnit, setTargetState, type UnitChange } from './put-unit.ts'
 import type { InputOf, ReplyOf, Route } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
 import { type Routes, routes } from './routes.ts'
-import type { FleetCordon, FleetUnit, FleetUnitState, WhatIfQuestion, WhatIfResult } from './schema.ts'
+import type { FleetCordon, FleetUnit, FleetUnitState, PutOutcome, WhatIfQuestion, WhatIfResult } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
-
-export type UnitChange = {
-  /** The whole content. Absent: the content stays as it is. */
-  readonly options?: readonly UnitOption[] | undefined
-  /** Absent: a new or replaced unit is `inactive`. */
-  readonly targetState?: TargetState | undefined
-}
-
-export type PutOutcome = {
-  /** `created`: the unit is new, or its content was replaced. `updated`: only its target state was set. */
-  readonly kind: 'created' | 'updated'
-  /** The daemon's warnings about the content, such as an unknown [X-Fleet] key. */
-  readonly warnings: readonly string[]
-}
 
 /** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. */
 export type FleetLogQuery = InputOf<Routes['readLog']>
@@ -60,8 +46,13 @@ type RouteMethods = {
 type CustomMethods = {
   /** One unit, or `undefined` if there is none of that name. */
   readonly getUnit: (name: string, signal?: AbortSignal) => Promise<FleetUnit | undefined>
-  /** Creates a unit, replaces its content, or only sets its target state. */
+  /**
+   * Creates a unit, replaces its content, or only sets its target state. An instance that does not exist yet and is
+   * given no content gets that of its template in the cluster. Throws `fleet-api/invalid-request` for an unknown field.
+   */
   readonly putUnit: (name: string, change: UnitChange, signal?: AbortSignal) => Promise<PutOutcome>
+  /** Sets the target state of a unit that exists. Unlike `putUnit`, it never creates an instance. */
+  readonly setTargetState: (name: string, targetState: TargetState, signal?: AbortSignal) => Promise<void>
   /** Destroys a unit. Returns whether it existed. */
   readonly deleteUnit: (name: string, signal?: AbortSignal) => Promise<boolean>
   /** The state of a unit, or `undefined` if none is published. For a global unit, the state on one of its machines. */
@@ -113,10 +104,8 @@ export function createFleetClient(
       const unit = await methods.getUnit(name, signal)
       return unit === 'no-such-unit' ? undefined : unit
     },
-    async putUnit(name, change, signal) {
-      const { status, warnings } = await caller.send(routes.putUnit, { name, input: { ...change, name }, signal })
-      return { kind: status === 201 ? 'created' : 'updated', warnings }
-    },
+    putUnit: (name, change, signal) => putUnit(caller, name, change, signal),
+    setTargetState: (name, targetState, signal) => setTargetState(caller, name, targetState, signal),
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
     // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],

@@ -58,10 +58,10 @@ type Limits = {
 
 const httpTransport =
   (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, authorization }: Limits): FleetTransport =>
-  async ({ method, path, body, isStream = false, signal }) => {
+  async ({ method, path, headers: given = {}, body, isStream = false, signal }) => {
     // A unix socket needs some host name all the same; this is the one that the original sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
-    const headers: [string, string][] = body === undefined ? [] : [['Content-Type', 'application/json']]
+    const headers = Object.entries(given)
     if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])
     try {
       const answer = await http.fetch({

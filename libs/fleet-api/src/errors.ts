@@ -3,6 +3,8 @@ import { ClusterError, type ClusterErrorOptions, isClusterError } from '@cluster
 export type FleetApiErrorCode =
   /** The endpoint is not one that can be connected to. */
   | 'fleet-api/invalid-endpoint'
+  /** The caller's arguments are invalid; nothing was sent. */
+  | 'fleet-api/invalid-request'
   /** Nobody answers at the endpoint. */
   | 'fleet-api/unreachable'
   /** The daemon took longer than the time allowed; a change may or may not have happened. */

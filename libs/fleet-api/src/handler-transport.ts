@@ -6,14 +6,14 @@ import { decodeWarnings } from './warning.ts'
 /** The handler sees each request as one from the unix socket, so it grants every right. */
 export const handlerTransport =
   (handler: Handler): FleetTransport =>
-  async ({ method, path, body = '', isStream = false, signal = new AbortController().signal }) => {
+  async ({ method, path, headers: given = {}, body = '', isStream = false, signal = new AbortController().signal }) => {
     const url = new URL(path, 'http://local')
     const response = await handler({
       method,
       target: path,
       path: url.pathname,
       query: url.searchParams,
-      headers: body === '' ? [] : [['Content-Type', 'application/json']],
+      headers: Object.entries(given),
       body: chunksOf(body),
       peer: { kind: 'unix' },
       signal,

@@ -3,9 +3,10 @@
  * `@cluster/fleet-api/browser` has the same client for a web page.
  * @packageDocumentation
  */
-export type { FleetClient, FleetClientOptions, FleetLogQuery, PutOutcome, UnitChange } from './client.ts'
+export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
 export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+export type { UnitChange } from './put-unit.ts'
 export {
   type FleetAccessRules,
   type FleetBrake,
@@ -23,6 +24,7 @@ export {
   hasTakenOrder,
   type MachineVerdict,
   type MetadataChange,
+  type PutOutcome,
   type UnitExplanation,
   type UnitOrder,
   type UnitReason,

@@ -4,13 +4,14 @@ import { FleetApiError } from './errors.ts'
 import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
-import { decode, encode, type Schema } from './wire.ts'
+import { decode, encode, type Schema, type ValueOf } from './wire.ts'
 
 export type Call = {
   /** Fills `{name}` in the path. */
   readonly name?: string | undefined
   /** The query or the body, before it is encoded. */
   readonly input?: unknown
+  readonly headers?: FleetRequest['headers']
   readonly pageToken?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -18,7 +19,7 @@ export type Call = {
 /** A reply with a success status, or with one of the route's `outcomes`. */
 export type Reply = FleetAnswer & {
   /** Parses JSON of this reply; throws `fleet-api/invalid-answer` if it does not match. */
-  readonly decode: (schema: Schema, json: string) => unknown
+  readonly decode: <Of extends Schema>(schema: Of, json: string) => ValueOf<Of>
 }
 
 export type RouteCaller = {
@@ -83,7 +84,7 @@ export function createRouteCaller(
   }
 }
 
-function requestOf(route: Route, { name = '', input, pageToken, signal }: Call): FleetRequest {
+function requestOf(route: Route, { name = '', input, headers, pageToken, signal }: Call): FleetRequest {
   const query = new URLSearchParams()
   const parameters = route.query === undefined ? {} : encode(route.query, input ?? {})
   for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {
@@ -93,13 +94,14 @@ function requestOf(route: Route, { name = '', input, pageToken, signal }: Call):
   return {
     method: route.method === 'ANY' ? 'GET' : route.method,
     path: query.size === 0 ? path : `${path}?${query}`,
+    headers: route.body === undefined ? headers : { 'Content-Type': 'application/json', ...headers },
     body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
     isStream: route.reply === 'text/event-stream',
     signal,
   }
 }
 
-function decodeJson(schema: Schema, json: string, place: string, endpoint: string): unknown {
+function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, endpoint: string): ValueOf<Of> {
   let parsed: unknown
   try {
     parsed = JSON.parse(json)

@@ -19,6 +19,8 @@ export type Route = {
   /** A route has a query or a body, not both. */
   readonly query?: Schema
   readonly body?: Schema
+  /** Default 1 MiB. */
+  readonly bodyBytesMax?: number
   /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */
   readonly reply?: Schema | `${string}/${string}`
   /** The reply is one page of a list. The client reads all pages and returns the items. */

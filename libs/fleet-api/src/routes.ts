@@ -8,6 +8,9 @@ import type { Route } from './route.ts'
 import * as schema from './schema.ts'
 import { converted, described, named, object, single } from './wire.ts'
 
+/** JSON may spell each byte of a unit as a six-byte escape. */
+const unitBodyBytesMax = 8 * 1024 * 1024
+
 /** The routes of fleet 1.0. Their replies are byte for byte those of the original. */
 const originalRoutes = {
   discovery: {
@@ -89,7 +92,9 @@ const originalRoutes = {
       name: v.optional(v.string()),
       options: described('The whole content; absent: it stays as it is', v.optional(v.array(schema.unitOption))),
     }),
-    statuses: { 201: 'Created, or replaced' },
+    bodyBytesMax: unitBodyBytesMax,
+    reply: described('Extension, sent only for "Prefer: return=representation"', v.optional(schema.putOutcome)),
+    statuses: { 201: 'Created, or replaced', 204: 'Only the target state was set' },
     isOriginal: true,
   },
   deleteUnit: {
@@ -134,6 +139,16 @@ export const routes = {
     right: 'read',
     summary: 'This document',
     reply: 'application/json',
+  },
+  /** `putUnit` with the text of a unit file, which the daemon parses. */
+  putUnitText: {
+    method: 'PUT',
+    path: '/fleet/v1/units/{name}/text',
+    right: 'run',
+    summary: 'Create a unit or replace its content, from the text of a unit file',
+    body: object({ targetState: named('desiredState', v.optional(schema.targetState)), text: v.string() }),
+    bodyBytesMax: unitBodyBytesMax,
+    reply: schema.putOutcome,
   },
   /** Why the unit is placed where it is, or why it is not placed. */
   why: {

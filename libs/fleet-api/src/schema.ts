@@ -48,6 +48,18 @@ export const unit = object({
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
 export type FleetUnit = ValueOf<typeof unit>
 
+export const putOutcome = object({
+  hash: described("SHA-1 of the unit's content, as its states have it", optionalString),
+  kind: v.picklist(['created', 'replaced', 'updated']),
+  warnings: described('About the content, such as an unknown [X-Fleet] key', strings),
+})
+
+/**
+ * The result of `putUnit`. `updated`: the content stayed, only the target state was set. A state belongs to this content
+ * if it has the same `hash`. An original fleetd gives no hash, and says `created` for `replaced`.
+ */
+export type PutOutcome = ValueOf<typeof putOutcome>
+
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
 const unitReason = object({

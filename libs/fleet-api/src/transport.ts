@@ -4,6 +4,8 @@ export type FleetRequest = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH'
   /** Path and query behind the endpoint: `/fleet/v1/units`. */
   readonly path: string
+  /** Includes the `Content-Type` of the body. */
+  readonly headers?: Readonly<Record<string, string>> | undefined
   /** JSON text. */
   readonly body?: string | undefined
   /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */

@@ -3,7 +3,7 @@ import { connectFleet } from '@cluster/fleet-api'
 // Where a fleetd listens.
 const fleet = connectFleet({ endpoint: process.env['FLEETD'] ?? 'http://127.0.0.1:49153' })
 await fleet.putUnit('hello.service', {
-  options: [{ section: 'Service', name: 'ExecStart', value: '/bin/sleep infinity' }],
+  text: '[Service]\nExecStart=/bin/sleep infinity\n',
   targetState: 'launched',
 })
 for (const { name, targetState, machineId } of await fleet.listUnits()) {

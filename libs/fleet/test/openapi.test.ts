@@ -71,6 +71,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/units/{name}', 'a.service'],
   ['PUT', '/fleet/v1/units/{name}', 'new.service', { options: optionsOf(service()) }],
   ['PUT', '/fleet/v1/units/{name}', 'new.service', { desiredState: 'loaded' }],
+  ['PUT', '/fleet/v1/units/{name}/text', 'new.service', { text: service(), desiredState: 'loaded' }],
   ['DELETE', '/fleet/v1/units/{name}', 'new.service'],
   ['GET', '/fleet/v1/units/{name}/why', 'waits.service'],
   ['GET', '/fleet/v1/units/{name}/log', 'a.service'],

@@ -120,6 +120,8 @@ it('any roles allow what the naive model allows, under both names of the API', a
     expect(await may(ann, route.replace('/fleet/v1', base), name)).toBe(mayNaively(roles, route, name))
     expect(await may(ann, submit, unit, content)).toBe(mayNaively(roles, submit, unit, true))
     await cluster.ask('DELETE', `/fleet/v1/units/${unit}`)
+    expect(await may(ann, `${submit}/text`, unit, { text: service() })).toBe(mayNaively(roles, submit, unit, true))
+    await cluster.ask('DELETE', `/fleet/v1/units/${unit}`)
   })
   await fc.assert(agrees, { numRuns: 300 })
 })

@@ -8,10 +8,11 @@ import { discovery } from './discovery.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { orderUnit } from './orders.ts'
+import { putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
 import { getState, listStates } from './states.ts'
 import { addStoreMember, getStore, removeStoreMember } from './store.ts'
-import { deleteUnit, getUnit, listUnits, putUnit } from './units.ts'
+import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
 import { whatIf } from './what-if.ts'
 import { why } from './why.ts'
@@ -32,6 +33,7 @@ export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
       : customReply({ status: 'the store cannot be reached, or this machine is not registered' }, { status: 503 }),
   metrics: ({ metricsText }) => metricsText?.() ?? errorReply(404, ''),
   openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
+  putUnitText,
   why,
   order: orderUnit,
   readLog,

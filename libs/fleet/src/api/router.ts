@@ -21,8 +21,6 @@ export type ApiOptions = ApiContext & {
 /** These routes diagnose a store that is down, so they must not wait for it. */
 export const alwaysAnswered: readonly string[] = [routes.health.path, routes.store.path]
 
-const bodyBytesMax = 1024 * 1024
-
 /** The access that a right stands for, given `{name}` of the path. */
 const accessOf: Readonly<Record<Right, (name: string) => FleetAccess | undefined>> = {
   none: () => undefined,
@@ -131,7 +129,10 @@ async function handle(
   return responseOf(route, await handler(context, { ...call, input: input.value }))
 }
 
-async function decodeInput({ query, body, isOriginal }: Route, request: HttpRequest): Promise<Result<unknown, string>> {
+async function decodeInput(
+  { query, body, bodyBytesMax = 1024 * 1024, isOriginal }: Route,
+  request: HttpRequest,
+): Promise<Result<unknown, string>> {
   if (query !== undefined) {
     // As in Go, the first value of a parameter counts, and an empty value counts as absent.
     const given = [...request.query.keys()].map((key) => [key, request.query.get(key) || undefined])

@@ -1,26 +1,13 @@
-/** `units` and `units/N`. Source: docs/rules/fleet.md §8. */
-import { encodeWarning, type FleetUnit } from '@cluster/fleet-api'
-import { readText } from '@cluster/http'
-import { findMachineOfCycles } from '@cluster/scheduler'
+/** Listing, reading and destroying units. Source: docs/rules/fleet.md §8. */
+import type { FleetUnit } from '@cluster/fleet-api'
 import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
-import type { UnitContent } from '../registry/api-writes.ts'
-import {
-  type ClusterView,
-  clusterStateOf,
-  currentStateOf,
-  type RegistryUnit,
-  statesOf,
-} from '../registry/cluster-view.ts'
+import { type ClusterView, currentStateOf, type RegistryUnit, statesOf } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import { brakeWarning } from './brake.ts'
-import type { ApiContext, Guard, RouteHandler, RouteResult } from './context.ts'
+import type { Guard, RouteHandler } from './context.ts'
 import { pageOf, requestedPage } from './pages.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
-import { checkContent, checkContentType, checkTargetState, readUnitRequest, type UnitRequest } from './unit-request.ts'
-
-/** A JSON body may spell every byte of a unit in six. */
-const bodyBytesMax = 8 * 1024 * 1024
 
 export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist')
 
@@ -92,30 +79,8 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
   return undefined
 }
 
-export const putUnit: RouteHandler<'putUnit'> = async (context, { name, request, signal, guard, noteChange }) => {
-  const contentType = checkContentType(request.headers)
-  if (!contentType.ok) return contentType.error
-  const asked = readUnitRequest(name, await readText(request.body, { sizeBytesMax: bodyBytesMax }))
-  if (!asked.ok) return asked.error
-  const stored = await context.registry.readUnit(name, signal)
-  const { options, targetState } = asked.value
-  const state = `state ${targetState.slice(0, 20) || 'not given'}`
-  noteChange(state)
-  if (options.length === 0) {
-    if (stored === undefined) return errorReply(409, 'unit does not exist and options field empty')
-    return retarget(context, signal, name, asked.value)
-  }
-  const content = checkContent(name, options)
-  if (!content.ok) return content.error
-  if (stored?.units.get(name)?.hash === content.value.hash) return retarget(context, signal, name, asked.value)
-  noteChange(`${state}; content ${content.value.hash}`)
-  const refusal = await guardContent(guard, context.registry, name, content.value.hash)
-  if (refusal !== undefined) return refusal
-  return store(context, signal, asked.value, content.value, stored !== undefined)
-}
-
 /** Whoever may only run units may still make and remove instances of a template that is in the cluster. */
-async function guardContent(
+export async function guardContent(
   guard: Guard,
   registry: Registry,
   name: string,
@@ -126,56 +91,6 @@ async function guardContent(
   if (refusal === undefined || !isInstance || hash === undefined) return refusal
   const original = (await registry.readUnit(template))?.units.get(template)
   return original?.hash === hash ? guard({ action: 'run', unit: name }) : refusal
-}
-
-async function retarget(
-  { registry }: ApiContext,
-  signal: AbortSignal,
-  name: string,
-  { targetState: text }: UnitRequest,
-): Promise<RouteResult<'putUnit'>> {
-  if (text === '') return errorReply(409, 'must provide DesiredState to update existing unit')
-  const targetState = checkTargetState(name, text)
-  if (!targetState.ok) return targetState.error
-  await registry.api.setTargetState(name, targetState.value, signal)
-  return undefined
-}
-
-async function store(
-  context: ApiContext,
-  signal: AbortSignal,
-  { targetState: text }: UnitRequest,
-  { warnings: said, ...content }: UnitContent & { readonly warnings: readonly string[] },
-  isThere: boolean,
-): Promise<RouteResult<'putUnit'>> {
-  const { name } = content
-  const targetState = checkTargetState(name, text)
-  if (!targetState.ok) return targetState.error
-  const { registry } = context
-  // Several writes that belong together: once begun they are finished, whether or not somebody still waits for the answer.
-  if (isThere) await registry.api.replaceUnit(content, targetState.value)
-  else await registry.api.createUnit(content, targetState.value)
-  const warnings = [...said, ...(await cycleWarnings(context, signal, name, content.text))]
-  return customReply(undefined, {
-    status: 201,
-    headers: warnings.map((warning) => ['Warning', encodeWarning(warning)]),
-  })
-}
-
-/** Units that wait for each other wait for ever. Each of them may be right by itself, so this is said, not refused. */
-async function cycleWarnings(
-  { readView }: ApiContext,
-  signal: AbortSignal,
-  name: string,
-  text: string,
-): Promise<readonly string[]> {
-  if (!text.includes('MachineOf')) return []
-  const view = await readView(1, signal)
-  const unit = view.units.get(name)
-  if (unit === undefined || unit.requirements.machineOf.length === 0) return []
-  return findMachineOfCycles(clusterStateOf(view).units)
-    .filter((cycle) => cycle.includes(name))
-    .map((cycle) => `MachineOf goes round in a circle, no machine can run these units: ${cycle.join(' -> ')}`)
 }
 
 /**

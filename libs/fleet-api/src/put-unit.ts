@@ -1,0 +1,86 @@
+/** `putUnit` of the client: chooses the route by the form of the content, and finds the template of an instance. */
+import type { TargetState } from '@cluster/scheduler'
+import type { UnitOption } from '@cluster/unit-file'
+import { FleetApiError, isFleetApiError } from './errors.ts'
+import type { RouteCaller } from './route-caller.ts'
+import { routes } from './routes.ts'
+import type { PutOutcome } from './schema.ts'
+
+/** The whole content is given as `text` or as `options`. With neither, the content stays as it is. */
+export type UnitChange = {
+  /** The text of a unit file. An original fleetd cannot take it (`fleet-api/unsupported`); send `options` there. */
+  readonly text?: string | undefined
+  readonly options?: readonly UnitOption[] | undefined
+  /** Absent: a new or replaced unit is `inactive`. */
+  readonly targetState?: TargetState | undefined
+}
+
+export async function putUnit(
+  caller: RouteCaller,
+  name: string,
+  { text, options, targetState, ...unknown }: UnitChange,
+  signal: AbortSignal | undefined,
+): Promise<PutOutcome> {
+  const [field] = Object.keys(unknown)
+  if (field !== undefined) throw invalidChange(name, `the unknown field "${field}"`)
+  if (text !== undefined && options !== undefined) throw invalidChange(name, 'both "text" and "options"')
+  if (text !== undefined) {
+    const reply = await caller.send(routes.putUnitText, { name, input: { text, targetState }, signal })
+    return reply.decode(routes.putUnitText.reply, reply.body)
+  }
+  try {
+    return await putOptions(caller, name, { options, targetState }, signal)
+  } catch (error) {
+    const isMissing = options === undefined && isFleetApiError(error) && error.answer?.message === noContent
+    const inherited = isMissing ? await templateOptions(caller, name, signal) : undefined
+    if (inherited === undefined) throw error
+    return putOptions(caller, name, { options: inherited, targetState }, signal)
+  }
+}
+
+export async function setTargetState(
+  caller: RouteCaller,
+  name: string,
+  targetState: TargetState,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
+}
+
+/** The original API has no error codes, and 409 has a second meaning on this route, so the message tells them apart. */
+const noContent = 'unit does not exist and options field empty'
+
+async function putOptions(
+  { send }: RouteCaller,
+  name: string,
+  change: Omit<UnitChange, 'text'>,
+  signal: AbortSignal | undefined,
+): Promise<PutOutcome> {
+  // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
+  const headers = { Prefer: 'return=representation' }
+  const { status, body, warnings, decode } = await send(routes.putUnit, {
+    name,
+    input: { ...change, name },
+    headers,
+    signal,
+  })
+  const outcome = status === 200 ? decode(routes.putUnit.reply, body) : undefined
+  return outcome ?? { kind: status === 201 ? 'created' : 'updated', warnings }
+}
+
+/** The content of `web@.service` for `web@1.service`; `undefined` if the name is no instance or has no template. */
+async function templateOptions(
+  { send }: RouteCaller,
+  instance: string,
+  signal: AbortSignal | undefined,
+): Promise<readonly UnitOption[] | undefined> {
+  const name = instance.replace(/@.+(\.[^.]+)$/, '@$1')
+  if (name === instance) return undefined
+  const { status, body, decode } = await send(routes.getUnit, { name, signal })
+  return status === 200 ? decode(routes.getUnit.reply, body).options : undefined
+}
+
+const invalidChange = (name: string, problem: string): FleetApiError =>
+  new FleetApiError('fleet-api/invalid-request', `the change of ${name} has ${problem}`, {
+    hint: 'pass "targetState", and the content as either "text" or "options"',
+  })

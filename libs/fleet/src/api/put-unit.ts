@@ -1,0 +1,101 @@
+/** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
+import { encodeWarning, type PutOutcome, routes } from '@cluster/fleet-api'
+import { headerOf, readText } from '@cluster/http'
+import { err, ok, type Result } from '@cluster/prelude'
+import { findMachineOfCycles } from '@cluster/scheduler'
+import { checkUnit, problemText } from '@cluster/unit-file'
+import { clusterStateOf } from '../registry/cluster-view.ts'
+import type { ApiContext, RouteCall, RouteHandler } from './context.ts'
+import { customReply, type ErrorReply, errorReply } from './reply.ts'
+import { checkContent, checkContentType, checkTargetState, readUnitRequest, type UnitRequest } from './unit-request.ts'
+import { guardContent } from './units.ts'
+
+export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
+  const { headers, body } = call.request
+  const contentType = checkContentType(headers)
+  if (!contentType.ok) return contentType.error
+  const asked = readUnitRequest(call.name, await readText(body, { sizeBytesMax: routes.putUnit.bodyBytesMax }))
+  if (!asked.ok) return asked.error
+  const outcome = await writeUnit(context, call, asked.value)
+  if (!outcome.ok) return outcome.error
+  if (headerOf(headers, 'Prefer') === 'return=representation') return outcome.value
+  const { kind, warnings } = outcome.value
+  return customReply(undefined, {
+    status: kind === 'updated' ? 204 : 201,
+    headers: warnings.map((warning) => ['Warning', encodeWarning(warning)]),
+  })
+}
+
+export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) => {
+  const { text, targetState } = call.input
+  const unit = checkUnit(call.name, [{ path: call.name, text }])
+  if (!unit.ok) return errorReply(400, problemText(unit.error))
+  const { options } = unit.value
+  // In a request, no options mean "keep the content".
+  if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
+  const outcome = await writeUnit(context, call, { options, targetState: targetState ?? '' })
+  return outcome.ok ? outcome.value : outcome.error
+}
+
+async function writeUnit(
+  context: ApiContext,
+  call: RouteCall,
+  { options, targetState: stateText }: UnitRequest,
+): Promise<Result<PutOutcome, ErrorReply>> {
+  const { registry } = context
+  const { name, signal, guard, noteChange } = call
+  const stored = await registry.readUnit(name, signal)
+  const storedHash = stored?.units.get(name)?.hash
+  const state = `state ${stateText.slice(0, 20) || 'not given'}`
+  noteChange(state)
+  if (options.length === 0) {
+    if (stored === undefined) return err(errorReply(409, 'unit does not exist and options field empty'))
+    return retarget(context, call, stateText, storedHash)
+  }
+  const checked = checkContent(name, options)
+  if (!checked.ok) return checked
+  const { warnings, ...content } = checked.value
+  if (storedHash === content.hash) return retarget(context, call, stateText, storedHash)
+  noteChange(`${state}; content ${content.hash}`)
+  const denial = await guardContent(guard, registry, name, content.hash)
+  if (denial !== undefined) return err(denial)
+  const targetState = checkTargetState(name, stateText)
+  if (!targetState.ok) return targetState
+  // No signal: these writes belong together, so they are finished even if the client hangs up.
+  if (stored === undefined) await registry.api.createUnit(content, targetState.value)
+  else await registry.api.replaceUnit(content, targetState.value)
+  return ok({
+    kind: stored === undefined ? 'created' : 'replaced',
+    hash: content.hash,
+    warnings: [...warnings, ...(await cycleWarnings(context, signal, name, content.text))],
+  })
+}
+
+async function retarget(
+  { registry }: ApiContext,
+  { name, signal }: RouteCall,
+  stateText: string,
+  hash: string | undefined,
+): Promise<Result<PutOutcome, ErrorReply>> {
+  if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
+  const targetState = checkTargetState(name, stateText)
+  if (!targetState.ok) return targetState
+  await registry.api.setTargetState(name, targetState.value, signal)
+  return ok({ kind: 'updated', hash, warnings: [] })
+}
+
+/** Units that wait for each other wait for ever. Each of them may be right by itself, so this is said, not refused. */
+async function cycleWarnings(
+  { readView }: ApiContext,
+  signal: AbortSignal,
+  name: string,
+  text: string,
+): Promise<readonly string[]> {
+  if (!text.includes('MachineOf')) return []
+  const view = await readView(1, signal)
+  const unit = view.units.get(name)
+  if (unit === undefined || unit.requirements.machineOf.length === 0) return []
+  return findMachineOfCycles(clusterStateOf(view).units)
+    .filter((cycle) => cycle.includes(name))
+    .map((cycle) => `MachineOf goes round in a circle, no machine can run these units: ${cycle.join(' -> ')}`)
+}

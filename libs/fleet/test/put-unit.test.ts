@@ -1,0 +1,46 @@
+import { createFleetClient, type FleetClient, handlerTransport } from '@cluster/fleet-api'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { optionsOf, startCluster, type TestCluster } from './test-cluster.ts'
+
+let cluster: TestCluster
+let client: FleetClient
+beforeAll(async () => {
+  cluster = await startCluster({ size: 1 })
+  client = createFleetClient('test', handlerTransport(cluster.machine(0).fleet().api))
+})
+afterAll(() => cluster[Symbol.asyncDispose]())
+
+const sleeping = (seconds: number): string => `[Service]\nExecStart=/bin/sleep ${seconds}\n`
+
+it.each([
+  ['text', (text: string) => ({ text })],
+  ['options', (text: string) => ({ options: optionsOf(text) })],
+])('putUnit with %s says what it did, and returns the hash that the state will have', async (form, contentOf) => {
+  const name = `${form}.service`
+  const put = (seconds: number) => client.putUnit(name, { ...contentOf(sleeping(seconds)), targetState: 'launched' })
+  const [first, again, second] = [await put(1), await put(1), await put(2)]
+  expect([first.kind, again.kind, second.kind]).toEqual(['created', 'updated', 'replaced'])
+  expect(again.hash).toBe(first.hash)
+  expect(second.hash).not.toBe(first.hash)
+  await cluster.clock.advance(5000)
+  expect((await client.getState(name))?.hash).toBe(second.hash)
+})
+
+it('putUnit gives a new instance the content of its template, and setTargetState does not', async () => {
+  const { hash } = await client.putUnit('t@.service', { text: sleeping(1) })
+  await expect(client.setTargetState('t@1.service', 'launched')).rejects.toMatchObject({ answer: { status: 409 } })
+  expect(await client.putUnit('t@1.service', { targetState: 'launched' })).toMatchObject({ kind: 'created', hash })
+  await expect(client.putUnit('u@1.service', { targetState: 'launched' })).rejects.toMatchObject({
+    answer: { status: 409 },
+  })
+})
+
+it.each([
+  [{ targetState: 'launched', content: 'x' } as const, 'fleet-api/invalid-request'],
+  [{ text: sleeping(1), options: [] }, 'fleet-api/invalid-request'],
+  [{ text: '' }, 'fleet-api/refused'],
+  [{ text: '[Service\n' }, 'fleet-api/refused'],
+])('putUnit refuses %j', async (change, code) => {
+  await expect(client.putUnit('bad.service', change)).rejects.toMatchObject({ code })
+  expect(await client.getUnit('bad.service')).toBeUndefined()
+})
