@@ -1,6 +1,6 @@
 /** Who changed what through the API, and who was refused: one JSON object a line, in files of limited size. */
 import { appendFileSync, existsSync, lstatSync, renameSync } from 'node:fs'
-import { type AuditEntry, isRefusal } from '@cluster/fleet'
+import { type AuditEntry, isAccessDenied } from '@cluster/fleet'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /** Of one user, or of all strangers together. Whoever is refused could else push all other lines out. */
@@ -50,7 +50,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
   }
   return (entry) => {
     const { user, status } = entry
-    if (!isRefusal(status)) return write(entry)
+    if (!isAccessDenied(status)) return write(entry)
     const count = countRefusal(user)
     if (count <= refusalsPerMinuteMax)
       write({

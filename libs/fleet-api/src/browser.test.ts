@@ -6,7 +6,7 @@ const answering =
   (answer: () => Response | Promise<Response>, requests: string[] = []): typeof globalThis.fetch =>
   async (url, { method, body } = {}) => {
     requests.push(`${method} ${url} ${body ?? ''}`.trim())
-    return await answer()
+    return method === 'PUT' ? new Response(null, { status: 204 }) : await answer()
   }
 
 it('a web page has the same client, over fetch', async () => {
@@ -24,7 +24,7 @@ it('a web page has the same client, over fetch', async () => {
   ])
 })
 
-it('tells a server that is away from a request that was given up', async () => {
+it('distinguishes an unreachable server from an aborted request', async () => {
   const fleet = fetchFleet({ fetch: answering(() => Promise.reject(new TypeError('Failed to fetch'))) })
   await expect(fleet.listMachines()).rejects.toMatchObject({ code: 'fleet-api/unreachable' })
   await expect(fleet.listMachines(AbortSignal.abort())).rejects.toMatchObject({ code: 'fleet-api/aborted' })

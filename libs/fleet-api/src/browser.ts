@@ -1,5 +1,5 @@
 /**
- * The fleet v1 API for a web page: the same client over `fetch`, with nothing of Node's.
+ * The fleet v1 API for a web page: the same client over `fetch`, without Node's modules.
  * @packageDocumentation
  */
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
@@ -38,12 +38,12 @@ export { hasTakenOrder } from './schema.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'
 
 export type FetchFleetOptions = FleetClientOptions & {
-  /** Where fleetd listens: `http://10.0.0.1:49153`. Default: where the page comes from. */
+  /** The URL of fleetd: `http://10.0.0.1:49153`. Default: the page's origin. */
   readonly url?: string | undefined
   readonly fetch?: typeof globalThis.fetch | undefined
 }
 
-/** A client of the daemon. Nothing is sent before the first call; a signal is the only limit to a wait. */
+/** Creates a client. It sends nothing before the first call, and has no timeout: pass a signal to limit a wait. */
 export function fetchFleet({ url = '', fetch = globalThis.fetch, ...options }: FetchFleetOptions = {}): FleetClient {
   const base = url.replace(/\/+$/, '')
   const endpoint = base === '' ? 'the server of this page' : base

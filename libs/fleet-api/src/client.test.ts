@@ -7,7 +7,7 @@ import type { FleetAnswer, FleetRequest } from './transport.ts'
 
 type Script = Readonly<Record<string, string | readonly [number, string]>>
 
-/** A daemon that knows these answers by `METHOD path`, and 404 without a word for everything else. */
+/** A fake daemon with these replies by `METHOD path`. It answers other requests with 404 and an empty message. */
 function clientOf(script: Script) {
   const sent: FleetRequest[] = []
   const client = createFleetClient('unix:///run/fleet.sock', async (request): Promise<FleetAnswer> => {
@@ -59,7 +59,7 @@ describe('the client', () => {
     ])
   })
 
-  it('takes an empty list for an empty list', async () => {
+  it('reads `{}` as an empty list', async () => {
     const { client } = clientOf({
       'GET /fleet/v1/machines': '{}',
       'GET /fleet/v1/state?unitName=a.service&machineID=m': '{}',
@@ -68,14 +68,14 @@ describe('the client', () => {
     expect(await client.listStates({ unit: 'a.service', machineId: 'm' })).toEqual([])
   })
 
-  it('has no unit where there is none, and says whether one was destroyed', async () => {
+  it('returns undefined for a missing unit, and says whether a delete found one', async () => {
     const { client } = clientOf({ 'DELETE /fleet/v1/units/a%40b.service': [204, ''] })
     expect(await client.getUnit('a.service')).toBeUndefined()
     expect(await client.deleteUnit('a@b.service')).toBe(true)
     expect(await client.deleteUnit('c.service')).toBe(false)
   })
 
-  it('sends content and target state together, and tells what came of it', async () => {
+  it('sends content and target state in one request, and returns the outcome', async () => {
     const { client, sent } = clientOf({
       'PUT /fleet/v1/units/a.service': [201, ''],
       'PUT /fleet/v1/units/b.service': [204, ''],
@@ -91,7 +91,7 @@ describe('the client', () => {
     expect((await client.putUnit('b.service', { targetState: 'loaded' })).kind).toBe('updated')
   })
 
-  it('knows a daemon that cannot explain from a unit that is not there', async () => {
+  it('distinguishes a daemon without `why` from a missing unit', async () => {
     const { client } = clientOf({
       'GET /fleet/v1/units/a.service/why': [404, '{"error":{"code":404,"message":"unit does not exist"}}'],
     })
@@ -116,14 +116,14 @@ describe('the client', () => {
     expect(error.message).toContain(words)
   })
 
-  it.each([503, 500])('an answer of %i is told with the reason that the daemon gives in a header', async (status) => {
+  it.each([503, 500])('the error for status %i includes the reason from the Warning header', async (status) => {
     const { client } = clientOf({ 'GET /fleet/v1/units': [status, ''] })
     expect(await failureOf(client.listUnits())).toMatchObject({ hint: expect.stringMatching(/^odd\n.*journalctl/s) })
   })
 })
 
-describe('what is ours alone', () => {
-  it('is asked for and understood', async () => {
+describe('an extension of the API', () => {
+  it('is requested and decoded', async () => {
     const { client, sent } = clientOf({
       'GET /fleet/v1/cordons': '{"cordons":[{"machineID":"m1","drain":true},{"machineID":"m2","drain":false}]}',
       'PUT /fleet/v1/cordons/m1': [204, ''],
@@ -168,7 +168,7 @@ describe('what is ours alone', () => {
     expect(await idle.client.releaseBrake()).toBe('not-held')
   })
 
-  it('remarks on a list are told once for the list', async () => {
+  it('reports the warnings of a list once, not for each page', async () => {
     const told: string[] = []
     const client = createFleetClient(
       'unix:///x',

@@ -11,7 +11,7 @@ const linesOf = async (work: Promise<unknown>) => {
   return { code: isClusterError(error) ? error.code : '', text: describeError(error).join('\n') }
 }
 
-it('asks through a unix socket', async () => {
+it('connects through a unix socket', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fleet-api-'))
   const path = join(folder, 'fleet.sock')
   try {
@@ -33,7 +33,7 @@ it('says which socket is missing and what to do', async () => {
   expect(text).toContain('systemctl start fleetd')
 })
 
-it('does not wait for ever for a daemon that is silent', async () => {
+it('times out if the daemon does not answer', async () => {
   await using listener = await serve(() => new Promise(() => undefined), {
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
   })
@@ -42,7 +42,7 @@ it('does not wait for ever for a daemon that is silent', async () => {
   await listener.close(0)
 })
 
-it('stops asking when the caller gives up', async () => {
+it('aborts the request when the signal fires', async () => {
   await using listener = await serve(() => new Promise(() => undefined), {
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
   })

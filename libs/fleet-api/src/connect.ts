@@ -1,4 +1,4 @@
-/** The client over HTTP: unix sockets and TCP, with a bound on every wait. */
+/** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 import { type ClientTls, createHttpClient, errnoOf, type HttpClient, HttpError, readText } from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
@@ -9,16 +9,16 @@ import { decodeWarnings } from './warning.ts'
 export type ConnectFleetOptions = FleetClientOptions & {
   /** `unix:///PATH`, `http://…` or `https://…`. */
   readonly endpoint: string
-  /** What errors call it, where it is only the near end of a longer way. */
+  /** The endpoint's name in error messages. Set it when `endpoint` is only the local end of a tunnel. */
   readonly shownAs?: string | undefined
-  /** From sending a request to the head of its answer. Default 10 s. */
+  /** The time from sending a request until the response headers arrive. Default 10 s. */
   readonly timeoutMs?: number | undefined
   readonly tls?: ClientTls | undefined
-  /** Shown to the daemon as a bearer token. Over plain HTTP it is not sent. */
+  /** A bearer token. The client sends it only over HTTPS. */
   readonly token?: string | undefined
-  /** Shown in the place of a token, and also only over HTTPS. */
+  /** Credentials for basic authentication. They take precedence over `token`, and are also sent only over HTTPS. */
   readonly login?: { readonly user: string; readonly password: string } | undefined
-  /** Beyond it an answer is refused. Default 256 MiB: lists carry the whole text of every unit. */
+  /** The size limit of a response body. Default 256 MiB, because lists carry the whole text of every unit. */
   readonly answerBytesMax?: number | undefined
 }
 
@@ -59,7 +59,7 @@ type Limits = {
 const httpTransport =
   (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, authorization }: Limits): FleetTransport =>
   async ({ method, path, headers: given = {}, body, isStream = false, signal }) => {
-    // A unix socket needs some host name all the same; this is the one that the original sends.
+    // HTTP needs a host name even on a unix socket; this is the one that the original fleetctl sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers = Object.entries(given)
     if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])

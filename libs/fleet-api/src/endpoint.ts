@@ -1,6 +1,5 @@
 /**
- * Where a fleet daemon listens, from the text a person gives. Texts of refusals are the recorded ones
- * (docs/rules/fleet.md §10.1).
+ * Parses the endpoint of a fleet daemon. Error messages are those of the original fleetctl (docs/rules/fleet.md §10.1).
  */
 import { FleetApiError } from './errors.ts'
 
@@ -9,16 +8,16 @@ export type FleetEndpoint =
   /** `baseUrl` has no trailing slash. */
   | { readonly kind: 'http' | 'https'; readonly baseUrl: string; readonly text: string }
 
-/** Where fleetd listens unless told otherwise. */
+/** The default socket of fleetd. */
 export const defaultEndpoint = 'unix:///var/run/fleet.sock'
 
 /**
- * The endpoint that `unix:///PATH`, `file:///PATH`, `http://HOST[:PORT]` or `https://HOST[:PORT]` names.
+ * Parses `unix:///PATH`, `file:///PATH`, `http://HOST[:PORT]` or `https://HOST[:PORT]`.
  *
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
 export function parseEndpoint(input: string): FleetEndpoint {
-  // A user and a password in it are not sent, and no message may show them.
+  // Strip credentials from the URL: the client does not send them, and no error message may show them.
   const text = input.trim().replace(/^(\w+:\/\/)[^/]*@/, '$1')
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):/.exec(text)?.[1]?.toLowerCase()
   if (scheme === undefined) throw invalid('URL scheme undefined', text)

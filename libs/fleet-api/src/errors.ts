@@ -1,39 +1,39 @@
 import { ClusterError, type ClusterErrorOptions, isClusterError } from '@cluster/prelude'
 
 export type FleetApiErrorCode =
-  /** The endpoint is not one that can be connected to. */
+  /** The endpoint is malformed, or has an unsupported scheme. */
   | 'fleet-api/invalid-endpoint'
   /** The caller's arguments are invalid; nothing was sent. */
   | 'fleet-api/invalid-request'
-  /** Nobody answers at the endpoint. */
+  /** The connection to the endpoint failed. */
   | 'fleet-api/unreachable'
   /** The daemon took longer than the time allowed; a change may or may not have happened. */
   | 'fleet-api/timeout'
   /** The daemon answers, but cannot reach its store, or has not joined the cluster yet (HTTP 503). */
   | 'fleet-api/unavailable'
-  /** The daemon understood and said no (HTTP 4xx). */
+  /** The daemon rejected the request (HTTP 4xx). */
   | 'fleet-api/refused'
   /** The daemon does not have this route: it is an original fleetd, or the client reads the store directly. */
   | 'fleet-api/unsupported'
   /** The daemon failed (HTTP 5xx other than 503). */
   | 'fleet-api/server-failed'
-  /** What came back is not what a fleet daemon says. */
+  /** The response is not a valid reply of a fleet daemon. */
   | 'fleet-api/invalid-answer'
   /** The caller's signal fired. */
   | 'fleet-api/aborted'
 
-/** What the daemon said when it said no. */
+/** The daemon's error response. */
 export type FailedAnswer = {
   readonly status: number
-  /** The body as it came, at most the first 4,096 characters. */
+  /** The raw body, cut to 4,096 characters. */
   readonly body: string
   /** `error.message` of the body; `''` where the daemon gives none (it does so for every 500). */
   readonly message: string
-  /** What the daemon itself says is wrong beside that; daemons of the original say nothing. */
+  /** The daemon's diagnosis, from its `Warning` headers. An original fleetd sends none. */
   readonly reasons?: readonly string[]
 }
 
-/** Talking to a fleet daemon failed. `answer` is there when the daemon answered at all. */
+/** A request to a fleet daemon failed. `answer` is set if the daemon sent an error response. */
 export class FleetApiError extends ClusterError<FleetApiErrorCode> {
   override readonly name = 'FleetApiError'
   readonly answer: FailedAnswer | undefined
@@ -48,6 +48,6 @@ export class FleetApiError extends ClusterError<FleetApiErrorCode> {
   }
 }
 
-/** Whether talking to a fleet daemon failed. Also across two copies of this package. */
+/** Whether the error is a `FleetApiError`. It checks the code, so it also works across two copies of this package. */
 export const isFleetApiError = (error: unknown): error is FleetApiError =>
   isClusterError(error) && error.code.startsWith('fleet-api/')

@@ -1,5 +1,5 @@
 /**
- * The fleet v1 API: a client that works with our fleetd and with the original one, and what it talks about.
+ * The fleet v1 API: its routes, its entities, and a client that works with our fleetd and with the original one.
  * `@cluster/fleet-api/browser` has the same client for a web page.
  * @packageDocumentation
  */

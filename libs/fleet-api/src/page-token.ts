@@ -13,16 +13,16 @@ export type PageToken = {
 
 const alphabet = /^[A-Za-z0-9_-]$/
 
-/** The token as it stands in a URL, padding included: `ZAACAA==` is limit 100, page 2. */
+/** Encodes a token, with padding: `ZAACAA==` is limit 100, page 2. */
 export function encodePageToken({ limit, page }: PageToken): string {
   const bytes = String.fromCharCode(limit & 255, (limit >> 8) & 255, page & 255, (page >> 8) & 255)
   return btoa(bytes).replaceAll('+', '-').replaceAll('/', '_')
 }
 
 /**
- * The token, or the original daemon's words for what is wrong with it.
+ * Decodes a token. Error messages are those of the original daemon.
  *
- * @param limit what the server uses; a token of another limit is refused
+ * @param limit the server's page size; a token with another limit is refused
  */
 export function decodePageToken(text: string, limit: number): Result<PageToken, { readonly message: string }> {
   const bytes = decodeBase64Url(text)
@@ -36,7 +36,9 @@ export function decodePageToken(text: string, limit: number): Result<PageToken, 
   return ok(token)
 }
 
-/** Padding is required and must be right; the place of the first wrong byte is named. CR and LF are skipped. */
+/**
+ * Decodes as Go does: padding is required, CR and LF are skipped, and an error names the offset of the first bad byte.
+ */
 function decodeBase64Url(input: string): Result<readonly number[], { readonly message: string }> {
   const illegal = (at: number) => err({ message: `illegal base64 data at input byte ${at}` })
   const isLineEnd = (at: number): boolean => input[at] === '\r' || input[at] === '\n'
@@ -53,7 +55,7 @@ function decodeBase64Url(input: string): Result<readonly number[], { readonly me
   }
   const left = symbols.length % 4
   if (at === input.length) {
-    // What is named is where the incomplete group of four begins.
+    // Go reports the offset at which the incomplete group of four symbols begins.
     if (left > 0) return illegal(at - left)
   } else {
     if (input[at] !== '=' || left < 2) return illegal(at)

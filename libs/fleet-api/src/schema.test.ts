@@ -9,7 +9,7 @@ import { decode, encode } from './wire.ts'
 
 const text = fc.string({ minLength: 1 })
 
-describe('what is encoded is decoded', () => {
+describe('decoding reverses encoding', () => {
   it('a unit', () => {
     const option = fc.record({ section: fc.string(), name: fc.string(), value: fc.string() })
     const unit = fc.record(
@@ -60,7 +60,7 @@ describe('what is encoded is decoded', () => {
     })
   })
 
-  it('takes an explanation whose verdicts are of a later daemon, by their words alone', () => {
+  it('keeps the text of a verdict whose rule only a newer daemon knows', () => {
     const machine = {
       machineID: 'm',
       fits: false,
@@ -84,7 +84,7 @@ describe('what is encoded is decoded', () => {
   })
 })
 
-describe('texts are as recorded', () => {
+describe('the JSON matches that of the original', () => {
   it.each([
     [
       encode(schema.unit, { name: 'a', options: [{ section: '', name: 'N', value: '<&>' }] }),
@@ -98,12 +98,12 @@ describe('texts are as recorded', () => {
     ['\b\f\\b\u2028', '"\\u0008\\u000c\\\\b\\u2028"'],
   ])('%j', (value, expected) => expect(renderGoJson(value)).toBe(expected))
 
-  it('JSON of any text means that text', () => {
+  it('any string survives a round trip through JSON', () => {
     fc.assert(fc.property(fc.string({ unit: 'binary' }), (value) => JSON.parse(renderGoJson(value)) === value))
   })
 })
 
-it('a warning survives its header, whatever it says', () => {
+it('any warning survives a round trip through its header', () => {
   fc.assert(
     fc.property(
       fc.string({ unit: 'binary', maxLength: 200 }),

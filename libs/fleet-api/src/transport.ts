@@ -1,8 +1,8 @@
-/** What the client needs of HTTP: one request with a short body, one whole answer. */
+/** The port between the client and HTTP. Node, browsers and in-process handlers each implement it. */
 
 export type FleetRequest = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH'
-  /** Path and query behind the endpoint: `/fleet/v1/units`. */
+  /** Path and query, relative to the endpoint: `/fleet/v1/units`. */
   readonly path: string
   /** Includes the `Content-Type` of the body. */
   readonly headers?: Readonly<Record<string, string>> | undefined
@@ -23,7 +23,7 @@ export type FleetAnswer = {
 }
 
 /**
- * Sends one request. Resolves with whatever status came.
+ * Sends one request. It resolves for every HTTP status, including errors.
  *
  * @throws FleetApiError `fleet-api/unreachable`, `fleet-api/timeout`, `fleet-api/invalid-answer`, `fleet-api/aborted`
  */

@@ -1,4 +1,7 @@
-/** Remarks on a request that succeeded, and reasons why one failed, as `Warning` headers of the 299 kind: bodies stay as old clients expect them. */
+/**
+ * `Warning` headers with code 299. fleetd uses them for warnings and failure reasons, so that response bodies stay as
+ * original clients expect them.
+ */
 
 /** The header's value: `299 fleetd "TEXT"`, ASCII only. */
 export function encodeWarning(text: string): string {
@@ -9,7 +12,9 @@ export function encodeWarning(text: string): string {
   return `299 fleetd ${ascii}`
 }
 
-/** The texts of such headers, which may have been joined; warnings of another kind or form are left out. */
+/**
+ * Extracts the texts from a header value, which may hold several warnings. Other codes and malformed ones are skipped.
+ */
 export const decodeWarnings = (value: string): readonly string[] =>
   Array.from(value.matchAll(/(?:^|, )299 \S+ ("(?:[^"\\]|\\.)*")/g), ([, quoted = '']) => textIn(quoted)).filter(
     (text) => text !== undefined,

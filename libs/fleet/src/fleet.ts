@@ -15,7 +15,7 @@ import { createPublisher } from './agent/publisher.ts'
 import { createRegistration, restartSeconds } from './agent/registration.ts'
 import { createRuntimeCache } from './agent/runtime-cache.ts'
 import { stopAllUnits } from './agent/stop-all-units.ts'
-import { type AuditEntry, loginsOf } from './api/access.ts'
+import { type AuditEntry, createRegistryLogins } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/router.ts'
@@ -255,7 +255,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       createRemoteLogs({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
     certificates: options.certificates,
-    logins: loginsOf(registry, clock),
+    logins: createRegistryLogins(registry, clock),
     agent: isAgent ? id : undefined,
     events,
     version,

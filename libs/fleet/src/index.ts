@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 export type { RecordStore } from './agent/checkpoint.ts'
-export { type AuditEntry, isRefusal } from './api/access.ts'
+export { type AuditEntry, isAccessDenied } from './api/access.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetConfig, type FleetMachine, type FleetOptions } from './fleet.ts'
@@ -15,7 +15,7 @@ export { createRegistry, type Registry } from './registry/registry.ts'
 
 // For fleetd, fleetctl, kvctl and the benches.
 
-export { checkListener } from './api/authorize.ts'
+export { checkListener } from './api/check-listener.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { createIncrementalPlan } from './engine/incremental-plan.ts'
 export {

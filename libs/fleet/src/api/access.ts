@@ -1,6 +1,6 @@
 /**
- * Who asks, and what he may do. `access`: the roles of users, an addition to fleet's API. Whoever reaches the unix socket may
- * do everything. The rules themselves are `fleetRules` of `@cluster/auth`.
+ * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller on
+ * the unix socket has all rights. The authorization rules are `fleetRules` in `@cluster/auth`.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { type FleetAccess, fleetRoleProblem, type Principal, parseAuthorization } from '@cluster/auth'
@@ -9,55 +9,55 @@ import { type Clock, textOf } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { createLogins, hashPassword, isPasswordOf, type Login, type Logins } from './logins.ts'
+import { createLogins, hashPassword, type LoginResult, type Logins, verifyPassword } from './logins.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
-/** One request that changed something, or was refused. */
+/** The audit record of a request that made a change or was denied. */
 export type AuditEntry = {
   readonly user: string
-  /** Absent: through the unix socket. */
+  /** The caller's IP address; absent on the unix socket. */
   readonly address?: string | undefined
   readonly method: string
   readonly path: string
-  /** What was wanted, where method and path do not say it. */
+  /** The requested change, if method and path do not show it. */
   readonly change?: string | undefined
-  /** Of the answer. */
+  /** The HTTP status of the response. */
   readonly status: number
-  /** What decided. */
+  /** The authorization rule that allowed or denied the request. */
   readonly rule: string
 }
 
-/** With `waitMs`: his credentials were not looked at, because too many logins have failed. */
+/** `waitMs` is set if the caller is rate-limited after failed logins; the credentials were then not checked. */
 type Caller = Principal & { readonly waitMs?: number }
 
 const admin = (name: string): Principal => ({ kind: 'user', name, roles: ['admin'] })
 
-export const agentOn = (machine: string): Principal => ({
+export const agentPrincipal = (machine: string): Principal => ({
   kind: 'user',
   name: `fleetd on ${machine}`,
   roles: [`agent:${machine}`],
 })
 
-/** Why the fleetd of an agent does not do something, whoever asks. */
-export const onlyAgent = 'this machine is only an agent: run the command on a machine that keeps the store'
+/** The reason for refusing a request that exceeds the rights of an agent-only machine, whatever the caller's roles. */
+export const agentOnlyReason = 'this machine is only an agent: run the command on a machine that keeps the store'
 
-/** Who asks, as far as the listener, a certificate and the headers tell. */
-export async function callerOf(context: ApiContext, request: HttpRequest): Promise<Caller> {
+/** Identifies the caller from the kind of listener, the client certificate and the `Authorization` header. */
+export async function authenticate(context: ApiContext, request: HttpRequest): Promise<Caller> {
   const { peer, headers, signal } = request
   if (peer.kind === 'unix') return admin('local')
   const { certificate, isSecure = false } = peer
   const { role, commonName = '' } = certificate ?? {}
-  if (role !== undefined && role.role !== 'operator') return agentOn(role.holder)
+  if (role !== undefined && role.role !== 'operator') return agentPrincipal(role.holder)
   const name = role?.holder ?? commonName
   const rules = await context.registry.readAccess(signal)
   if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
   const given = headerOf(headers, 'Authorization') ?? ''
-  if (given !== '') return await holderOf(context, given, peer.address, rules)
+  if (given !== '') return await authenticateByHeader(context, given, peer.address, rules)
   return name === '' ? { kind: 'guest' } : { kind: 'user', name, roles: rules.users.get(name)?.roles ?? [] }
 }
 
-/** `Bearer TOKEN`, or `Basic` with the user's password or token. */
-async function holderOf(
+/** Checks `Bearer TOKEN`, or `Basic` with the user's password or token. */
+async function authenticateByHeader(
   { logins, agent }: ApiContext,
   header: string,
   address: string,
@@ -73,8 +73,8 @@ async function holderOf(
   const name = textOf(basic.user)
   const { roles = [], tokenHash, passwordId } = users.get(name) ?? {}
   if (tokenHash === hashOf(basic.password)) return { kind: 'user', name, roles }
-  // It may not read the hashes.
-  if (agent !== undefined) return stranger(logins.refuseToken(address), onlyAgent)
+  // An agent has no right to read password hashes from the store, so it cannot check a password.
+  if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyReason)
   const login = await logins.tryPassword({
     address,
     user: name,
@@ -84,20 +84,20 @@ async function holderOf(
   return login === 'right' ? { kind: 'user', name, roles } : stranger(login, 'the user or the password is wrong')
 }
 
-const stranger = (login: Exclude<Login, 'right'>, why: string): Caller =>
+const stranger = (login: Exclude<LoginResult, 'right'>, why: string): Caller =>
   login === 'wrong' ? { kind: 'stranger', why } : { kind: 'stranger', why: 'too many failed logins', ...login }
 
-export const loginsOf = (registry: Registry, { monotonicMs }: Clock): Logins =>
+export const createRegistryLogins = (registry: Registry, { monotonicMs }: Clock): Logins =>
   createLogins({
     compare: async ({ password, passwordId }) =>
-      isPasswordOf(passwordId === undefined ? '' : await registry.readPasswordHash(passwordId), password),
+      verifyPassword(passwordId === undefined ? '' : await registry.readPasswordHash(passwordId), password),
     monotonicMs,
   })
 
 const hashOf = (token: string): string => createHash('sha256').update(token).digest('hex')
 
-/** The answer to somebody who may not. */
-export function denied(caller: Caller, access: FleetAccess, rule: string): ErrorReply {
+/** The reply to a denied request: 429 if rate-limited, 401 if not authenticated, otherwise 403. */
+export function denialReply(caller: Caller, access: FleetAccess, rule: string): ErrorReply {
   if (caller.waitMs !== undefined) {
     const seconds = String(Math.ceil(caller.waitMs / 1000))
     return errorReply(429, `${rule}: try again in ${seconds} s`, [['Retry-After', seconds]])
@@ -114,10 +114,10 @@ export function denied(caller: Caller, access: FleetAccess, rule: string): Error
   )
 }
 
-/** Whether an answer with this status says that somebody may not. */
-export const isRefusal = (status: number): boolean => [401, 403, 429].includes(status)
+/** Whether this HTTP status means that authentication or authorization failed. */
+export const isAccessDenied = (status: number): boolean => [401, 403, 429].includes(status)
 
-export const nameOf = (caller: Principal): string => (caller.kind === 'user' ? caller.name : caller.kind)
+export const principalName = (caller: Principal): string => (caller.kind === 'user' ? caller.name : caller.kind)
 
 export const listAccess: RouteHandler<'accessRules'> = async ({ registry }, { signal }) => {
   const { isOn, users } = await registry.readAccess(signal)

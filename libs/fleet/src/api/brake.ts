@@ -1,6 +1,6 @@
 /**
- * `brake`: what the engine holds back after several machines were lost at once, and its release. An addition to fleet's
- * API.
+ * The `brake` routes, an extension of fleet's API. The brake stops the engine from moving units after several machines
+ * were lost at once.
  */
 import { encodeWarning } from '@cluster/fleet-api'
 import type { HttpHeaders } from '@cluster/http'
@@ -12,15 +12,15 @@ import { errorReply } from './reply.ts'
 
 export const getBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) => {
   const view = await readView(1, signal)
-  const brake = standingBrake(view)
+  const brake = activeBrake(view)
   const released = view.brakeRelease?.machines ?? []
   return brake === undefined ? { kind: 'idle', released } : { kind: 'held', released, text: brakeText(brake), ...brake }
 }
 
-/** Lets units leave the machines that are held now, and no others. */
+/** Releases only the machines that the brake holds now; machines that are lost later are held again. */
 export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
   const view = await readView(1, signal)
-  const brake = standingBrake(view)
+  const brake = activeBrake(view)
   if (brake === undefined) return errorReply(409, 'the brake does not hold')
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
   await registry.api.releaseBrake(machines)
@@ -28,18 +28,18 @@ export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, rea
 }
 
 /**
- * What the brake holds back. What an engine wrote long ago counts no more when nothing is left of it: an original engine
- * that leads since then neither heeds it nor takes it away.
+ * The brake record, if it still holds back a unit. A stale record is ignored: an original engine that has taken over
+ * the lease neither obeys nor deletes it.
  */
-export function standingBrake({ brake, machines, units }: ClusterView): BrakeRecord | undefined {
+export function activeBrake({ brake, machines, units }: ClusterView): BrakeRecord | undefined {
   const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
   if (away.size === 0) return undefined
   for (const { machine } of units.values()) if (machine !== undefined && away.has(machine)) return brake
   return undefined
 }
 
-/** Whoever lists anything is told that the brake holds. */
+/** The `Warning` header that every list carries while the brake holds. */
 export function brakeWarning(view: ClusterView): HttpHeaders {
-  const brake = standingBrake(view)
+  const brake = activeBrake(view)
   return brake === undefined ? [] : [['Warning', encodeWarning(`the brake holds: ${brakeText(brake)}`)]]
 }

@@ -14,7 +14,7 @@ const text = '[Service]\nExecStart=/bin/true\n'
 const hash = createHash('sha1').update(text).digest('hex')
 const state = { loadState: 'loaded', activeState: 'active', subState: 'running', hash }
 
-it('a machine that goes or returns takes along what it says of its units, whose keys stay as they are', () => {
+it('reports the unit states of a machine as changed when it leaves or returns, although their keys stay the same', () => {
   const entries = ['m1', 'm2'].map((machine) => ({
     key: keyspace.unitState('a.service', machine),
     value: encodeUnitState({ ...state, machine }),

@@ -1,6 +1,6 @@
 /**
- * What changed in the cluster, and when: enough to tell a client that comes back what it has missed. Only names are kept;
- * a client is told how things are now, and not each step on the way.
+ * Records which units, states and machines changed at which revision, so that a watch can resume. It keeps only names:
+ * a client gets the current value, not each intermediate one.
  */
 import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Trigger } from '@cluster/prelude'
@@ -8,33 +8,33 @@ import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
 
-/** A thing that clients see. */
-export type Changed =
+/** Identifies a unit, state or machine that has changed. */
+export type ChangedEntity =
   | { readonly kind: 'unit'; readonly unit: string }
   | { readonly kind: 'state'; readonly unit: string; readonly machine: string }
   | { readonly kind: 'machine'; readonly machine: string }
 
 export type ChangeFeed = {
-  /** What is known of the cluster now; `undefined` while the store is away. */
+  /** The current view of the cluster; `undefined` while the store is unreachable. */
   readonly view: ObservedCluster['view']
-  /** What changed after a revision, the latest last; `undefined` when that is too long ago to be known. */
-  readonly since: (revision: number) => readonly Changed[] | undefined
-  /** Rings after each change, until the signal fires. */
+  /** The changes after a revision, oldest first; `undefined` if the history does not reach back that far. */
+  readonly since: (revision: number) => readonly ChangedEntity[] | undefined
+  /** Returns a trigger that is notified after each change, until the signal fires. */
   readonly follow: (signal: AbortSignal) => Trigger
 }
 
-/** Of more things the oldest are forgotten, and a client that asks for them reads everything anew. */
+/** Size of the history. A client that resumes from an older revision gets a full snapshot. */
 const changesMax = 10_000
 
 export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock): ChangeFeed {
-  /** In the order of their last change. */
-  const changes = new Map<string, { readonly changed: Changed; readonly revision: Revision }>()
-  const doorbells = new Set<Trigger>()
-  /** Of everything after it is known whether it changed. */
+  /** Ordered by the revision of each entry's last change. */
+  const changes = new Map<string, { readonly changed: ChangedEntity; readonly revision: Revision }>()
+  const triggers = new Set<Trigger>()
+  /** The history is complete for all revisions after this one. */
   let knownAfter = Number.POSITIVE_INFINITY
   /** Creating a unit takes several writes. Until the last one, the unit is not in the view, but it is not "gone" either. */
   let listedUnits = new Set<string>()
-  const isVisible = (changed: Changed, { units }: ClusterView): boolean => {
+  const isVisible = (changed: ChangedEntity, { units }: ClusterView): boolean => {
     if (changed.kind !== 'unit') return true
     if (!units.has(changed.unit)) return listedUnits.delete(changed.unit)
     listedUnits.add(changed.unit)
@@ -62,7 +62,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         knownAfter = at
       }
     }
-    for (const trigger of doorbells) trigger.notify()
+    for (const trigger of triggers) trigger.notify()
   })
 
   return {
@@ -73,15 +73,18 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         : [...changes.values()].flatMap((change) => (change.revision > revision ? [change.changed] : [])),
     follow(signal) {
       const trigger = createTrigger(clock)
-      doorbells.add(trigger)
-      signal.addEventListener('abort', () => doorbells.delete(trigger), { once: true })
+      triggers.add(trigger)
+      signal.addEventListener('abort', () => triggers.delete(trigger), { once: true })
       return trigger
     },
   }
 }
 
-/** What a machine says of its units counts while it is listed: the keys of that stay as they are when it goes or returns. */
-function changedWithMachines({ states }: ClusterView, meanings: readonly ParsedKey[]): readonly Changed[] {
+/**
+ * A machine's unit states are listed only while the machine is up. They change for clients when it leaves or returns,
+ * although their keys do not.
+ */
+function changedWithMachines({ states }: ClusterView, meanings: readonly ParsedKey[]): readonly ChangedEntity[] {
   const machines = new Set(meanings.flatMap((meaning) => (meaning.kind === 'machine' ? [meaning.machine] : [])))
   if (machines.size === 0) return []
   return [...states].flatMap(([unit, by]) =>
@@ -89,13 +92,13 @@ function changedWithMachines({ states }: ClusterView, meanings: readonly ParsedK
   )
 }
 
-const stateAndUnit = (unit: string, machine: string): readonly Changed[] => [
+const stateAndUnit = (unit: string, machine: string): readonly ChangedEntity[] => [
   { kind: 'state', unit, machine },
   { kind: 'unit', unit },
 ]
 
-/** What a client sees differently when a key changes. */
-function changedBy(meaning: ParsedKey): readonly Changed[] {
+/** The entities that a client sees change when this registry key changes. */
+function changedBy(meaning: ParsedKey): readonly ChangedEntity[] {
   switch (meaning.kind) {
     case 'job-object':
     case 'target-state':

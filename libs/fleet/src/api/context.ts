@@ -10,43 +10,43 @@ import type { ChangeFeed } from './change-feed.ts'
 import type { Logins } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
 
-/** The certificates of machines that joined by a token. */
+/** Lists the certificates of machines that joined with a token. */
 export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCertificate[]>
 
-/** The members of a store that fleetds keep. */
+/** Membership operations of a store that is embedded in fleetd. */
 export type StoreMembers = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
   readonly add: (peerUrl: string) => Promise<void>
   readonly remove: (id: string) => Promise<void>
 }
 
-/** What the handlers of the API work with. */
+/** The dependencies of the API's handlers. */
 export type ApiContext = {
   readonly registry: Registry
-  /** Everything, read now; later pages of one list may be given the view of the first while nothing changed. */
+  /** Reads the whole cluster. A later page of a list may reuse the view of the first page if nothing has changed. */
   readonly readView: (page: number, signal: AbortSignal) => Promise<ClusterView>
-  /** Entries on a page. */
+  /** The page size of lists (fleet's `token_limit`). */
   readonly tokenLimit: number
   readonly policy: Policy
   /** Wall-clock time, in milliseconds since 1970. */
   readonly nowMs: () => number
   readonly events: FleetEvents
   readonly logins: Logins
-  /** Stands in the `Server` header: `fleetd/VERSION`. */
+  /** For the `Server` header: `fleetd/VERSION`. */
   readonly version: string
-  /** Whether the machine is registered and the store answers; until then everything but `/health` is 503. */
+  /** Whether the machine is registered and the store answers. If not, all routes but `alwaysAnswered` give 503. */
   readonly isServing: () => boolean
-  /** What the machine last failed with to stay registered; `undefined`: nothing. */
+  /** The error of the last failed attempt to register this machine; `undefined` if there is none. */
   readonly trouble: () => unknown
-  /** Figures in Prometheus' text form; `undefined`: there are none. */
+  /** Renders the metrics in Prometheus' text format; `undefined` if metrics are off. */
   readonly metricsText: (() => Promise<string>) | undefined
-  /** What changes; absent where only the store is there, and no daemon. */
+  /** The source of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
   readonly feed?: ChangeFeed | undefined
   readonly logs?: RemoteLogs | undefined
   readonly certificates?: ListCertificates | undefined
-  /** Absent: no fleetd keeps the store, or only this one and for ever. */
+  /** Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
-  /** The ID of this machine, if it is only an agent: nobody can do more through it than it may itself. */
+  /** The ID of this machine, if it is only an agent. Its callers are then limited to the agent's own rights. */
   readonly agent?: string | undefined
 }
 

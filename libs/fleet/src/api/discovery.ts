@@ -1,4 +1,4 @@
-/** The description of the API for programs that generate clients. Form and texts are those of fleet 1.0. */
+/** The Google API discovery document of fleet 1.0, from which clients are generated. */
 import { type JsonValue, renderGoJson } from '@cluster/go-text'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -20,7 +20,7 @@ const method = (id: string, description: string, httpMethod: string, path: strin
 
 const single = { parameters: { unitName }, parameterOrder: ['unitName'] }
 
-/** `GET discovery`. Our additions are left out: the document is of the API that everybody shares. */
+/** It describes only the original API; our extensions are in the OpenAPI document. */
 const discoveryDocument: JsonValue = {
   kind: 'discovery#restDescription',
   discoveryVersion: 'v1',

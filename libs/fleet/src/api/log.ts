@@ -1,19 +1,19 @@
-/** `units/N/log`: what a unit has logged, from the machine that runs it. An addition to fleet's API. */
+/** `units/N/log`, an extension of fleet's API: fetches a unit's log from the machine that runs it. */
 import { isClusterError } from '@cluster/prelude'
 import { logLinesMax } from '../remote-logs.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { canExist, noSuchUnit } from './units.ts'
+import { fitsUnitName, noSuchUnit } from './units.ts'
 
 export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, { name, input, signal, guard }) => {
   if (logs === undefined) return errorReply(404, '')
   const { lines = 10, afterMs, machineId } = input
-  if (!canExist(name)) return noSuchUnit()
+  if (!fitsUnitName(name)) return noSuchUnit()
   const stored = await registry.readUnit(name, signal)
   if (stored === undefined) return noSuchUnit()
   const own = stored.units.get(name)?.machine
-  const havers = [...(stored.states.get(name)?.keys() ?? [])].sort()
-  const machine = machineId ?? own ?? havers[0]
+  const reportingMachines = [...(stored.states.get(name)?.keys() ?? [])].sort()
+  const machine = machineId ?? own ?? reportingMachines[0]
   if (machine === undefined) return errorReply(409, `no machine has ${name}`)
   const refusal = guard({ action: 'read', logOf: machine })
   if (refusal !== undefined) return refusal

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createLogins, type Login } from './logins.ts'
+import { createLogins, type LoginResult } from './logins.ts'
 
 function start() {
   const state = { nowMs: 0, hashes: 0 }
@@ -11,21 +11,21 @@ function start() {
       return String(password) === 'right'
     },
   })
-  const login = (host: number, user: string, password: string): Promise<Login> =>
+  const login = (host: number, user: string, password: string): Promise<LoginResult> =>
     logins.tryPassword({ address: `10.0.0.${host}`, user, password: Buffer.from(password), passwordId: user })
   return { state, login }
 }
-const atOnce = (count: number, one: (at: number) => Promise<Login>) =>
+const atOnce = (count: number, one: (at: number) => Promise<LoginResult>) =>
   Promise.all(Array.from({ length: count }, (_, at) => one(at)))
 const heldUp = { waitMs: 1000 }
 
-it('a right password is hashed once', async () => {
+it('a correct password is hashed only once', async () => {
   const { state, login } = start()
   expect(new Set(await atOnce(20, () => login(1, 'ann', 'right')))).toEqual(new Set(['right']))
   expect(state.hashes).toBe(1)
 })
 
-it('an address gets ten guesses, however many it sends at once, and holds up no other', async () => {
+it('an address gets ten guesses, however many it sends at once, and does not throttle other addresses', async () => {
   const { state, login } = start()
   await atOnce(500, (at) => login(1, `user${at}`, 'guess'))
   expect(state.hashes).toBe(10)
@@ -34,7 +34,7 @@ it('an address gets ten guesses, however many it sends at once, and holds up no 
   expect(await login(1, 'ann', 'right')).toBe('right')
 })
 
-it('many addresses get ten guesses for one user, who still gets in where he was before', async () => {
+it('many addresses share ten guesses for one user, who can still log in from a known address', async () => {
   const { state, login } = start()
   await login(200, 'ann', 'right')
   await atOnce(30, (at) => login(at, 'ann', 'guess'))
@@ -42,13 +42,13 @@ it('many addresses get ten guesses for one user, who still gets in where he was 
   expect([await login(201, 'ann', 'right'), await login(200, 'ann', 'right')]).toEqual([heldUp, 'right'])
 })
 
-it('a remembered password cannot be guessed faster', async () => {
+it('a cached password cannot be guessed faster', async () => {
   const { login } = start()
   await login(1, 'ann', 'right')
   expect((await atOnce(11, (at) => login(1, 'ann', at < 10 ? 'guess' : 'right'))).slice(9)).toEqual(['wrong', heldUp])
 })
 
-it('a comparison that fails counts for nothing, and the next one takes place', async () => {
+it('a comparison that throws is not counted, and does not block the next one', async () => {
   const { login } = start()
   for (let turn = 0; turn < 40; turn++) await expect(login(1, 'ann', 'trouble')).rejects.toThrow('away')
   expect(await login(1, 'ann', 'right')).toBe('right')

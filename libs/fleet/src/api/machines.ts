@@ -8,7 +8,7 @@ import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { brakeWarning } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { pageOf, requestedPage } from './pages.ts'
-import { fieldOf, kindOf, readFirstJson } from './read-json.ts'
+import { fieldOf, goTypeName, readFirstJson } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
 export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tokenLimit }, { request, signal }) => {
@@ -17,10 +17,16 @@ export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tok
   const view = await readView(page.value, signal)
   const machines = [...view.machines.values()].sort((one, other) => (one.id < other.id ? -1 : 1))
   const { items, nextPageToken } = pageOf(machines, page.value, tokenLimit)
-  return customReply({ items: items.map(wireMachine), nextPageToken }, { headers: brakeWarning(view) })
+  return customReply({ items: items.map(toFleetMachine), nextPageToken }, { headers: brakeWarning(view) })
 }
 
-export const wireMachine = ({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine => ({
+export const toFleetMachine = ({
+  id,
+  effectiveMetadata,
+  publicIp,
+  hostName,
+  cordon,
+}: RegistryMachine): FleetMachine => ({
   id,
   metadata: effectiveMetadata,
   primaryIp: publicIp,
@@ -29,11 +35,11 @@ export const wireMachine = ({ id, effectiveMetadata, publicIp, hostName, cordon 
 })
 
 /**
- * All changes are checked before the first is made, and all are made even if nobody waits for the answer any more; a
- * failure of the store in the middle leaves the earlier ones.
+ * Validates all changes before it makes the first, and makes all of them even if the client hangs up. If the store
+ * fails in the middle, the earlier changes stay.
  */
 export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request }) => {
-  const changes = readChanges(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
+  const changes = parseMetadataPatch(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
   if (!changes.ok) return changes.error
   for (const { machine, name, value } of changes.value) {
     await registry.api.setMetadata(machine, name, value)
@@ -41,16 +47,16 @@ export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }
   return customReply(undefined, { headers: [jsonContentType] })
 }
 
-/** `value` `''` hides what stands there. */
+/** An empty `value` removes the key, and hides a value from the machine's own configuration. */
 export type MetadataWrite = { readonly machine: string; readonly name: string; readonly value: string }
 
-/** The writes a body asks for. */
-export function readChanges(body: string): Result<readonly MetadataWrite[], ErrorReply> {
+/** Parses the body of `PATCH machines`, with the error messages of the original. */
+export function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], ErrorReply> {
   const json = readFirstJson(body)
   if (!json.ok) return err(errorReply(400, json.error.message))
   const list = json.value ?? []
   if (!Array.isArray(list)) {
-    const message = `json: cannot unmarshal ${kindOf(list)} into Go value of type []api.machineMetadataOp`
+    const message = `json: cannot unmarshal ${goTypeName(list)} into Go value of type []api.machineMetadataOp`
     return err(errorReply(400, message))
   }
   const changes: MetadataWrite[] = []
@@ -66,14 +72,14 @@ const pathForm = /^\/([^/]+)\/metadata\/([A-Za-z0-9_.-]+)$/
 
 function readChange(item: unknown): Result<MetadataWrite, string> {
   if (typeof item !== 'object' || item === null || Array.isArray(item)) {
-    return err(`json: cannot unmarshal ${kindOf(item)} into Go value of type api.machineMetadataOp`)
+    return err(`json: cannot unmarshal ${goTypeName(item)} into Go value of type api.machineMetadataOp`)
   }
   const texts: Record<'op' | 'path', string> = { op: '', path: '' }
   for (const field of ['op', 'path'] as const) {
     const found = fieldOf(item, field) ?? ''
     if (typeof found !== 'string') {
       const place = `into Go struct field machineMetadataOp.${field} of type string`
-      return err(`json: cannot unmarshal ${kindOf(found)} ${place}`)
+      return err(`json: cannot unmarshal ${goTypeName(found)} ${place}`)
     }
     texts[field] = found
   }
@@ -83,7 +89,7 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
     return err('invalid op: expect add, remove, or replace')
   }
   const [, machine, name] = pathForm.exec(texts.path) ?? []
-  // Stores take these parts for a way through the tree; found later, they would fail a request that is half done.
+  // A store would resolve `.` and `..` in a key. Refuse them now, rather than fail after earlier changes were written.
   if (machine === undefined || name === undefined || [machine, name].some((part) => part === '.' || part === '..')) {
     return err('machine metadata path invalid')
   }
@@ -91,7 +97,9 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
   return value === '' ? err('invalid value: add and replace require a value') : ok({ machine, name, value })
 }
 
-/** `{"value":"x"}` as the original takes it, or plain text as its document says (trap 17); `''` when there is none. */
+/**
+ * Accepts `{"value":"x"}` as the original does, or a plain string as its documentation says (trap 17); `''` if absent.
+ */
 function textOf(value: unknown): string | undefined {
   if (value === undefined || typeof value === 'string') return value ?? ''
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined

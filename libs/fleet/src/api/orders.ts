@@ -1,6 +1,6 @@
 /**
- * `units/N/order`: something to do once with a unit. (A target state, in contrast, is kept.) An addition to fleet's
- * API. An order that no machine would take is refused, so that nobody waits for it.
+ * `units/N/order`, an extension of fleet's API: a one-time start, stop or restart. An order that no agent would take is
+ * refused, so that the client does not wait for it in vain.
  */
 import type { UnitOrder } from '@cluster/fleet-api'
 import type { ClusterView, RegistryOrder, RegistryUnit } from '../registry/cluster-view.ts'
@@ -8,19 +8,19 @@ import type { Registry } from '../registry/registry.ts'
 import { isTimelyOrder } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { canExist, noSuchUnit, readableUnit } from './units.ts'
+import { fitsUnitName, noSuchUnit, readableUnit } from './units.ts'
 
-/** So often somebody else may be quicker with an order to the same machines. */
+/** Limit on compare-and-swap attempts, when other clients give orders for the same unit concurrently. */
 const attemptsMax = 10
 
 export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { name, input, signal, noteChange }) => {
   noteChange(input.kind)
-  if (!canExist(name)) return noSuchUnit()
+  if (!fitsUnitName(name)) return noSuchUnit()
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await registry.readUnit(name, signal)
     if (stored === undefined) return noSuchUnit()
     const unit = readableUnit(stored, name)
-    const objection = await objectionTo(input, unit, stored, registry, signal)
+    const objection = await whyUndeliverable(input, unit, stored, registry, signal)
     if (objection !== undefined) return errorReply(409, objection)
     const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
@@ -32,8 +32,8 @@ export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { na
   return errorReply(409, `others give orders to ${name} all the time: try again`)
 }
 
-/** Why nobody would carry the order out; `undefined`: somebody will. */
-async function objectionTo(
+/** The reason why no agent would carry out the order; `undefined` if one will. */
+async function whyUndeliverable(
   { machineId }: UnitOrder,
   unit: RegistryUnit,
   { states, machines }: ClusterView,
@@ -45,21 +45,23 @@ async function objectionTo(
     return `no machine has ${name}: nobody wants it loaded; start it first`
   }
   const isListed = async (id: string): Promise<boolean> => (await registry.readMachine(id, signal)) !== undefined
-  const havers = [...(states.get(name)?.keys() ?? [])]
+  const reportingMachines = [...(states.get(name)?.keys() ?? [])]
   if (machineId !== undefined) {
     if (!(await isListed(machineId))) return `there is no machine ${machineId}, or it is lost`
-    const hasIt = unit.requirements.global ? havers.includes(machineId) : unit.machine === machineId
+    const hasIt = unit.requirements.global ? reportingMachines.includes(machineId) : unit.machine === machineId
     return hasIt ? undefined : `${name} is not on machine ${machineId}`
   }
   if (unit.machine !== undefined && !unit.requirements.global) {
     return machines.has(unit.machine) ? undefined : `machine ${unit.machine}, which has ${name}, is lost`
   }
-  // A scheduled unit that some machine has but none is to have is just being moved: the next one takes the order.
-  for (const id of havers) if (await isListed(id)) return undefined
+  // A scheduled unit that is loaded somewhere but has no placement is being moved; its next machine takes the order.
+  for (const id of reportingMachines) if (await isListed(id)) return undefined
   return `no machine has ${name}: "fleetctl why ${name}" shows the reason`
 }
 
-/** Later than every order that the unit was given before, also by machines whose clocks are ahead. */
+/**
+ * An ID greater than that of every earlier order for the unit, including those from machines whose clocks are ahead.
+ */
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')

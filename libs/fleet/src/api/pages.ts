@@ -1,6 +1,6 @@
 /**
- * Pages of lists. Source: docs/rules/fleet.md §8 "Pages". Offsets are modulo 65,536, as recorded, unless a list is so
- * long that clients would read the same pages for ever (trap 51).
+ * Pagination of lists. Source: docs/rules/fleet.md §8 "Pages". Offsets wrap at 65,536 as in the original, unless the
+ * list is so long that a client would then loop for ever (trap 51).
  */
 import { decodePageToken, encodePageToken } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -8,7 +8,7 @@ import { type ErrorReply, errorReply } from './reply.ts'
 
 export type PageOf<Item> = { readonly items: readonly Item[]; readonly nextPageToken: string | undefined }
 
-/** The page number a query asks for, from 1; 1 when it asks for none. */
+/** The page number in a query's `nextPageToken`, counted from 1; 1 if there is no token. */
 export function requestedPage(query: URLSearchParams, limit: number): Result<number, ErrorReply> {
   const given = query.getAll('nextPageToken')
   if (given.length > 1) return err(errorReply(400, 'too many values for page token'))
@@ -18,7 +18,7 @@ export function requestedPage(query: URLSearchParams, limit: number): Result<num
   return decoded.ok ? ok(decoded.value.page) : err(errorReply(400, decoded.error.message))
 }
 
-/** A page that is exactly full carries a token, also when nothing follows. */
+/** Cuts out one page. As in the original, a page that is exactly full has a token even if no item follows. */
 export function pageOf<Item>(items: readonly Item[], page: number, limit: number): PageOf<Item> {
   const wrap = (place: number): number => (items.length > 0xffff ? place : place & 0xffff)
   const start = wrap((page - 1) * limit)

@@ -8,7 +8,7 @@ import { clusterStateOf } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteCall, RouteHandler } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 import { checkContent, checkContentType, checkTargetState, readUnitRequest, type UnitRequest } from './unit-request.ts'
-import { guardContent } from './units.ts'
+import { authorizeContent } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -57,7 +57,7 @@ async function writeUnit(
   const { warnings, ...content } = checked.value
   if (storedHash === content.hash) return retarget(context, call, stateText, storedHash)
   noteChange(`${state}; content ${content.hash}`)
-  const denial = await guardContent(guard, registry, name, content.hash)
+  const denial = await authorizeContent(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
@@ -84,7 +84,9 @@ async function retarget(
   return ok({ kind: 'updated', hash, warnings: [] })
 }
 
-/** Units that wait for each other wait for ever. Each of them may be right by itself, so this is said, not refused. */
+/**
+ * Warns of `MachineOf=` cycles, whose units can never be placed. The request is not refused: each unit is valid alone.
+ */
 async function cycleWarnings(
   { readView }: ApiContext,
   signal: AbortSignal,

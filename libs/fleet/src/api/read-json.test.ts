@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { fieldOf, readFirstJson } from './read-json.ts'
 
-it('reads the first value and leaves the rest alone', () => {
+it('reads the first value and ignores the rest', () => {
   fc.assert(
     fc.property(fc.json(), fc.constantFrom('', ' ', ' garbage', '\n{}', ' ]'), (text, rest) => {
       expect(readFirstJson(`${text}${rest}`)).toEqual({ ok: true, value: JSON.parse(text) })
@@ -59,18 +59,18 @@ it.each([
   ['\u2028', "invalid character 'â' looking for beginning of value"],
   ['"\u0001"', "invalid character '\\x01' in string literal"],
   ['\\', "invalid character '\\\\' looking for beginning of value"],
-])('says of %j: %s', (text, message) => expect(readFirstJson(text)).toEqual({ ok: false, error: { message } }))
+])('reports for %j: %s', (text, message) => expect(readFirstJson(text)).toEqual({ ok: false, error: { message } }))
 
-it('takes half a surrogate pair for U+FFFD, as the original does', () => {
+it('replaces a lone surrogate with U+FFFD, as the original does', () => {
   const text = '{"a":["\\udcff","x\\ud800","\\ud83d\\ude00"]}'
   expect(readFirstJson(text)).toEqual({ ok: true, value: { a: ['\ufffd', 'x\ufffd', '😀'] } })
 })
 
-it('is not brought down by depth', () => {
+it('refuses deep nesting without a stack overflow', () => {
   expect(readFirstJson('['.repeat(100_000))).toEqual({ ok: false, error: { message: 'exceeded max depth' } })
 })
 
-it('the last field of a name counts, in any case, and null is none', () => {
+it('takes the last field of a name, ignores case, and treats null as absent', () => {
   expect(fieldOf({ Name: 'a', NAME: 'b' }, 'name')).toBe('b')
   expect(fieldOf({ name: null }, 'name')).toBeUndefined()
 })

@@ -7,7 +7,15 @@ import { decodeWire, encodeWarning, type Right, type Route, routes } from '@clus
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import { type Handler, HttpError, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { type AuditEntry, agentOn, callerOf, denied, isRefusal, nameOf, onlyAgent } from './access.ts'
+import {
+  type AuditEntry,
+  agentOnlyReason,
+  agentPrincipal,
+  authenticate,
+  denialReply,
+  isAccessDenied,
+  principalName,
+} from './access.ts'
 import type { ApiContext, Guard, RouteCall } from './context.ts'
 import { handlers } from './handlers.ts'
 import { readFirstJson } from './read-json.ts'
@@ -89,16 +97,17 @@ async function authorizeAndHandle(
   const call = { name, request, signal: request.signal, noteChange }
   const needed = accessOf[entry.route.right](name)
   if (needed === undefined) return handle(options, entry, { ...call, guard: () => undefined })
-  const caller = await callerOf(options, request)
+  const caller = await authenticate(options, request)
   let rule = ''
   const guard: Guard = (access) => {
     const decision = decide(caller, access, fleetRules)
     rule = decision.rule
-    if (decision.kind === 'deny') return denied(caller, access, rule)
+    if (decision.kind === 'deny') return denialReply(caller, access, rule)
     // An agent's own rights limit its callers: the store would refuse the writes, possibly after the first of them.
-    if (options.agent === undefined || decide(agentOn(options.agent), access, fleetRules).kind === 'allow') return
-    rule = onlyAgent
-    return errorReply(403, onlyAgent)
+    if (options.agent === undefined || decide(agentPrincipal(options.agent), access, fleetRules).kind === 'allow')
+      return
+    rule = agentOnlyReason
+    return errorReply(403, agentOnlyReason)
   }
   const denial = guard(needed)
   const response =
@@ -110,10 +119,10 @@ async function authorizeAndHandle(
   const { status } = response
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
   const mayHaveChanged = needed.action !== 'read' && (status < 400 || status >= 500)
-  if (isRefusal(status) || mayHaveChanged) {
+  if (isAccessDenied(status) || mayHaveChanged) {
     const { method, path, peer } = request
     const address = peer.kind === 'tcp' ? peer.address : undefined
-    options.audit?.({ user: nameOf(caller), address, method, path, change, status, rule })
+    options.audit?.({ user: principalName(caller), address, method, path, change, status, rule })
   }
   return response
 }
@@ -173,7 +182,7 @@ function redirect({ method, query }: HttpRequest, clean: string): HttpResponse {
   }
 }
 
-// The listener refuses bad escapes; a handler called directly with one gets the path as it is.
+// The listener refuses invalid percent escapes. If the handler is called directly with one, the path is used undecoded.
 function decodePath(path: string): string {
   try {
     return decodeURIComponent(path)

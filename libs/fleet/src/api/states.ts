@@ -7,11 +7,11 @@ import type { RouteHandler } from './context.ts'
 import { pageOf, requestedPage } from './pages.ts'
 import { customReply, errorReply } from './reply.ts'
 
-/** By unit, then by machine. */
+/** All states, sorted by unit and then by machine. */
 const allStates = (view: ClusterView): readonly FleetUnitState[] =>
-  [...view.states.keys()].sort().flatMap((name) => statesOf(view, name).map((state) => wireState(name, state)))
+  [...view.states.keys()].sort().flatMap((name) => statesOf(view, name).map((state) => toFleetUnitState(name, state)))
 
-export const wireState = (
+export const toFleetUnitState = (
   name: string,
   { machine, hash, loadState, activeState, subState, report }: UnitState,
 ): FleetUnitState => ({ name, machineId: machine, hash, loadState, activeState, subState, report })
@@ -23,7 +23,8 @@ export const listStates: RouteHandler<'listStates'> = async (
   const page = requestedPage(request.query, tokenLimit)
   if (!page.ok) return page.error
   const { machineId: machine = '', unit = '' } = input
-  // Whoever waits for a unit asks several times a second, and a large registry takes a second to read.
+  // Read only this unit's keys if possible: a waiting client polls several times a second, and a full read of a large
+  // registry takes a second.
   const view = (await registry.readStates(unit, signal)) ?? (await readView(page.value, signal))
   const states = allStates(view).filter(
     (state) => (machine === '' || state.machineId === machine) && (unit === '' || state.name === unit),
@@ -31,7 +32,7 @@ export const listStates: RouteHandler<'listStates'> = async (
   return customReply(pageOf(states, page.value, tokenLimit), { headers: brakeWarning(view) })
 }
 
-/** Of a global unit, the state on the machine with the smallest ID. */
+/** For a global unit, returns the state on the machine with the smallest ID. */
 export const getState: RouteHandler<'getState'> = async ({ readView }, { name, signal }) => {
   const view = await readView(1, signal)
   const state = allStates(view).find((each) => each.name === name)

@@ -1,4 +1,4 @@
-/** The API without a daemon: answers from the store alone, for a client that can reach the store and no fleetd. */
+/** The API without a daemon, served directly from the store. `fleetctl --driver=etcd` uses it. */
 import type { Handler } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { type Clock, silentLogger, silentMeter } from '@cluster/prelude'
@@ -6,17 +6,17 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { createEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
-import { loginsOf } from './access.ts'
+import { createRegistryLogins } from './access.ts'
 import { createApi } from './router.ts'
 
 export type StoreApiOptions = {
   readonly kv: Kv
-  /** Where fleet keeps everything. */
+  /** The key prefix of fleet's registry. */
   readonly prefix: string
-  /** Stands in the `Server` header. */
+  /** For the `Server` header. */
   readonly version: string
   readonly clock: Clock
-  /** Told of what keeps the store from answering; the client gets 500. */
+  /** Called with the error when a request to the store fails; the client gets 500. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -25,12 +25,12 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
   return createApi({
     registry,
     readView: (_page, signal) => registry.readView(signal),
-    // One page holds everything: each page would read the store again.
+    // Use the largest page size, because each page reads the whole store again.
     tokenLimit: 65_535,
     policy: defaultPolicy,
     nowMs: clock.nowMs,
     events: { ...createEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
-    logins: loginsOf(registry, clock),
+    logins: createRegistryLogins(registry, clock),
     version,
     isServing: () => true,
     trouble: () => undefined,

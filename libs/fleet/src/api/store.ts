@@ -1,7 +1,7 @@
-/** `store`: which machines keep the store together, and changes of that. An addition to fleet's API. */
+/** The `store` routes, an extension of fleet's API: list, add and remove members of the embedded store. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { hostOf } from '@cluster/http'
-import { onlyAgent } from './access.ts'
+import { agentOnlyReason } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -9,10 +9,10 @@ const noMembers = (): ErrorReply =>
   errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
 export const getStore: RouteHandler<'store'> = async ({ store, agent }) => {
-  if (agent !== undefined) return errorReply(404, onlyAgent)
+  if (agent !== undefined) return errorReply(404, agentOnlyReason)
   if (store === undefined) return noMembers()
   const members = await store.list()
-  return { mayFail: spareOf(members), members }
+  return { mayFail: failureTolerance(members), members }
 }
 
 export const addStoreMember: RouteHandler<'addStoreMember'> = async (
@@ -23,7 +23,7 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
   const members = await store.list()
   if (members.some(({ peerUrls }) => peerUrls.includes(peerUrl)))
     return errorReply(409, `${peerUrl} keeps the store already`)
-  if (spareOf(members) < 0) return errorReply(409, withoutMajority(members))
+  if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
   const { machines } = await registry.readView(signal)
   const there = [...machines.values()].filter(({ publicIp }) => publicIp === hostOf(peerUrl))
   if (there.length > 0 && there.every(({ isAgent }) => isAgent)) {
@@ -41,25 +41,25 @@ export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ sto
   const others = members.filter((member) => member.id !== id)
   if (!others.some(({ votes }) => votes))
     return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
-  if (spareOf(members) < 0) return errorReply(409, withoutMajority(members))
-  if (spareOf(others) < 0) {
-    const away = namesOf(others.filter((member) => member.votes && !answers(member)))
+  if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
+  if (failureTolerance(others) < 0) {
+    const away = namesOf(others.filter((member) => member.votes && !isReachable(member)))
     return errorReply(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
   }
   await store.remove(id)
   return undefined
 }
 
-const answers = ({ behind }: FleetStoreMember): boolean => behind !== undefined
+const isReachable = ({ behind }: FleetStoreMember): boolean => behind !== undefined
 
-/** How many of those that answer are more than a majority needs. */
-function spareOf(members: readonly FleetStoreMember[]): number {
+/** How many more voters may fail before quorum is lost; negative without quorum. */
+function failureTolerance(members: readonly FleetStoreMember[]): number {
   const voters = members.filter(({ votes }) => votes)
-  return voters.filter(answers).length - Math.floor(voters.length / 2) - 1
+  return voters.filter(isReachable).length - Math.floor(voters.length / 2) - 1
 }
 
-const withoutMajority = (members: readonly FleetStoreMember[]): string => {
-  const away = namesOf(members.filter((member) => member.votes && !answers(member)))
+const noQuorumMessage = (members: readonly FleetStoreMember[]): string => {
+  const away = namesOf(members.filter((member) => member.votes && !isReachable(member)))
   return `the store takes no changes, because most of its members are away: start ${away}`
 }
 

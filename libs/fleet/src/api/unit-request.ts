@@ -1,6 +1,6 @@
 /**
- * Reads what a PUT of a unit asks for from its headers and body, and checks whether the unit can be stored. Pure.
- * Source: docs/rules/fleet.md §8 "PUT units/N", §2.1, §2.8, traps 6, 15, 16, 28, 33, 34, 54, 55.
+ * Parses the headers and body of `PUT units/N`, and validates the unit. Pure. Source: docs/rules/fleet.md §8 "PUT
+ * units/N", §2.1, §2.8, traps 6, 15, 16, 28, 33, 34, 54, 55.
  */
 import { goQuote } from '@cluster/go-text'
 import type { HttpHeaders } from '@cluster/http'
@@ -18,10 +18,10 @@ import {
   type UnitRules,
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
-import { fieldOf, kindOf, readFirstJson } from './read-json.ts'
+import { fieldOf, goTypeName, readFirstJson } from './read-json.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
-/** What somebody wants of a unit. */
+/** The content and target state that a client asks for. */
 export type UnitRequest = {
   /** Empty: the content stays as it is. */
   readonly options: readonly UnitOption[]
@@ -29,7 +29,7 @@ export type UnitRequest = {
   readonly targetState: string
 }
 
-/** The media type must be said once, and be the one. Letter case counts, parameters do not. */
+/** Requires exactly one `Content-Type`, `application/json`. The comparison is case-sensitive and ignores parameters. */
 export function checkContentType(headers: HttpHeaders): Result<void, ErrorReply> {
   const given = headers.filter(([name]) => name.toLowerCase() === 'content-type').map(([, value]) => value)
   if (given.length !== 1) return err(errorReply(415, `expected 1 Content-Type, got ${given.length}`))
@@ -40,7 +40,7 @@ export function checkContentType(headers: HttpHeaders): Result<void, ErrorReply>
 }
 
 /**
- * The request in a body.
+ * Parses the body, with the error messages of the original.
  *
  * @param name from the URL; the body may repeat it, but not contradict it
  */
@@ -50,20 +50,22 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
   if (!json.ok) return undecodable(json.error.message)
   const value = json.value ?? {}
   if (typeof value !== 'object' || Array.isArray(value)) {
-    return undecodable(`json: cannot unmarshal ${kindOf(value)} into Go value of type schema.Unit`)
+    return undecodable(`json: cannot unmarshal ${goTypeName(value)} into Go value of type schema.Unit`)
   }
   const texts: Record<'name' | 'desiredState', string> = { name: '', desiredState: '' }
   for (const field of ['name', 'desiredState'] as const) {
     const found = fieldOf(value, field) ?? ''
     if (typeof found !== 'string') {
-      return undecodable(`json: cannot unmarshal ${kindOf(found)} into Go struct field Unit.${field} of type string`)
+      return undecodable(
+        `json: cannot unmarshal ${goTypeName(found)} into Go struct field Unit.${field} of type string`,
+      )
     }
     texts[field] = found
   }
   const list = fieldOf(value, 'options') ?? []
   if (!Array.isArray(list)) {
     const field = 'into Go struct field Unit.options of type []*schema.UnitOption'
-    return undecodable(`json: cannot unmarshal ${kindOf(list)} ${field}`)
+    return undecodable(`json: cannot unmarshal ${goTypeName(list)} ${field}`)
   }
   const options: UnitOption[] = []
   for (const [index, item] of list.entries()) {
@@ -81,17 +83,17 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
 }
 
 function readOption(item: unknown, index: number): Result<UnitOption, string> {
-  // The original falls over here and drops the connection (trap 55).
+  // The original panics here and drops the connection (trap 55).
   if (item === null) return err(`options[${index}] is null`)
   if (typeof item !== 'object' || Array.isArray(item)) {
-    return err(`json: cannot unmarshal ${kindOf(item)} into Go struct field Unit.options of type schema.UnitOption`)
+    return err(`json: cannot unmarshal ${goTypeName(item)} into Go struct field Unit.options of type schema.UnitOption`)
   }
   const texts: Record<'section' | 'name' | 'value', string> = { section: '', name: '', value: '' }
   for (const field of ['section', 'name', 'value'] as const) {
     const found = fieldOf(item, field) ?? ''
     if (typeof found !== 'string') {
       const place = `into Go struct field UnitOption.options.${field} of type string`
-      return err(`json: cannot unmarshal ${kindOf(found)} ${place}`)
+      return err(`json: cannot unmarshal ${goTypeName(found)} ${place}`)
     }
     texts[field] = found
   }
@@ -99,8 +101,8 @@ function readOption(item: unknown, index: number): Result<UnitOption, string> {
 }
 
 /**
- * The text to store for these options, which is read back as what was sent. Outer blanks are dropped before the hash is
- * taken, as every reader drops them; what no unit file can say is refused.
+ * Renders the options as the unit text to store, and refuses options that would not parse back unchanged. Surrounding
+ * whitespace is trimmed before hashing, because every parser trims it.
  */
 export function checkContent(
   name: string,
@@ -117,7 +119,7 @@ export function checkContent(
   if (tooLarge !== undefined) return err(errorReply(413, tooLarge.message))
   const checked = checkUnit(name, [{ path: name, text }])
   const isWhole = checked.ok && firstDifference(grouped(options), checked.value.options) === undefined
-  const lost = isWhole ? undefined : whatIsLost(options, text)
+  const lost = isWhole ? undefined : firstLostOption(options, text)
   if (lost !== undefined) {
     const place = `option ${goQuote(lost.name)} in [${lost.section}]`
     return err(errorReply(400, `${place} cannot be written to a unit file so that it reads the same`))
@@ -127,8 +129,8 @@ export function checkContent(
   return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings: warnings.map(problemText) })
 }
 
-/** What is not read back as it was sent: neither by our rules nor by those of an original fleetctl that read the file. */
-function whatIsLost(options: readonly UnitOption[], sent: string): UnitOption | undefined {
+/** The first option that does not survive rendering and parsing, under both our rules and those of the original. */
+function firstLostOption(options: readonly UnitOption[], sent: string): UnitOption | undefined {
   const lossBy = (rules: UnitRules): UnitOption | 'unreadable' | undefined => {
     const read = readOptions(sent, rules)
     return read.ok ? firstDifference(grouped(options), read.value) : 'unreadable'
@@ -137,7 +139,7 @@ function whatIsLost(options: readonly UnitOption[], sent: string): UnitOption | 
   return lost === undefined || lost === 'unreadable' || lossBy('fleet') === undefined ? undefined : lost
 }
 
-/** In the order in which they are written: by section, sections as they first appear. */
+/** Groups options by section, in order of first appearance, as they are rendered. */
 function grouped(options: readonly UnitOption[]): readonly UnitOption[] {
   const sections = new Map<string, UnitOption[]>()
   for (const option of options) {
@@ -154,7 +156,7 @@ function firstDifference(sent: readonly UnitOption[], read: readonly UnitOption[
   return sent.find((option, at) => !isSame(option, read[at])) ?? (read.length > sent.length ? read.at(-1) : undefined)
 }
 
-/** The target state in a request for this unit; absent means inactive. */
+/** Validates the requested target state; `''` means `inactive`. A template cannot be loaded or launched. */
 export function checkTargetState(name: string, text: string): Result<TargetState, ErrorReply> {
   if (text !== '' && text !== 'inactive' && text !== 'loaded' && text !== 'launched') {
     return err(errorReply(400, `desiredState ${goQuote(text)} is none of inactive, loaded, launched`))

@@ -12,8 +12,8 @@ import { customReply, type ErrorReply, errorReply } from './reply.ts'
 export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist')
 
 /**
- * A machine calls a stopped unit launched for one more second (`stopDelayMs`), for the original fleetctl. That one adds
- * `alt=json` to every request. Everybody else is told of the stop at once.
+ * The agent reports a stopped unit as launched for one more second (`stopDelayMs`), which the original fleetctl needs.
+ * That client is recognised by `alt=json` in its query; other clients see the stop at once.
  */
 function stateFor(
   query: URLSearchParams | undefined,
@@ -25,8 +25,8 @@ function stateFor(
   return isStopped && query?.has('alt') !== true ? 'loaded' : currentStateOf(view, unit)
 }
 
-/** A global unit is everywhere or nowhere: it has no machine, and its state is said in lists only (trap 13). */
-export function wireUnit(
+/** Converts a registry unit to the API's. A global unit has no machine, and a current state only in lists (trap 13). */
+export function toFleetUnit(
   view: Pick<ClusterView, 'states' | 'machines'>,
   unit: RegistryUnit,
   place: 'list' | 'single',
@@ -44,7 +44,7 @@ export function wireUnit(
   }
 }
 
-/** Where a unit came from is said of one that has moved. */
+/** Includes `cameFrom` only if the unit has moved. */
 const placeOf = (machineId: string, cameFrom: string | undefined): Pick<FleetUnit, 'machineId' | 'cameFrom'> =>
   cameFrom === undefined || cameFrom === machineId ? { machineId } : { machineId, cameFrom }
 
@@ -54,33 +54,36 @@ export const listUnits: RouteHandler<'listUnits'> = async ({ readView, tokenLimi
   const view = await readView(page.value, signal)
   const units = [...view.units.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
   const { items, nextPageToken } = pageOf(units, page.value, tokenLimit)
-  const listed = items.map((unit) => wireUnit(view, unit, 'list', request.query))
+  const listed = items.map((unit) => toFleetUnit(view, unit, 'list', request.query))
   return customReply({ items: listed, nextPageToken }, { headers: brakeWarning(view) })
 }
 
-/** No store has a key for a longer name, and no unit has such a name. */
-export const canExist = (name: string): boolean => byteLength(name) <= 256
+/** Whether the name is short enough for a unit. A longer one is not looked up, because the store may refuse its key. */
+export const fitsUnitName = (name: string): boolean => byteLength(name) <= 256
 
 export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, request, signal }) => {
-  if (!canExist(name)) return noSuchUnit()
+  if (!fitsUnitName(name)) return noSuchUnit()
   const stored = await registry.readUnit(name, signal)
   if (stored === undefined) return noSuchUnit()
-  return wireUnit(stored, readableUnit(stored, name), 'single', request.query)
+  return toFleetUnit(stored, readableUnit(stored, name), 'single', request.query)
 }
 
-/** A unit that cannot be read can be destroyed all the same: there may be no other way to be rid of it. */
+/** Also destroys an unreadable unit, since there may be no other way to remove it. */
 export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard }) => {
-  if (!canExist(name)) return noSuchUnit()
+  if (!fitsUnitName(name)) return noSuchUnit()
   const stored = await registry.readUnit(name, signal)
   if (stored === undefined) return noSuchUnit()
-  const refusal = await guardContent(guard, registry, name, stored.units.get(name)?.hash)
+  const refusal = await authorizeContent(guard, registry, name, stored.units.get(name)?.hash)
   if (refusal !== undefined) return refusal
   await registry.api.destroyUnit(name, signal)
   return undefined
 }
 
-/** Whoever may only run units may still make and remove instances of a template that is in the cluster. */
-export async function guardContent(
+/**
+ * Checks the `submit` right. A caller with only `run` may still create and destroy instances whose content is that of
+ * their template in the cluster.
+ */
+export async function authorizeContent(
   guard: Guard,
   registry: Registry,
   name: string,
@@ -94,7 +97,7 @@ export async function guardContent(
 }
 
 /**
- * The unit of a view that has one of this name.
+ * Returns the unit of this name, which the caller knows to be in the view.
  *
  * @throws FleetError `fleet/unreadable-unit`
  */

@@ -1,39 +1,38 @@
 /**
- * `watch`: changes of units, states and machines as server-sent events. A client that comes back with `Last-Event-ID` is
- * told what changed meanwhile; one that was away for too long gets `reset`, and then everything. An addition to fleet's
- * API.
+ * `watch`, an extension of fleet's API: changes of units, states and machines as server-sent events. A client that
+ * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
  */
 import { setImmediate } from 'node:timers/promises'
 import { decide, fleetRules } from '@cluster/auth'
 import { renderEvent, type ServerEvent } from '@cluster/fleet-api'
 import { headerOf } from '@cluster/http'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { callerOf } from './access.ts'
-import type { Changed, ChangeFeed } from './change-feed.ts'
+import { authenticate } from './access.ts'
+import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
 import type { RouteHandler } from './context.ts'
-import { wireMachine } from './machines.ts'
+import { toFleetMachine } from './machines.ts'
 import { customReply, errorReply } from './reply.ts'
-import { wireState } from './states.ts'
-import { wireUnit } from './units.ts'
+import { toFleetUnitState } from './states.ts'
+import { toFleetUnit } from './units.ts'
 
-/** A quiet stream says so often that it is alive: proxies cut what is silent for a minute. */
-const aliveMs = 15_000
+/** Interval of keep-alive comments. Proxies close a connection that is idle for a minute. */
+const keepAliveMs = 15_000
 
-/** Whoever may no longer read is told nothing more from then on. */
-const judgeEveryMs = 5000
+/** How often the caller's right is checked again. The stream ends when the right is revoked. */
+const reauthorizeEveryMs = 5000
 
 export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal }) => {
   const { feed, nowMs } = context
   if (feed === undefined) return errorReply(404, '')
   const after = headerOf(request.headers, 'Last-Event-ID') ?? input.after ?? ''
   if (!/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
-  let judgedMs = nowMs()
+  let authorizedAtMs = nowMs()
   const mayRead = async (): Promise<boolean> => {
     // The clock may have been set back.
-    if (Math.abs(nowMs() - judgedMs) < judgeEveryMs) return true
-    judgedMs = nowMs()
-    // While the store is away, there is nothing new to tell.
-    const caller = await callerOf(context, request).catch(() => undefined)
+    if (Math.abs(nowMs() - authorizedAtMs) < reauthorizeEveryMs) return true
+    authorizedAtMs = nowMs()
+    // If the store is unreachable, keep the stream open: no new events can leak meanwhile.
+    const caller = await authenticate(context, request).catch(() => undefined)
     return caller === undefined || decide(caller, { action: 'read' }, fleetRules).kind === 'allow'
   }
   const stream = events(feed, after === '' ? undefined : Number(after), mayRead, signal)
@@ -51,20 +50,20 @@ async function* events(
   let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
     const view = feed.view()
-    // A revision from the future is of another store.
+    // A revision ahead of ours comes from another store, so the client needs a snapshot.
     const isKnown = view !== undefined && seen !== undefined && seen <= view.revision
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
     if (view === undefined) yield ': the store is away\n\n'
     else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
-    else if (changes !== undefined) yield* eventsOf(view, changes, String(seen))
-    else yield* eventsOf(view, [{ kind: 'reset' }, ...everything(view)], '')
+    else if (changes !== undefined) yield* renderBatch(view, changes, String(seen))
+    else yield* renderBatch(view, [{ kind: 'reset' }, ...snapshot(view)], '')
     seen = view?.revision ?? seen
     hasSynced ||= view !== undefined
-    await trigger.wait(aliveMs, signal)
+    await trigger.wait(keepAliveMs, signal)
   }
 }
 
-const everything = ({ units, states, machines }: ClusterView): readonly Changed[] => [
+const snapshot = ({ units, states, machines }: ClusterView): readonly ChangedEntity[] => [
   ...Array.from(machines.keys(), (machine) => ({ kind: 'machine', machine }) as const),
   ...Array.from(units.keys(), (unit) => ({ kind: 'unit', unit }) as const),
   ...[...states].flatMap(([unit, by]) =>
@@ -72,52 +71,56 @@ const everything = ({ units, states, machines }: ClusterView): readonly Changed[
   ),
 ]
 
-/** So many events are made without a pause: a cluster has thousands, and heartbeats must not wait. */
+/** Yield to the event loop after this many events: a snapshot has thousands, and heartbeats must not be delayed. */
 const batchSize = 500
 
-type Told = Changed | { readonly kind: 'reset' | 'synced' }
+type PendingEvent = ChangedEntity | { readonly kind: 'reset' | 'synced' }
 
 /**
  * One batch of events, closed by `synced`. Only that event has the new revision as its ID, so a client that is cut off
  * inside a batch resumes with the previous ID and gets the whole batch again.
  */
-async function* eventsOf(view: ClusterView, batch: readonly Told[], idBefore: string): AsyncGenerator<string> {
-  const all: readonly Told[] = [...batch, { kind: 'synced' }]
+async function* renderBatch(
+  view: ClusterView,
+  batch: readonly PendingEvent[],
+  idBefore: string,
+): AsyncGenerator<string> {
+  const all: readonly PendingEvent[] = [...batch, { kind: 'synced' }]
   for (let at = 0; at < all.length; at += batchSize) {
     if (at > 0) await setImmediate()
-    const events = all.slice(at, at + batchSize).map((told, index) => {
+    const events = all.slice(at, at + batchSize).map((pending, index) => {
       const id = at + index === all.length - 1 ? String(view.revision) : idBefore
-      return renderEvent(nowOf(view, told), id)
+      return renderEvent(eventOf(view, pending), id)
     })
     yield events.join('')
   }
 }
 
-/** How a thing is now, as its list has it; `…-gone` with its name when it is there no more. */
-function nowOf(view: ClusterView, told: Told): ServerEvent {
-  switch (told.kind) {
+/** The event for a change: the current value as in lists, or `…-gone` if the entity no longer exists. */
+function eventOf(view: ClusterView, pending: PendingEvent): ServerEvent {
+  switch (pending.kind) {
     case 'reset':
     case 'synced':
-      return { kind: told.kind }
+      return { kind: pending.kind }
     case 'unit': {
-      const unit = view.units.get(told.unit)
+      const unit = view.units.get(pending.unit)
       return unit === undefined
-        ? { kind: 'unit-gone', name: told.unit }
-        : { kind: 'unit', unit: wireUnit(view, unit, 'list') }
+        ? { kind: 'unit-gone', name: pending.unit }
+        : { kind: 'unit', unit: toFleetUnit(view, unit, 'list') }
     }
     case 'state': {
-      const state = view.states.get(told.unit)?.get(told.machine)
-      return state === undefined || !view.machines.has(told.machine)
-        ? { kind: 'state-gone', machineId: told.machine, name: told.unit }
-        : { kind: 'state', state: wireState(told.unit, state) }
+      const state = view.states.get(pending.unit)?.get(pending.machine)
+      return state === undefined || !view.machines.has(pending.machine)
+        ? { kind: 'state-gone', machineId: pending.machine, name: pending.unit }
+        : { kind: 'state', state: toFleetUnitState(pending.unit, state) }
     }
     case 'machine': {
-      const machine = view.machines.get(told.machine)
+      const machine = view.machines.get(pending.machine)
       return machine === undefined
-        ? { kind: 'machine-gone', machineId: told.machine }
-        : { kind: 'machine', machine: wireMachine(machine) }
+        ? { kind: 'machine-gone', machineId: pending.machine }
+        : { kind: 'machine', machine: toFleetMachine(machine) }
     }
     default:
-      return told satisfies never
+      return pending satisfies never
   }
 }

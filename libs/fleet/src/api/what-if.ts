@@ -1,4 +1,4 @@
-/** `what-if`: where a change would lead, without making it. An addition to fleet's API. */
+/** `what-if`, an extension of fleet's API: plans a change without making it. */
 import type { WhatIfQuestion } from '@cluster/fleet-api'
 import {
   type ClusterChange,
@@ -13,7 +13,7 @@ import { type ClusterView, clusterStateOf } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
-/** Reasons are found for at most this many units; each takes a look at every machine. */
+/** Explain at most this many unplaced units, because each explanation evaluates every machine. */
 const explainedMax = 200
 
 export const whatIf: RouteHandler<'whatIf'> = async ({ readView, policy }, { input, signal }) => {
@@ -46,7 +46,7 @@ function changesOf(
   return { missing: ids.find((id) => !view.machines.has(id)), changes: change(ids) }
 }
 
-/** A socket or timer that was understood to follow one of these units is free without it. */
+/** Removes units. A socket or timer with an implicit `MachineOf=` on one of them loses that requirement. */
 function removeUnits(names: readonly string[], { units }: ClusterView): readonly ClusterChange[] {
   const isGone = (name: string): boolean => names.includes(name)
   const freed = [...units.values()].filter(

@@ -4,11 +4,11 @@ import { brakeText, explain } from '@cluster/scheduler'
 import { readAtMostOne } from '@cluster/unit-file'
 import { type ClusterView, clusterStateOf, statesOf } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
-import { standingBrake } from './brake.ts'
+import { activeBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { noSuchUnit } from './units.ts'
 
-/** Why a unit is where it is, or nowhere: the verdict on every machine, worked out now. */
+/** Explains a unit's placement, with a verdict for every machine, computed from the current view. */
 export const why: RouteHandler<'why'> = async (context, { name, signal }) => {
   const view = await context.readView(1, signal)
   const bad = view.unreadableUnits.get(name)
@@ -17,7 +17,7 @@ export const why: RouteHandler<'why'> = async (context, { name, signal }) => {
     return { unit: name, situation: 'unreadable', summary: lines, lines, machines: [] }
   }
   if (!view.units.has(name)) return noSuchUnit()
-  const held = standingBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
+  const held = activeBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const told = explanationOf(explain(clusterStateOf(view, held), name, { policy: context.policy }))
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
   const summary = [...told.summary, ...remarks]
@@ -25,9 +25,9 @@ export const why: RouteHandler<'why'> = async (context, { name, signal }) => {
   return { ...told, summary, lines }
 }
 
-/** That the unit would move, if the brake did not hold it. */
+/** A line that says so if the brake keeps this unit on a lost machine. */
 function brakeLines(view: ClusterView, name: string): readonly string[] {
-  const brake = standingBrake(view)
+  const brake = activeBrake(view)
   const machine = view.units.get(name)?.machine
   if (brake === undefined || machine === undefined || !brake.lostMachines.includes(machine)) return []
   return [`the brake holds: ${brakeText(brake)}`]
@@ -39,7 +39,7 @@ function atMostOneLines({ units }: ClusterView, name: string): readonly string[]
   return [`AtMostOne=true: a machine that loses the cluster stops it, and kills it ${rules.graceMs / 1000} s later`]
 }
 
-/** What machines say that have the unit, when that is not what one would wish; each line begins with the machine. */
+/** The problems that agents report for the unit. Each line begins with the machine's ID. */
 const stateLines = (view: ClusterView, name: string): readonly string[] =>
   statesOf(view, name).flatMap((state) => troubleLines(name, state).map((line) => `${state.machine}: ${line}`))
 

@@ -1,13 +1,13 @@
 /**
- * Who may use the API? Whoever does can run anything as root on every machine. So without certificates of clients it
- * listens only where this machine can reach it, unless the operator decides otherwise.
+ * A client of the API can run anything as root on every machine. So an API without authentication listens only on local
+ * addresses, unless the operator overrides that.
  */
 import { isLocalOnly, type ListenAddress, renderListenAddress } from '@cluster/http'
 import { FleetError } from '../errors.ts'
 
 /**
- * Refuses a listener that other machines can reach. A socket that systemd opened counts as the operator's own choice:
- * it stands in a unit file that only root can write.
+ * Refuses a listener that other machines can reach. A socket-activated listener is accepted as the operator's choice,
+ * because only root can write its unit file.
  *
  * @throws FleetError `fleet/insecure-listener`
  */
