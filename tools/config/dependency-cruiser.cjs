@@ -212,7 +212,8 @@ module.exports = {
       comment: 'what a package imports stands in its own package.json',
       severity: 'error',
       from: { path: '^(libs|apps|tools)/[^/]+/src/', pathNot: tests },
-      to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown'] },
+      // vitest is an optional peer of @cluster/testing, which this check does not count as declared.
+      to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown'], pathNot: npm('vitest') },
     },
   ],
   options: {

@@ -4,8 +4,6 @@ import type { HttpRequest, HttpResponse } from '@cluster/http'
 import * as testing from '@cluster/testing'
 import type { AuditEntry, FleetConfig } from '../src/index.ts'
 
-export type LogLine = testing.LogLine
-
 type Recorded = {
   readonly audited: AuditEntry[]
   /** The store's membership as this machine's fleetd sees it. */
