@@ -2,8 +2,8 @@
  * fleetd as a library: connects presence, agent, publisher, engine and API of one machine with a store and a unit
  * manager. Several of them in one process form a cluster, as in the tests.
  */
-import { setMaxListeners } from 'node:events'
-import type { Handler } from '@cluster/http'
+import { allowManyListeners } from '@cluster/prelude/system'
+import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
@@ -318,7 +318,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       const stop = new AbortController()
       const both = AbortSignal.any([signal, stop.signal])
       // Each request to the store listens to it.
-      setMaxListeners(0, both)
+      allowManyListeners(both)
       const part = async (work: Promise<void>): Promise<void> => {
         try {
           await work

@@ -1,5 +1,5 @@
 /** Splits long work into slices, so that heartbeats and everything else in the process do not have to wait. */
-import { setImmediate } from 'node:timers/promises'
+import { yieldToEventLoop } from '@cluster/prelude/system'
 
 /** Work that says where it can be interrupted. Each `next` takes a few milliseconds; the last one has the result. */
 export type Yielding<T> = Generator<undefined, T, undefined>
@@ -17,7 +17,7 @@ export async function runYielding<T>(work: Yielding<T>): Promise<T> {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
-    await setImmediate()
+    await yieldToEventLoop()
   }
 }
 

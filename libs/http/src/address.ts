@@ -1,5 +1,4 @@
 /** Where to listen: an address and port, a unix socket, or a socket that systemd has opened already; and the host of a URL. */
-import { isIP } from 'node:net'
 import { err, ok, type Result } from '@cluster/prelude'
 
 export type ListenAddress =
@@ -73,6 +72,3 @@ export function inheritedSockets(
     return name === undefined ? { kind: 'fd', fd: 3 + at } : { kind: 'fd', fd: 3 + at, name }
   })
 }
-
-/** Whether the text is an IPv4 or IPv6 address, without brackets and port. */
-export const isIpAddress = (text: string): boolean => isIP(text) !== 0

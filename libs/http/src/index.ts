@@ -64,7 +64,8 @@ export { throughWebProxy } from './web-proxy.ts'
 
 // For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.
 
-export { hostOf, isIpAddress } from './address.ts'
+export { hostOf } from './address.ts'
+export { isIpAddress } from './ip-address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
 export { openConnectionTls } from './connection-tls.ts'
 export { errnoOf, toHttpError } from './errors.ts'
@@ -76,7 +77,7 @@ export {
   serveFrames,
 } from './frame-server.ts'
 export type { FrameSender } from './frame-stream.ts'
-export { statusText } from './handler.ts'
+export { statusText } from './status-text.ts'
 export { exchangeLimits, processLimits, serveLimits } from './limits.ts'
 export { createRefusalLog, type RefusalLog } from './refusal-log.ts'
 export { skipIssuerDetails } from './server-certificates.ts'

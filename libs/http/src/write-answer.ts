@@ -1,5 +1,5 @@
 /** Answers as text in which every character is one byte (latin1). */
-import { statusText } from './handler.ts'
+import { statusText } from './status-text.ts'
 import type { Refusal } from './parse-head.ts'
 
 const statusLines = new Map<number, string>()

@@ -5,3 +5,4 @@
 export { systemClock, timerMsMax } from './system-clock.ts'
 export { systemRandom } from './system-random.ts'
 export { yieldToEventLoop } from './system-yield.ts'
+export { allowManyListeners } from './system-listeners.ts'

@@ -7,7 +7,7 @@ import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, textOf } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
 import { createPlanner, explain, loseMachines, planCluster, unitFromText } from '@cluster/scheduler'
-import { createManualClock, createModelKv } from '@cluster/testing'
+import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing'
 import { decodeBytes, hashOptions, parseUnitFile, readOptions, renderUnitFile } from '@cluster/unit-file'
 
 const web = '[Service]\nExecStart=/usr/bin/web\n[X-Fleet]\nConflicts=web@*.service\n'
@@ -57,5 +57,18 @@ export async function program() {
     stored: [applied.kind, textOf(store.valueOf('/1/greeting') ?? '')],
     decision: decide(ann, { kind: 'key', key: '/a/b', isWrite: false, isRecursive: false }, rules).kind,
     committed,
+    failover: await failover(),
   }
+}
+
+/** The machines that run a unit before and after the first of them loses its power. */
+async function failover() {
+  const cluster = await createTestCluster({ machines: 3 })
+  const options = [{ section: 'Service', name: 'ExecStart', value: '/usr/bin/web' }]
+  await cluster.client.putUnit('web.service', { options, targetState: 'launched' })
+  await cluster.settle()
+  const before = cluster.runsOn('web.service')
+  await cluster.powerOff(0)
+  await cluster.settle()
+  return [before, cluster.runsOn('web.service')]
 }

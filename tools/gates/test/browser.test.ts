@@ -37,6 +37,7 @@ const expected = {
   stored: ['changed', 'grüezi'],
   decision: 'allow',
   committed: [5],
+  failover: [[0], [1]],
 }
 
 it.each(names)('%s is bundled for a browser, and names nothing of Node’s', async (name) => {

@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/020-at-most-one.md
  */
-import { setMaxListeners } from 'node:events'
+import { allowManyListeners } from '@cluster/prelude/system'
 import { type Clock, createTrigger, type Random, type Trigger } from '@cluster/prelude'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
@@ -53,7 +53,7 @@ export function createClaims(options: ClaimsOptions): Claims {
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
   const [closing, givingUp] = [new AbortController(), new AbortController()]
-  setMaxListeners(0, closing.signal, givingUp.signal)
+  allowManyListeners(closing.signal, givingUp.signal)
   const isPermitted = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
 
   observed.onChange(({ keys }) => {

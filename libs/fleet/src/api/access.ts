@@ -2,9 +2,9 @@
  * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller on
  * the unix socket has all rights. The authorization rules are `fleetRules` in `@cluster/auth`.
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { nodeCrypto } from './node-crypto.ts'
 import { type FleetAccess, fleetRoleProblem, type Principal, parseAuthorization } from '@cluster/auth'
-import { type HttpRequest, headerOf } from '@cluster/http'
+import { type HttpRequest, headerOf } from '@cluster/http/portable'
 import { type Clock, textOf } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -94,7 +94,7 @@ export const createRegistryLogins = (registry: Registry, { monotonicMs }: Clock)
     monotonicMs,
   })
 
-const hashOf = (token: string): string => createHash('sha256').update(token).digest('hex')
+const hashOf = (token: string): string => nodeCrypto().createHash('sha256').update(token).digest('hex')
 
 /** The reply to a denied request: 429 if rate-limited, 401 if not authenticated, otherwise 403. */
 export function denialReply(caller: Caller, access: FleetAccess, rule: string): ErrorReply {
@@ -147,10 +147,10 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   }
   const problem = roles?.map(fleetRoleProblem).find((each) => each !== undefined)
   if (problem !== undefined) return errorReply(400, problem)
-  const token = wantsToken ? randomBytes(32).toString('base64url') : undefined
+  const token = wantsToken ? nodeCrypto().randomBytes(32).toString('base64url') : undefined
   const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
   noteChange(changes.filter(Boolean).join('; '))
-  const passwordId = randomBytes(16).toString('hex')
+  const passwordId = nodeCrypto().randomBytes(16).toString('hex')
   if (password !== undefined) await registry.api.addPassword(passwordId, await hashPassword(Buffer.from(password)))
   await registry.api.changeAccess(({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }

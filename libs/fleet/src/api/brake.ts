@@ -3,7 +3,7 @@
  * were lost at once.
  */
 import { encodeWarning } from '@cluster/fleet-api'
-import type { HttpHeaders } from '@cluster/http'
+import type { HttpHeaders } from '@cluster/http/portable'
 import { brakeText } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { BrakeRecord } from '../registry/codec.ts'

@@ -3,7 +3,7 @@
  * who has logged in from an address before is throttled there only by failures for that pair, so an attacker elsewhere
  * cannot lock the user out.
  */
-import { hash as digestOf, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+import { nodeCrypto } from './node-crypto.ts'
 import { createFailedLogins, sourceOf } from '@cluster/auth'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }
@@ -33,7 +33,7 @@ const knownMax = 1024
 
 export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
   const failed = createFailedLogins()
-  const secret = randomBytes(32)
+  const secret = crypto.getRandomValues(new Uint8Array(32))
   /** Cache of verified passwords, as salted digests, by address and password ID. */
   const known = new Map<string, string>()
   let queue: Promise<unknown> = Promise.resolve()
@@ -55,8 +55,8 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
     },
     async tryPassword(attempt) {
       const source = `from ${sourceOf(attempt.address)}`
-      const [pair, keys] = [`${source} with ${attempt.passwordId}`, [source, `as ${digestOf('sha256', attempt.user)}`]]
-      const digest = digestOf('sha256', Buffer.concat([secret, attempt.password]))
+      const [pair, keys] = [`${source} with ${attempt.passwordId}`, [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`]]
+      const digest = nodeCrypto().hash('sha256', Buffer.concat([secret, attempt.password]))
       const withoutHash = (): LoginResult | undefined => {
         if (!known.has(pair)) return throttled(keys)
         return throttled([pair]) ?? (known.get(pair) === digest ? 'right' : wrong([pair, ...keys]))
@@ -85,9 +85,9 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
 const scheme = '$scrypt$ln=15,r=8,p=3$'
 const cost = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 * 1024 }
 
-export async function hashPassword(password: Buffer, salt: Buffer = randomBytes(18)): Promise<string> {
+export async function hashPassword(password: Buffer, salt: Buffer = nodeCrypto().randomBytes(18)): Promise<string> {
   const key = await new Promise<Buffer>((resolve, reject) =>
-    scrypt(password, salt, 33, cost, (error, made) => (error === null ? resolve(made) : reject(error))),
+    nodeCrypto().scrypt(password, salt, 33, cost, (error, made) => (error === null ? resolve(made) : reject(error))),
   )
   return `${scheme}${salt.toString('base64')}$${key.toString('base64')}`
 }
@@ -95,5 +95,5 @@ export async function hashPassword(password: Buffer, salt: Buffer = randomBytes(
 /** Verifies a password in constant time. A malformed hash gives `false` after the same amount of work. */
 export async function verifyPassword(hash: string, password: Buffer): Promise<boolean> {
   const made = await hashPassword(password, Buffer.from(hash.split('$')[3] ?? '', 'base64'))
-  return timingSafeEqual(digestOf('sha256', made, 'buffer'), digestOf('sha256', hash, 'buffer'))
+  return nodeCrypto().timingSafeEqual(nodeCrypto().hash('sha256', made, 'buffer'), nodeCrypto().hash('sha256', hash, 'buffer'))
 }

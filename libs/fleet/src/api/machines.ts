@@ -2,7 +2,7 @@
  * `machines`: the list of machines, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines".
  */
 import type { FleetMachine } from '@cluster/fleet-api'
-import { readText } from '@cluster/http'
+import { readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { brakeWarning } from './brake.ts'

@@ -1,6 +1,6 @@
 /** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
 import { encodeWarning, type PutOutcome, routes } from '@cluster/fleet-api'
-import { headerOf, readText } from '@cluster/http'
+import { headerOf, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
 import { checkUnit, problemText } from '@cluster/unit-file'

@@ -5,7 +5,7 @@
 import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
 import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
-import { type Handler, HttpError, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http'
+import { type Handler, HttpError, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http/portable'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import {
   type AuditEntry,

@@ -1,6 +1,6 @@
 /** The `store` routes, an extension of fleet's API: list, add and remove members of the embedded store. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { hostOf } from '@cluster/http'
+import { hostOf } from '@cluster/http/portable'
 import { agentOnlyReason } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'

@@ -3,7 +3,7 @@
  * units/N", §2.1, §2.8, traps 6, 15, 16, 28, 33, 34, 54, 55.
  */
 import { goQuote } from '@cluster/go-text'
-import type { HttpHeaders } from '@cluster/http'
+import type { HttpHeaders } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import {

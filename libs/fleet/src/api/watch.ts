@@ -2,10 +2,10 @@
  * `watch`, an extension of fleet's API: changes of units, states and machines as server-sent events. A client that
  * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
  */
-import { setImmediate } from 'node:timers/promises'
+import { yieldToEventLoop } from '@cluster/prelude/system'
 import { decide, fleetRules } from '@cluster/auth'
 import { renderEvent, type ServerEvent } from '@cluster/fleet-api'
-import { headerOf } from '@cluster/http'
+import { headerOf } from '@cluster/http/portable'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
@@ -87,7 +87,7 @@ async function* renderBatch(
 ): AsyncGenerator<string> {
   const all: readonly PendingEvent[] = [...batch, { kind: 'synced' }]
   for (let at = 0; at < all.length; at += batchSize) {
-    if (at > 0) await setImmediate()
+    if (at > 0) await yieldToEventLoop()
     const events = all.slice(at, at + batchSize).map((pending, index) => {
       const id = at + index === all.length - 1 ? String(view.revision) : idBefore
       return renderEvent(eventOf(view, pending), id)

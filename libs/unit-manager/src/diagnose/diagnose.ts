@@ -2,7 +2,7 @@
  * Explains why a unit failed or did not start. Pure functions from the unit file and systemd's state to a message, the
  * responsible line and a hint. For results and exit statuses see systemd.service(5) and systemd.exec(5).
  */
-import { constants } from 'node:os'
+import { signals } from './signals.ts'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, parseBoolean, type UnitMessage } from '@cluster/unit-file'
 import { nameTaken } from '../errors.ts'
@@ -455,7 +455,7 @@ function meaningOf(path: string, status: number): string | undefined {
 }
 
 const signalName = (signal: number): string =>
-  Object.entries(constants.signals).find(([, number]) => number === signal)?.[0] ?? `signal ${signal}`
+  Object.entries(signals).find(([, number]) => number === signal)?.[0] ?? `signal ${signal}`
 
 function killReason(
   lines: UnitLines,
@@ -463,7 +463,7 @@ function killReason(
   program: string,
   line: UnitLine | undefined,
 ): UnitReason {
-  const { SIGKILL, SIGSYS, SIGXCPU, SIGXFSZ, SIGILL, SIGSEGV, SIGBUS, SIGFPE, SIGABRT, SIGTRAP } = constants.signals
+  const { SIGKILL, SIGSYS, SIGXCPU, SIGXFSZ, SIGILL, SIGSEGV, SIGBUS, SIGFPE, SIGABRT, SIGTRAP } = signals
   const text = `${program} was killed by ${signalName(signal)}`
   const limit = new Map([
     [SIGSYS, 'SystemCallFilter'],
