@@ -1,4 +1,5 @@
-import { createFleetClient, type FleetEvent, handlerTransport } from '@cluster/fleet-api'
+import { type FleetEvent } from '@cluster/fleet-api'
+import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { idOf, requestOf, service, startCluster, type TestCluster } from './test-cluster.ts'

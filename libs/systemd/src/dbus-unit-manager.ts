@@ -9,7 +9,16 @@ import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { createChangeHub, type JobKind, type JournalEntry, logTailOf, nameTaken, SystemdError, type UnitManager, type UnitRuntime } from '@cluster/unit-manager'
+import {
+  createChangeHub,
+  type JobKind,
+  type JournalEntry,
+  logTailOf,
+  nameTaken,
+  SystemdError,
+  type UnitManager,
+  type UnitRuntime,
+} from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { noSuchUnit } from './bus-errors.ts'
 import { createFencingGuards } from './fencing.ts'

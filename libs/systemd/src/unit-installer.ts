@@ -1,6 +1,7 @@
 import type { Logger } from '@cluster/prelude'
 import { atMostOneOfText } from '@cluster/unit-file'
-import type { ChangeHub, UnitDirectory } from '@cluster/unit-manager'
+import type { ChangeHub } from '@cluster/unit-manager'
+import type { UnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { type LoadableUnit, nameTaken, SystemdError, type UnitManager } from '@cluster/unit-manager'
 import { noSuchUnit } from './bus-errors.ts'
 import type { FencingGuards } from './fencing.ts'

@@ -1,8 +1,8 @@
 /** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
 import type { FleetConfig } from '@cluster/fleet'
-import { type FleetClient, fetchFleet } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
+import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
-import { fetchFromHandler } from './handler-fetch.ts'
 import { createTestMachine, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
 import { advanceUntilSettled, flushTasks, virtualTimeoutMs } from './virtual-time.ts'
@@ -71,7 +71,7 @@ export async function createTestCluster({
     const name = typeof ref === 'object' ? ref.id : ref
     throw new RangeError(`the cluster has no machine ${name}; use an ID or an index from 0 to ${machines.length - 1}`)
   }
-  const fetch = fetchFromHandler((request) => {
+  const transport = handlerTransport((request) => {
     const running = machines.filter((one) => one.isRunning())
     const serving = running.find((one) => !partitioned.has(one)) ?? running[0]
     if (serving === undefined) throw new Error('no machine of the test cluster is running')
@@ -85,7 +85,7 @@ export async function createTestCluster({
     store,
     machines,
     machine,
-    client: fetchFleet({ url: 'http://test-cluster', fetch }),
+    client: createFleetClient('the test cluster', transport),
     runsOn: (unit) => machines.flatMap(({ systemd }, index) => (systemd.upNames().includes(unit) ? [index] : [])),
     async powerOff(ref) {
       await machine(ref).powerOff()

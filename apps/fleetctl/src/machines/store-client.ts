@@ -3,7 +3,8 @@
  * the fleetds of the cluster see the change in the store and carry it out. Source: docs/rules/fleet.md §10.1.
  */
 import { createStoreApi } from '@cluster/fleet'
-import { createFleetClient, FleetApiError, type FleetClient, handlerTransport } from '@cluster/fleet-api'
+import { FleetApiError, type FleetClient } from '@cluster/fleet-api'
+import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import type { ClientTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'

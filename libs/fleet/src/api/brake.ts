@@ -2,7 +2,7 @@
  * The `brake` routes, an extension of fleet's API. The brake stops the engine from moving units after several machines
  * were lost at once.
  */
-import { encodeWarning } from '@cluster/fleet-api'
+import { encodeWarning } from '@cluster/fleet-api/internal'
 import type { HttpHeaders } from '@cluster/http/portable'
 import { brakeText } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'

@@ -1,5 +1,6 @@
 import type { FleetAccess } from '@cluster/auth'
-import type { FleetCertificate, FleetStoreMember, InputOf, ReplyOf, RouteName, Routes } from '@cluster/fleet-api'
+import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
+import type { InputOf, ReplyOf, RouteName, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/portable'
 import type { Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'

@@ -1,5 +1,5 @@
 /** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
-import { openApiDocument, type RouteName } from '@cluster/fleet-api'
+import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { deleteUser, listAccess, putUser, switchAccess } from './access.ts'
 import { getBrake, releaseBrake } from './brake.ts'

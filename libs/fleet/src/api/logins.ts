@@ -55,7 +55,10 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
     },
     async tryPassword(attempt) {
       const source = `from ${sourceOf(attempt.address)}`
-      const [pair, keys] = [`${source} with ${attempt.passwordId}`, [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`]]
+      const [pair, keys] = [
+        `${source} with ${attempt.passwordId}`,
+        [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`],
+      ]
       const digest = nodeCrypto().hash('sha256', Buffer.concat([secret, attempt.password]))
       const withoutHash = (): LoginResult | undefined => {
         if (!known.has(pair)) return throttled(keys)
@@ -95,5 +98,8 @@ export async function hashPassword(password: Buffer, salt: Buffer = nodeCrypto()
 /** Verifies a password in constant time. A malformed hash gives `false` after the same amount of work. */
 export async function verifyPassword(hash: string, password: Buffer): Promise<boolean> {
   const made = await hashPassword(password, Buffer.from(hash.split('$')[3] ?? '', 'base64'))
-  return nodeCrypto().timingSafeEqual(nodeCrypto().hash('sha256', made, 'buffer'), nodeCrypto().hash('sha256', hash, 'buffer'))
+  return nodeCrypto().timingSafeEqual(
+    nodeCrypto().hash('sha256', made, 'buffer'),
+    nodeCrypto().hash('sha256', hash, 'buffer'),
+  )
 }

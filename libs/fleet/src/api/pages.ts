@@ -2,7 +2,7 @@
  * Pagination of lists. Source: docs/rules/fleet.md §8 "Pages". Offsets wrap at 65,536 as in the original, unless the
  * list is so long that a client would then loop for ever (trap 51).
  */
-import { decodePageToken, encodePageToken } from '@cluster/fleet-api'
+import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { type ErrorReply, errorReply } from './reply.ts'
 

@@ -1,5 +1,5 @@
 /** The results of a route's handler, and their HTTP form. Source: docs/rules/fleet.md §8 "Error body". */
-import { encodeWire, type Route, renderError } from '@cluster/fleet-api'
+import { encodeWire, type Route, renderError } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http/portable'
 

@@ -3,9 +3,16 @@
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
 import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
-import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api'
+import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
-import { type Handler, HttpError, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http/portable'
+import {
+  type Handler,
+  HttpError,
+  type HttpHeaders,
+  type HttpRequest,
+  type HttpResponse,
+  readText,
+} from '@cluster/http/portable'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import {
   type AuditEntry,

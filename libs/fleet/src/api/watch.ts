@@ -4,7 +4,7 @@
  */
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import { decide, fleetRules } from '@cluster/auth'
-import { renderEvent, type ServerEvent } from '@cluster/fleet-api'
+import { renderEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { headerOf } from '@cluster/http/portable'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'

@@ -1,5 +1,5 @@
 /** `units/N/why`: an extension of fleet's API. */
-import { explanationOf } from '@cluster/fleet-api'
+import { explanationOf } from '@cluster/fleet-api/internal'
 import { brakeText, explain } from '@cluster/scheduler'
 import { readAtMostOne } from '@cluster/unit-file'
 import { type ClusterView, clusterStateOf, statesOf } from '../registry/cluster-view.ts'

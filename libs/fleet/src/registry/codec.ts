@@ -4,7 +4,8 @@
  * exception. `stored-value.ts` checks what each field may contain. Source: docs/rules/fleet.md §4 "Unit state JSON",
  * "Reading rules", "Old registries".
  */
-import { encodeReport, type UnitOrder, type UnitReason, type UnitReport } from '@cluster/fleet-api'
+import type { UnitOrder, UnitReason, UnitReport } from '@cluster/fleet-api'
+import { encodeReport } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'

@@ -3,7 +3,8 @@
  * values get limits of size and depth, the types and ranges that readers rely on, and lose control characters. A value
  * that cannot be used is reported as damaged or left out; nothing throws.
  */
-import { decodeReport, type UnitReason, type UnitReport } from '@cluster/fleet-api'
+import type { UnitReason, UnitReport } from '@cluster/fleet-api'
+import { decodeReport } from '@cluster/fleet-api/internal'
 import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
 
 /** Why a stored value cannot be used. */

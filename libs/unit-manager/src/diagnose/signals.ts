@@ -31,4 +31,4 @@ export const signals = {
   SIGIO: 29,
   SIGPWR: 30,
   SIGSYS: 31,
-} as const
+}
