@@ -2,7 +2,22 @@
  * A cluster of three machines in memory behind the client's port: an API server with the recorded answers of fleetd
  * (docs/rules/fleet.md §8), the real planner, and machines that do what they are told a moment later.
  */
-import { type FailedAnswer, type FleetAccessRules, FleetApiError, type FleetBrake, type FleetCertificate, type FleetClient, type FleetLogLine, type FleetStore, type FleetUnit, type FleetUnitState, type UnitChange, type UnitOrder, type UnitReason, type UnitReport } from '@cluster/fleet-api'
+import {
+  type FailedAnswer,
+  type FleetAccessRules,
+  FleetApiError,
+  type FleetBrake,
+  type FleetCertificate,
+  type FleetClient,
+  type FleetLogLine,
+  type FleetStore,
+  type FleetUnit,
+  type FleetUnitState,
+  type UnitChange,
+  type UnitOrder,
+  type UnitReason,
+  type UnitReport,
+} from '@cluster/fleet-api'
 import { createFleetClient, explanationOf } from '@cluster/fleet-api/internal'
 import { explain, planCluster, type Unit, withoutDrained } from '@cluster/scheduler'
 import {

@@ -5,6 +5,7 @@
  */
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
+export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
 export type { UnitChange } from './put-unit.ts'
 export {
@@ -34,4 +35,3 @@ export {
   type WhatIfResult,
 } from './schema.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'
-export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'

@@ -2,10 +2,11 @@
  * fleetd as a library: connects presence, agent, publisher, engine and API of one machine with a store and a unit
  * manager. Several of them in one process form a cluster, as in the tests.
  */
-import { allowManyListeners } from '@cluster/prelude/system'
+
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
+import { allowManyListeners } from '@cluster/prelude/system'
 import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAgent } from './agent/agent.ts'

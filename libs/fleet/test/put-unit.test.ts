@@ -1,4 +1,4 @@
-import { type FleetClient } from '@cluster/fleet-api'
+import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { optionsOf, startCluster, type TestCluster } from './test-cluster.ts'

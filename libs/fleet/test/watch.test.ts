@@ -1,4 +1,4 @@
-import { type FleetEvent } from '@cluster/fleet-api'
+import type { FleetEvent } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

@@ -65,7 +65,6 @@ export { throughWebProxy } from './web-proxy.ts'
 // For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.
 
 export { hostOf } from './address.ts'
-export { isIpAddress } from './ip-address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
 export { openConnectionTls } from './connection-tls.ts'
 export { errnoOf, toHttpError } from './errors.ts'
@@ -77,7 +76,8 @@ export {
   serveFrames,
 } from './frame-server.ts'
 export type { FrameSender } from './frame-stream.ts'
-export { statusText } from './status-text.ts'
+export { isIpAddress } from './ip-address.ts'
 export { exchangeLimits, processLimits, serveLimits } from './limits.ts'
 export { createRefusalLog, type RefusalLog } from './refusal-log.ts'
 export { skipIssuerDetails } from './server-certificates.ts'
+export { statusText } from './status-text.ts'

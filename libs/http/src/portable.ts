@@ -4,4 +4,12 @@
  */
 export { hostOf, isLocalOnly, type ListenAddress, renderListenAddress } from './address.ts'
 export { HttpError } from './errors.ts'
-export { type Handler, type HttpBody, type HttpHeaders, type HttpRequest, type HttpResponse, headerOf, readText } from './handler.ts'
+export {
+  type Handler,
+  type HttpBody,
+  type HttpHeaders,
+  type HttpRequest,
+  type HttpResponse,
+  headerOf,
+  readText,
+} from './handler.ts'

@@ -1,6 +1,7 @@
 /** Answers as text in which every character is one byte (latin1). */
-import { statusText } from './status-text.ts'
+
 import type { Refusal } from './parse-head.ts'
+import { statusText } from './status-text.ts'
 
 const statusLines = new Map<number, string>()
 

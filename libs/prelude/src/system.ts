@@ -3,6 +3,6 @@
  * @packageDocumentation
  */
 export { systemClock, timerMsMax } from './system-clock.ts'
+export { allowManyListeners } from './system-listeners.ts'
 export { systemRandom } from './system-random.ts'
 export { yieldToEventLoop } from './system-yield.ts'
-export { allowManyListeners } from './system-listeners.ts'

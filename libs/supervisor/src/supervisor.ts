@@ -9,7 +9,15 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
 import { atMostOneOfText } from '@cluster/unit-file'
-import { type FencingDeadline, hasEnded, type JobKind, type LoadableUnit, requireManageableName, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
+import {
+  type FencingDeadline,
+  hasEnded,
+  type JobKind,
+  type LoadableUnit,
+  requireManageableName,
+  SystemdError,
+  type UnitRuntime,
+} from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { readBaseEnvironment } from './base-environment.ts'
 import { checkLoad, refusedError } from './check-load.ts'

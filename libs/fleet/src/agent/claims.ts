@@ -4,8 +4,9 @@
  *
  * @see docs/decisions/020-at-most-one.md
  */
-import { allowManyListeners } from '@cluster/prelude/system'
+
 import { type Clock, createTrigger, type Random, type Trigger } from '@cluster/prelude'
+import { allowManyListeners } from '@cluster/prelude/system'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'

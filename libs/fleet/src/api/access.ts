@@ -2,7 +2,7 @@
  * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller on
  * the unix socket has all rights. The authorization rules are `fleetRules` in `@cluster/auth`.
  */
-import { nodeCrypto } from './node-crypto.ts'
+
 import { type FleetAccess, fleetRoleProblem, type Principal, parseAuthorization } from '@cluster/auth'
 import { type HttpRequest, headerOf } from '@cluster/http/portable'
 import { type Clock, textOf } from '@cluster/prelude'
@@ -10,6 +10,7 @@ import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { createLogins, hashPassword, type LoginResult, type Logins, verifyPassword } from './logins.ts'
+import { nodeCrypto } from './node-crypto.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 /** The audit record of a request that made a change or was denied. */

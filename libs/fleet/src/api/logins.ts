@@ -3,8 +3,9 @@
  * who has logged in from an address before is throttled there only by failures for that pair, so an attacker elsewhere
  * cannot lock the user out.
  */
-import { nodeCrypto } from './node-crypto.ts'
+
 import { createFailedLogins, sourceOf } from '@cluster/auth'
+import { nodeCrypto } from './node-crypto.ts'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }
 

@@ -1,5 +1,5 @@
 /** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
-import { type PutOutcome } from '@cluster/fleet-api'
+import type { PutOutcome } from '@cluster/fleet-api'
 import { encodeWarning, routes } from '@cluster/fleet-api/internal'
 import { headerOf, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'

@@ -2,10 +2,11 @@
  * `watch`, an extension of fleet's API: changes of units, states and machines as server-sent events. A client that
  * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
  */
-import { yieldToEventLoop } from '@cluster/prelude/system'
+
 import { decide, fleetRules } from '@cluster/auth'
 import { renderEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { headerOf } from '@cluster/http/portable'
+import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'

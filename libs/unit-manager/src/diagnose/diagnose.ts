@@ -2,7 +2,7 @@
  * Explains why a unit failed or did not start. Pure functions from the unit file and systemd's state to a message, the
  * responsible line and a hint. For results and exit statuses see systemd.service(5) and systemd.exec(5).
  */
-import { signals } from './signals.ts'
+
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, parseBoolean, type UnitMessage } from '@cluster/unit-file'
 import { nameTaken } from '../errors.ts'
@@ -11,6 +11,7 @@ import { activityOf } from '../states.ts'
 import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
+import { signals } from './signals.ts'
 import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
 import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
 
