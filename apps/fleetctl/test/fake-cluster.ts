@@ -17,6 +17,7 @@ import {
   type UnitOrder,
   type UnitReason,
   type UnitReport,
+  type UnitStart,
 } from '@cluster/fleet-api'
 import { createFleetClient, explanationOf } from '@cluster/fleet-api/internal'
 import { explain, planCluster, type Unit, withoutDrained } from '@cluster/scheduler'
@@ -150,13 +151,14 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       request(`STATES ${unit ?? 'all'}`, signal, () =>
         [...units]
           .sort(([a], [b]) => (a < b ? -1 : 1))
-          .flatMap(([name, { running }]) =>
+          .flatMap(([name, { running, options }]) =>
             [...running]
               .filter(([id]) => (unit ?? name) === name && (machineId ?? id) === id)
               .sort(([a], [b]) => (a < b ? -1 : 1))
               .map(([id, { hash, state, report, launched }]) => {
                 const hasEnded = launched && (state.activeState === 'inactive' || state.activeState === 'failed')
-                const said = { report: { ...report, ...(hasEnded ? { hasEnded } : {}) } }
+                const start = launched ? { start: verdictOf(options, state, report) } : {}
+ const said = { report: { ...report, ...start, ...(hasEnded ? { hasEnded } : {}) } }
                 return { name, machineId: id, hash, ...state, ...(cluster.isOriginal ? {} : said) }
               }),
           ),
@@ -365,6 +367,15 @@ function started(options: readonly UnitOption[], unit: OnMachine, kind: 'start' 
   const reason = troubleOf(options, state)
   const report = { ...rest, invocation: invocationAfter(rest), job: { kind, result } }
   return { ...unit, launched: true, state, report: { ...report, ...(reason === undefined ? {} : { reason }) } }
+}
+
+/** The agent's verdict on the start of a launched unit. `/bin/dies` exits within its first second. */
+function verdictOf(options: readonly UnitOption[], state: OnMachine['state'], { job, reason }: UnitReport): UnitStart {
+  const isActive = state.activeState === 'active'
+  if (job?.result === 'running' || (isActive && optionOf(options, 'ExecStart') === '/bin/dies')) return { status: 'pending' }
+  if (job?.result === 'skipped') return { status: 'succeeded', outcome: 'skipped' }
+  if (reason !== undefined) return { status: 'failed' }
+  return { status: 'succeeded', outcome: isActive ? 'up' : 'ended' }
 }
 
 const refusesStop = (options: readonly UnitOption[], { state }: OnMachine): boolean =>

@@ -5,7 +5,7 @@ import type { FleetSnapshot } from './cluster/read-snapshot.ts'
 import type { WhyAnswer } from './explain/why.ts'
 import type { UnitSource } from './files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './units/submission.ts'
-import type { StartOutcome } from './wait/outcome.ts'
+import type { StartOutcome } from './wait/start-outcome.ts'
 import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
 
 /** An operation in progress. It yields events, and returns whether it succeeded for every unit. */

@@ -45,7 +45,7 @@ export {
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
 export { suggestArgument } from './units/suggest-argument.ts'
 export { triggersOf } from './units/triggers.ts'
-export { keepsOldRun, type StartOutcome } from './wait/outcome.ts'
+export { keepsOldRun, type StartOutcome } from './wait/start-outcome.ts'
 export { runOperation } from './wait/poll.ts'
 export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
 export { isActive, isUp, primaryState, reasonOf, type UnitStatus } from './wait/unit-status.ts'
@@ -53,6 +53,7 @@ export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 
 // The cluster and its machines.
 
+export { clusterChanges } from './cluster/changes.ts'
 export {
   type ClusterSnapshot,
   createSnapshot,

@@ -57,8 +57,8 @@ async function* ensureActive(
     yield { kind: 'already', unit: name, state: 'launched', machineIds }
     return 'done'
   }
-  // The text is stored, but a machine still has its predecessor.
-  if (expectedHash !== undefined && states.some(({ hash }) => hash !== expectedHash)) return unit
+  // The text is stored, but a machine has yet to start it. An active state may still be that of the previous text.
+  if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
       ? (await context.fleet.why(name, context.signal)) === 'unsupported'
@@ -72,6 +72,9 @@ async function* ensureActive(
   yield { kind: 'already', unit: name, state: verb === 'start' ? 'running' : 'loaded', machineIds }
   return 'done'
 }
+
+const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
+  state.hash !== hash || (isUp(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
 
 const isLoaded = ({ loadState }: FleetUnitState): boolean => loadState === 'loaded'
 

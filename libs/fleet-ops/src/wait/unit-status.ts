@@ -28,3 +28,24 @@ export function reasonOf({ loadState, activeState, subState, report }: FleetUnit
   if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }
   return { kind: 'unknown', text: `systemd says ${activeState} (${subState})` }
 }
+
+/**
+ * Whether fleet reports the unit in a state. With `hash`, its machine must also have that text: right after a
+ * replacement, the state of the old text may still be published.
+ */
+export function hasReached(state: string, { unit, states }: UnitStatus, hash?: string): boolean {
+  if (unit === undefined || unit.currentState !== state) return false
+  if (hash === undefined || state === 'inactive') return true
+  return states.some((published) => published.machineId === unit.machineId && published.hash === hash)
+}
+
+/** Agents report no verdict on a load or a stop. For this long, an unchanged state may predate the request. */
+export const staleStateMs = 2000
+
+/** Whether a machine reports the same activity, invocation, job and reason as before. */
+export const isUnchanged = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>
+  before?.activeState === activeState &&
+  before.report?.invocation === report?.invocation &&
+  before.report?.job?.kind === report?.job?.kind &&
+  before.report?.job?.result === report?.job?.result &&
+  before.report?.reason?.text === report?.reason?.text

@@ -1,7 +1,7 @@
 /** Waits until no machine has a destroyed unit any more (docs/rules/fleet.md trap 24). */
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { checkStop } from './outcome.ts'
+import { checkStop } from './stop-outcome.ts'
 import { pollUnits, type WaitingEvent } from './poll-units.ts'
 
 export type RemovalOptions = {

@@ -6,9 +6,9 @@ import type { OpsContext } from '../context.ts'
 import type { MachineStartResult, Operation, StartEvent } from '../events.ts'
 import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
-import { createStartChecker, hasReached, type StartOutcome } from './outcome.ts'
+import { createStartChecker, type StartChecker, type StartOutcome } from './start-outcome.ts'
 import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
-import type { UnitStatus } from './unit-status.ts'
+import { hasReached, type UnitStatus } from './unit-status.ts'
 
 /** A unit whose start has been requested. */
 export type StartingUnit = {
@@ -84,7 +84,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
   const why = throttledWhy(context, name, placementMs)
   let hasTarget = false
   let reachedMs: number | undefined
-  let current: { readonly machineId: string; readonly check: ReturnType<typeof createStartChecker> } | undefined
+  let current: { readonly machineId: string; readonly check: StartChecker } | undefined
   return async (status, elapsedMs) => {
     const { unit: stored, states } = status
     // A read right after the request may still show the old target state.
@@ -122,7 +122,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
 function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
   const { name, source, onlyOn } = unit
   const why = throttledWhy(context, name, 0)
-  const checkers = new Map<string, ReturnType<typeof createStartChecker>>()
+  const checkers = new Map<string, StartChecker>()
   const results = new Map<string, MachineStartResult>()
   let explanation: UnitExplanation | undefined
   return async ({ states }, elapsedMs) => {
@@ -165,13 +165,13 @@ async function unschedulable(
 }
 
 /** Without a timeout, an original agent has this long to bring a launched unit up, as with the original fleetctl. */
-export const originalStartTimeoutMs = 2000
+const originalStartTimeoutMs = 2000
 
 function checkerOn(
   machineId: string,
   { options, expectedHash, statesBefore, order }: StartingUnit,
   { targetState, timeoutMs = originalStartTimeoutMs, together }: CheckOptions,
-): ReturnType<typeof createStartChecker> {
+): StartChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
   return createStartChecker({
     targetState,

@@ -1,0 +1,49 @@
+/** Tells a view of the cluster when to refresh, from fleetd's event stream. */
+import { createTrigger, isClusterError } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import type { OpsContext } from '../context.ts'
+
+/** The polling interval without a stream: fleetd is an original, or cannot be reached. */
+const pollMs = 1000
+/** Refresh this often even with a stream, because an outage of the store and the brake's warning cause no event. */
+const resyncMs = 15_000
+/** Coalesce the changes of a busy cluster: refresh at most this often. */
+const debounceMs = 250
+
+/**
+ * Yields at once, and then whenever units, states or machines may have changed. An unreachable fleetd does not end it.
+ *
+ * @throws the signal's reason on abort
+ */
+export async function* clusterChanges({ fleet, clock = systemClock, signal }: OpsContext): AsyncGenerator<void, never> {
+  const closing = new AbortController()
+  const trigger = createTrigger(clock)
+  let stream: 'closed' | 'connecting' | 'synced' | 'unsupported' = 'closed'
+  const follow = async (): Promise<void> => {
+    stream = 'connecting'
+    try {
+      for await (const { kind } of fleet.watch({ signal: closing.signal })) {
+        if (kind !== 'synced' && kind !== 'disconnected') continue
+        stream = kind === 'synced' ? 'synced' : 'connecting'
+        trigger.notify()
+      }
+    } catch (error) {
+      // Poll instead. If the cause is more than a missing route, the caller's own requests report it.
+      stream = isClusterError(error, 'fleet-api/unsupported') ? 'unsupported' : 'closed'
+      trigger.notify()
+    }
+  }
+  const is = (state: typeof stream): boolean => stream === state
+  try {
+    for (;;) {
+      yield
+      if (is('closed')) void follow()
+      await clock.sleep(debounceMs, signal)
+      if (is('synced')) await trigger.wait(resyncMs, signal ?? closing.signal)
+      else await clock.sleep(pollMs - debounceMs, signal)
+      signal?.throwIfAborted()
+    }
+  } finally {
+    closing.abort()
+  }
+}
