@@ -1,14 +1,13 @@
 /** `--watch` of the lists: the list again, each time that it is another one. */
+import { clusterChanges } from '@cluster/fleet-ops'
 import { exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetContext, RunCommand } from './context.ts'
 
-const lookAgainMs = 1000
-
 /** Until somebody ends it. A fleetd that is away for a while ends nothing. */
 export async function watch(list: RunCommand, context: FleetContext, invocation: Invocation): Promise<number> {
-  const { io, clock, signal } = context
+  const { io } = context
   let shown: string | undefined
-  for (;;) {
+  for await (const _ of clusterChanges(context)) {
     const written = { stdout: '', stderr: '' }
     const keeping = (name: keyof typeof written) => ({
       ...io[name],
@@ -30,7 +29,6 @@ export async function watch(list: RunCommand, context: FleetContext, invocation:
       io.stderr.write(written.stderr)
       shown = text
     }
-    await clock.sleep(lookAgainMs, signal)
-    signal.throwIfAborted()
   }
+  return exitCodes.done
 }
