@@ -1,6 +1,7 @@
 /** `--watch` of the lists: the list again, each time that it is another one. */
-import { clusterChanges } from '@cluster/fleet-ops'
+
 import { exitCodes, type Invocation } from '@cluster/cli'
+import { clusterChanges } from '@cluster/fleet-ops'
 import type { FleetContext, RunCommand } from './context.ts'
 
 /** Until somebody ends it. A fleetd that is away for a while ends nothing. */

@@ -158,7 +158,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
               .map(([id, { hash, state, report, launched }]) => {
                 const hasEnded = launched && (state.activeState === 'inactive' || state.activeState === 'failed')
                 const start = launched ? { start: verdictOf(options, state, report) } : {}
- const said = { report: { ...report, ...start, ...(hasEnded ? { hasEnded } : {}) } }
+                const said = { report: { ...report, ...start, ...(hasEnded ? { hasEnded } : {}) } }
                 return { name, machineId: id, hash, ...state, ...(cluster.isOriginal ? {} : said) }
               }),
           ),
@@ -372,7 +372,8 @@ function started(options: readonly UnitOption[], unit: OnMachine, kind: 'start' 
 /** The agent's verdict on the start of a launched unit. `/bin/dies` exits within its first second. */
 function verdictOf(options: readonly UnitOption[], state: OnMachine['state'], { job, reason }: UnitReport): UnitStart {
   const isActive = state.activeState === 'active'
-  if (job?.result === 'running' || (isActive && optionOf(options, 'ExecStart') === '/bin/dies')) return { status: 'pending' }
+  if (job?.result === 'running' || (isActive && optionOf(options, 'ExecStart') === '/bin/dies'))
+    return { status: 'pending' }
   if (job?.result === 'skipped') return { status: 'succeeded', outcome: 'skipped' }
   if (reason !== undefined) return { status: 'failed' }
   return { status: 'succeeded', outcome: isActive ? 'up' : 'ended' }

@@ -1,4 +1,4 @@
-import { runSliced } from '@cluster/fleet-ops'
+import { runYielding } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { first, runningWorld, second, service, ssd, third } from './running-world.ts'
@@ -230,7 +230,7 @@ describe('a long what-if', () => {
     }
     const slices: number[] = []
     const options = { clock, signal: stop.signal, onSlice: (step: number) => slices.push(step) }
-    expect(await runSliced(steps(), options)).toEqual({ last: 19, isComplete: false })
+    expect(await runYielding(steps(), options)).toEqual({ last: 19, isComplete: false })
     expect(slices).toEqual([3, 7, 11, 15, 19])
   })
 })

@@ -15,7 +15,7 @@ export const isAborted = (error: unknown): boolean =>
   isClusterError(error, 'fleet-api/aborted') || (error instanceof Error && error.name === 'AbortError')
 
 /** The list, or an empty one if the request fails. Only for lists that improve a message; never decide on the result. */
-export const orEmpty = <Item>(request: Promise<readonly Item[]>): Promise<readonly Item[]> =>
+export const emptyOnError = <Item>(request: Promise<readonly Item[]>): Promise<readonly Item[]> =>
   request.catch((error: unknown) => {
     if (isAborted(error)) throw error
     return []

@@ -5,8 +5,8 @@ import type { FleetSnapshot } from './cluster/read-snapshot.ts'
 import type { WhyAnswer } from './explain/why.ts'
 import type { UnitSource } from './files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './units/submission.ts'
-import type { StartOutcome } from './wait/start-outcome.ts'
 import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
+import type { StartOutcome } from './wait/start-outcome.ts'
 
 /** An operation in progress. It yields events, and returns whether it succeeded for every unit. */
 export type Operation<Event> = AsyncGenerator<Event, boolean>

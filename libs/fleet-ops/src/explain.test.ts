@@ -1,4 +1,4 @@
-/** What a program that is no fleetctl can rely on: kinds and data, no words. */
+/** Callers can rely on the kinds and data of results, without parsing any message. */
 import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { createSnapshot } from './cluster/cluster-snapshot.ts'
@@ -23,7 +23,7 @@ const db = {
 }
 const web = { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' }
 
-describe('no program goes by the words of a message', () => {
+describe('results do not depend on the wording of messages', () => {
   const told: DaemonExplanation = {
     unit: 'db.service',
     situation: 'placed',
@@ -41,7 +41,7 @@ describe('no program goes by the words of a message', () => {
     ],
   }
 
-  it('a daemon may say it as it likes: the line that decides is found all the same', () => {
+  it('the deciding line is found however fleetd words its reason', () => {
     const source = { file: 'units/db.service', text: '# ours\n[X-Fleet]\nMachineMetadata=disk=ssd\n' }
     const { reasons, remedies } = explainStoredUnit(told, db, createSnapshot([db], machines), source)
     expect(reasons.map(({ machineId, line }) => [machineId, line])).toEqual([
@@ -70,13 +70,13 @@ describe('no program goes by the words of a message', () => {
     ['a template of comments', 'a@.service', text('# later\n'), 'template-does-not-run'],
     ['a broken line', 'a.service', text('[Service]\nRestart\n'), 'bad-unit'],
     ['a unit that waits for itself', 'a.service', text('[X-Fleet]\nMachineOf=a.service\n'), 'cycle'],
-  ] as const)('%s is refused, with a kind and in words', (_, name, file, kind) => {
+  ] as const)('%s is rejected with a kind and a message', (_, name, file, kind) => {
     const { outcome } = submit(name, file)
     expect(outcome).toMatchObject({ ok: false, error: { kind } })
     if (!outcome.ok) expect(submissionErrorText(outcome.error).message).not.toBe('')
   })
 
-  it('what is to be said of a unit has a kind, too', () => {
+  it('a notice about a unit has a kind', () => {
     const content = text('[Service]\r\nExecStart=/bin/true\r\n[X-Fleet]\r\nPriority=1\r\nGlobal=maybe\r\n')
     const { notices, outcome } = submit('a.service', content)
     expect(outcome.ok).toBe(true)
@@ -84,8 +84,8 @@ describe('no program goes by the words of a message', () => {
   })
 })
 
-describe('advice stands in a library', () => {
-  it('a drain is over for what has moved, and for what fits nowhere else', () => {
+describe('drain and what-if', () => {
+  it('a drain does not wait for units that have moved or fit nowhere else', () => {
     const states = [{ name: 'web.service', machineId: 'm1' }]
     const progress = (units: Parameters<typeof createSnapshot>[0]) =>
       drainProgress(createSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
@@ -98,13 +98,13 @@ describe('advice stands in a library', () => {
     })
   })
 
-  it('units that are drained already are no way out', () => {
+  it('units are not moved to a machine that is drained already', () => {
     const drained = machines.map((machine) => ({ ...machine, cordon: 'draining' as const }))
     const { staying } = drainProgress(createSnapshot([db, web], drained), new Set(['m1']), [])
     expect(staying).toEqual(['db.service', 'web.service'])
   })
 
-  it('a machine that is drained already goes on being left, as soon as something fits', () => {
+  it('units leave an already drained machine as soon as they fit elsewhere', () => {
     const withDrain = machines.map((machine) =>
       machine.id === 'm1' ? { ...machine, cordon: 'draining' as const } : machine,
     )
@@ -126,7 +126,7 @@ describe('advice stands in a library', () => {
     expect(answerTo({ kind: 'lose', machines: ['m1'] })?.unplaced).toMatchObject([{ unit: 'db.service' }])
   })
 
-  it('a socket is understood to land with the service that it starts, also if one of them is only a file yet', () => {
+  it('a socket is scheduled with its service, also if one of them is only a local file', () => {
     const socket = { name: 'db.socket', options: [], targetState: 'launched', machineId: 'm1' }
     const file = { ...socket, machineId: undefined }
     const source = { file: 'db.socket', text: '[Socket]\nListenStream=1\n' }
@@ -165,7 +165,7 @@ describe('advice stands in a library', () => {
       { kind: 'lose-sets', which: { kind: 'metadata', key: 'zone' } },
       { kind: 'no-such-metadata', wanted: 'zone', known: ['disk'] },
     ],
-  ])('%j has no answer, and says why', (question, error) => {
+  ])('%j fails with a reason', (question, error) => {
     const snapshot = createSnapshot([db, web], machines)
     expect(planWhatIf(question, createPlanner(snapshot.state), snapshot)).toMatchObject({ ok: false, error })
   })

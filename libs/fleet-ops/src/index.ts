@@ -9,9 +9,15 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 
 // Operations on units, as events.
 
-export { type OpsContext, orEmpty } from './context.ts'
+export { emptyOnError, type OpsContext } from './context.ts'
 export type { MachineStartResult, Operation, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
-export { type Candidate, driftOf, type HostUnit, type HostUnitFile, verdictsOn } from './units/adoption.ts'
+export {
+  type AdoptionCandidate,
+  describeDrift,
+  type HostUnit,
+  type HostUnitFile,
+  planAdoption,
+} from './units/adoption.ts'
 export {
   didYouMean,
   findStates,
@@ -45,9 +51,9 @@ export {
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
 export { suggestArgument } from './units/suggest-argument.ts'
 export { triggersOf } from './units/triggers.ts'
-export { keepsOldRun, type StartOutcome } from './wait/start-outcome.ts'
 export { runOperation } from './wait/poll.ts'
 export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
+export { keepsOldRun, type StartOutcome } from './wait/start-outcome.ts'
 export { isActive, isUp, primaryState, reasonOf, type UnitStatus } from './wait/unit-status.ts'
 export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 
@@ -96,7 +102,7 @@ export {
 } from './explain/consequences.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export { groupBy, groupReasons, type MachineReason, pluralize, type ReasonGroup } from './explain/machine-reasons.ts'
-export { runSliced } from './explain/time-slices.ts'
+export { runYielding } from './explain/run-yielding.ts'
 export {
   planWhatIf,
   questionText,

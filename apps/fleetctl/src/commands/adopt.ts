@@ -5,13 +5,13 @@
 
 import { exitCodes, isInterruption } from '@cluster/cli'
 import {
-  type Candidate,
-  driftOf,
+  type AdoptionCandidate,
+  describeDrift,
   findUnits,
   type HostUnit,
   parseUnitArguments,
+  planAdoption,
   pollUnits,
-  verdictsOn,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext, RunCommand } from '../context.ts'
@@ -46,13 +46,13 @@ export const run: RunCommand = async (context, { args, flags }) => {
     for (const own of found) {
       const known = inCluster.get(own.name)
       if (known === undefined) continue
-      const drift = driftOf(own, known.options)
+      const drift = describeDrift(own, known.options)
       if (drift !== undefined) exitCode = exitCodes.failed
       if (drift !== undefined || !isAll)
         io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
     }
-    const candidates: Candidate[] = []
-    for (const [own, checked] of verdictsOn(found, inCluster, here.id)) {
+    const candidates: AdoptionCandidate[] = []
+    for (const [own, checked] of planAdoption(found, inCluster, here.id)) {
       if (typeof checked !== 'string') candidates.push(checked)
       else if (!isAll) {
         io.stderr.write(`${own.name} cannot be taken over: ${checked}\n`)
@@ -85,7 +85,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
 /** A service that has done its work and counts as active has no process. */
 const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
 
-async function adopt(context: FleetContext, { own, options }: Candidate, directory: string): Promise<void> {
+async function adopt(context: FleetContext, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
   // The machine's own file keeps fleetd from touching the unit until it is in place.

@@ -1,6 +1,6 @@
 /** `fleetctl lint`: what is wrong or doubtful in unit files, before a cluster sees them. Ours; needs no daemon. */
 import { exitCodes, type Invocation, paintFor, printJson } from '@cluster/cli'
-import { isOfQuadlet, quadletFindings } from '@cluster/fleet-ops/quadlet'
+import { isQuadletFile, quadletFindings } from '@cluster/fleet-ops/quadlet'
 import {
   fixUnits,
   type LintContext,
@@ -47,7 +47,7 @@ export const runOn =
     for (const { path, why, remedy } of unreadable) io.stderr.write(`Cannot lint ${path}: ${why}\n${remedy}\n`)
     if (files.length === 0) return exitCodes.failed
 
-    const quadlet = files.filter(isOfQuadlet)
+    const quadlet = files.filter(isQuadletFile)
     const units = files.filter((file) => !quadlet.includes(file))
     const lintContext = await contextOf(disk, units, {
       isOnThisMachine: flags.boolean('this-machine'),

@@ -3,10 +3,10 @@
 import { exitCodes, isInterruption, outputForm, printTable } from '@cluster/cli'
 import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
 import {
+  emptyOnError,
   findStoreMembers,
   type MachinesById,
   machinesById,
-  orEmpty,
   peerUrlOf,
   pluralize,
   pollStore,
@@ -31,7 +31,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
     if (store === 'unsupported') return unsupported(context, 'show the store')
     if (!isChange) return printStore(context, store, outputForm(flags.text('output')))
     // Without a majority of the store, fleetd lists no machines; the members are known all the same.
-    const listed = await orEmpty(fleet.listMachines(signal))
+    const listed = await emptyOnError(fleet.listMachines(signal))
     const change = word === 'add' ? add : remove
     return await change(context, store, wanted, machinesById(listed))
   } catch (error) {

@@ -17,7 +17,7 @@ import {
   readSnapshot,
   readUnitFiles,
   resolveUnits,
-  runSliced,
+  runYielding,
   type UnitArgument,
   type WhatIfPlan,
   type WhatIfQuestion,
@@ -150,7 +150,7 @@ async function answerSets(asking: Asking, { sets }: Extract<WhatIfPlan, { kind: 
   const progress = startProgress(io, clock)
   const each: SetOutcome[] = []
   const steps = whatIfLost(planner, sets)
-  const { last, isComplete } = await runSliced(setNames(asking) === undefined ? steps : keeping(steps, each), {
+  const { last, isComplete } = await runYielding(setNames(asking) === undefined ? steps : keeping(steps, each), {
     clock,
     signal,
     onSlice: (so) => progress.show(progressText(so)),

@@ -1,10 +1,10 @@
 /** Output that all waits share: the progress line, machine labels, and the message for a wait that ends early. */
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {
+  emptyOnError,
   type MachinesById,
   machineLabel,
   machinesById,
-  orEmpty,
   pluralize,
   primaryState,
   runOperation,
@@ -84,7 +84,8 @@ export type MachineLabels = {
 export function createMachineLabels({ fleet, signal }: FleetContext): MachineLabels {
   let machines: MachinesById = new Map()
   const of: MachineLabels['of'] = async (machineIds) => {
-    if (machineIds.some((id) => !machines.has(id))) machines = machinesById(await orEmpty(fleet.listMachines(signal)))
+    if (machineIds.some((id) => !machines.has(id)))
+      machines = machinesById(await emptyOnError(fleet.listMachines(signal)))
     return (machineId) => machineLabel(machineId, machines)
   }
   return {

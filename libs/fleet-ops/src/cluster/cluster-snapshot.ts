@@ -1,43 +1,43 @@
-/** The cluster as the fleet API lists it, and as planners take it. */
+/** Converts the lists of the fleet API into the scheduler's input. */
 import { type ClusterState, isTargetState, type Machine, type Unit, withCompanions } from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitRules } from '@cluster/unit-file'
 
-/** A unit of the API. */
+/** The fields of an API unit that explanations need. */
 export type ListedUnit = {
   readonly name: string
   readonly options: readonly UnitOption[]
-  /** A `TargetState`, or whatever else an old store holds. */
+  /** Normally a `TargetState`; a store written by the original fleet may hold any string. */
   readonly targetState?: string | undefined
   readonly currentState?: string | undefined
-  /** Full ID of the machine it is placed on. */
+  /** Full ID of the machine that the unit is assigned to. */
   readonly machineId?: string | undefined
 }
 
-/** A machine of the API. */
+/** The fields of an API machine that explanations need. */
 export type ListedMachine = {
   readonly id: string
   readonly metadata: Readonly<Record<string, string>>
-  /** It gets no further scheduled units; `draining`: those that it has are to move elsewhere. */
+  /** Present if the engine assigns no new units to the machine. `draining`: it also moves the existing ones away. */
   readonly cordon?: 'cordoned' | 'draining' | undefined
 }
 
-/** What a machine says of a unit. */
+/** The fields of a published unit state that explanations need. */
 export type ListedState = {
   readonly name: string
   readonly machineId: string
-  /** `hasEnded`: it has ended by itself, and does not run again when it moves. */
+  /** `hasEnded`: the unit exited by itself, and is not run again if it is rescheduled. */
   readonly report?: { readonly hasEnded?: boolean | undefined } | undefined
 }
 
 export type ClusterSnapshot = {
-  /** By name. */
+  /** Units by name. */
   readonly units: ReadonlyMap<string, ListedUnit>
   readonly states: readonly ListedState[]
-  /** Units and machines as planners take them. */
+  /** The units and machines as input for the scheduler. */
   readonly state: ClusterState
 }
 
-/** The snapshot that lists of the API give. */
+/** Builds a snapshot from the lists that the API returns. */
 export const createSnapshot = (
   units: readonly ListedUnit[],
   machines: readonly ListedMachine[],
@@ -55,13 +55,13 @@ const plannedMachine = ({ id, metadata, cordon }: ListedMachine): Machine => ({
   isDrained: cordon === 'draining',
 })
 
-/** The cluster as an original daemon sees it, which reads units by rules of its own. */
+/** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */
 export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): ClusterState => ({
   ...state,
   units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
 })
 
-/** Units of the API as planners take them; a socket or timer is understood to follow the unit that it starts. */
+/** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
 export const plannedUnits = (units: readonly ListedUnit[]): readonly Unit[] =>
   withCompanions(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
 

@@ -1,27 +1,27 @@
-/** Draining machines: how far it is, and what remains on them. The rule is `withoutDrained` of @cluster/scheduler. */
+/** Computes the progress of a drain. The scheduling rule is `withoutDrained` in @cluster/scheduler. */
 import { planCluster, withoutDrained } from '@cluster/scheduler'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
 
-/** How far a drain is. */
+/** The units that remain on drained machines, by name. */
 export type DrainProgress = {
-  /** Units that are on the machines and fit elsewhere, or that were there and have no new place yet. */
+  /** Units that fit elsewhere and are still assigned here, or that were unassigned and have no new machine yet. */
   readonly leaving: readonly string[]
-  /** Those that fit nowhere else. */
+  /** Units that fit on no other machine, and therefore stay. */
   readonly staying: readonly string[]
-  /** Units that are placed elsewhere and that the machines still have to stop. */
+  /** Units that are assigned elsewhere, but that a drained machine has yet to stop. */
   readonly stopping: readonly string[]
 }
 
-/** Names of the units that machines have. */
+/** Names of the units that are assigned to any of these machines. */
 export const unitsOn = ({ units }: Pick<ClusterSnapshot, 'units'>, machines: ReadonlySet<string>): readonly string[] =>
   [...units.values()].flatMap(({ name, machineId }) =>
     machineId !== undefined && machines.has(machineId) ? [name] : [],
   )
 
 /**
- * How far the drain of machines is.
+ * Computes the progress of draining these machines.
  *
- * @param before the units that were on them when it began
+ * @param before names of the units that were assigned to them when the drain began
  */
 export function drainProgress(
   snapshot: ClusterSnapshot,
@@ -33,10 +33,10 @@ export function drainProgress(
   const moving = here.length === 0 ? new Set<string>() : unitsThatMove(snapshot, machines)
   const stopping = states.flatMap(({ name, machineId }) => {
     const place = units.get(name)?.machineId
-    // A unit without a machine is global, and stays; or is about to be placed, and counts where it is then.
+    // Skip unassigned units: a global unit stays, and any other is counted once it has a new machine.
     return machines.has(machineId) && place !== undefined && !machines.has(place) ? [name] : []
   })
-  // The engine takes a unit off its machine in one write and gives it the next in another.
+  // The engine unassigns and reassigns a unit in two writes, so a snapshot can fall between them.
   const between = [...before].filter((name) => {
     const unit = units.get(name)
     return unit !== undefined && unit.machineId === undefined && unit.targetState !== 'inactive'
@@ -48,7 +48,7 @@ export function drainProgress(
   }
 }
 
-/** What the engine takes off machines once these are drained, beside those that are so already. */
+/** The units that the engine would unschedule if these machines were drained in addition to those that already are. */
 function unitsThatMove({ state }: ClusterSnapshot, machines: ReadonlySet<string>): ReadonlySet<string> {
   const drained = state.machines.map((machine) => ({
     ...machine,

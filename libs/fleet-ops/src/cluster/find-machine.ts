@@ -1,19 +1,19 @@
 /**
- * Machines as a person names them: by ID, by how it begins (`1a000000...` too), by address, or by host name, with or
+ * Resolves a machine argument: a full ID, an ID prefix (also as `1a000000...`), an IP address, or a host name with or
  * without its domain.
  */
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { type MachinesById, machineLabel } from './machine-label.ts'
 
-/** The machine that is meant, or one line that says why none is. */
+/** Finds the one machine that `text` names. The error is a one-line message with suggestions. */
 export function findMachine(text: string, machines: MachinesById): Result<FleetMachine, string> {
   const exact = machines.get(text)
   if (exact !== undefined) return ok(exact)
   const all = [...machines.values()]
-  // As lists show it: `1a000000...` or `1a000000.../10.77.0.11`.
+  // Accept the forms that lists print: `1a000000...` and `1a000000.../10.77.0.11`.
   const beginning = text.replace(/\.\.\.(\/.*)?$/, '')
-  // A name that somebody chose counts before an ID that happens to begin so: `beef`.
+  // A host name such as `beef` takes precedence over an ID with that prefix.
   const called = all.filter((machine) => machine.primaryIp === text || hostNames(machine).includes(text.toLowerCase()))
   const meant = called.length > 0 ? called : all.filter(({ id }) => beginning !== '' && id.startsWith(beginning))
   const [first, ...others] = meant
@@ -32,7 +32,7 @@ export function findMachine(text: string, machines: MachinesById): Result<FleetM
   )
 }
 
-/** All of them, each once, or the first line that says why one is none. */
+/** Resolves several arguments and removes duplicates. Fails on the first that names no single machine. */
 export function findMachines(
   texts: readonly string[],
   machines: MachinesById,
@@ -46,7 +46,7 @@ export function findMachines(
   return ok([...found.values()])
 }
 
-/** `m1.example.org` and `m1`. */
+/** The machine's host name in lower case, with and without its domain: `m1.example.org` and `m1`. */
 export function hostNames({ hostName }: FleetMachine): readonly string[] {
   if (hostName === undefined) return []
   const whole = hostName.toLowerCase()

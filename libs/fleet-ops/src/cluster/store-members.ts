@@ -23,7 +23,7 @@ export const pollStore = (context: OpsContext, { retries = true } = {}): AsyncIt
     pauseMsMax: 500,
   })
 
-/** Where the fleetd of a machine listens for the others: as they do. A URL is taken as it is. */
+/** Derives a machine's peer URL, with the scheme and port of the existing members. A URL argument is used as given. */
 export function peerUrlOf(wanted: string, { members }: FleetStore, machines: MachinesById): Result<string, string> {
   if (/^https?:\/\//.test(wanted)) return ok(wanted.replace(/\/+$/, ''))
   const machine = findMachine(wanted, machines)
@@ -32,15 +32,15 @@ export function peerUrlOf(wanted: string, { members }: FleetStore, machines: Mac
   const like = members.flatMap(({ peerUrls }) => peerUrls)[0] ?? ''
   if (host === '' || !URL.canParse(like)) return err(machine.ok ? `${wanted} tells no address` : machine.error)
   const url = new URL(like)
-  // An IPv6 address without a port.
+  // A bare IPv6 address needs brackets in a URL.
   const place = /^(?!\[).*:.*:/.test(host) ? `[${host}]` : host
-  // A URL keeps its old host if the new one is invalid.
+  // Check first: the `host` setter silently ignores an invalid value.
   if (!URL.canParse(`http://${place}`)) return err(`${wanted} is not an address`)
   url.host = place
   return ok(url.origin)
 }
 
-/** The members that somebody means by a name, an ID, an address or a URL. Their machines may be gone. */
+/** Finds store members by name, ID, address or peer URL. This also works for members whose machines are down. */
 export function findStoreMembers(
   wanted: string,
   { members }: FleetStore,

@@ -1,4 +1,6 @@
-/** Where changes would lead, with reasons: what a planner says, put together for a person. */
+/**
+ * Summarises the scheduler's plan for a set of changes: moves, loads, and why units would be left without a machine.
+ */
 import {
   type Attempt,
   type ClusterChange,
@@ -13,57 +15,57 @@ import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { sourcesIn, type UnitSource } from '../files/unit-source.ts'
 import { groupReasons, type ReasonGroup, reasonsOf } from './machine-reasons.ts'
 
-/** A unit that would run nowhere, and why. */
+/** A unit that no machine could run, with the reasons. */
 export type UnplacedUnit = {
   readonly unit: string
-  /** What it waits for beside machines: peers, circles. One line each. */
+  /** Reasons that concern no single machine, one line each: a missing `MachineOf=` peer, or a cycle. */
   readonly lines: readonly string[]
   readonly reasons: readonly ReasonGroup[]
 }
 
-/** Machines and their units at one time. */
+/** The number of machines and scheduled units, before or after a change. */
 export type LoadSummary = {
   readonly machines: number
   readonly units: number
-  /** The most units on one machine, and that machine; absent where there is none. */
+  /** The machine with the most units; absent if there is no machine. */
   readonly busiest?: { readonly machine: string; readonly units: number } | undefined
 }
 
 export type Consequences = {
   readonly moves: Attempt['moves']
-  /** Those of the moving units that have ended by themselves, and do not run again where they come to. */
+  /** Moving units that have exited by themselves. They are not run again on their new machine. */
   readonly ended: readonly string[]
-  /** Units that have a place now, or are new, and would have none. */
+  /** Units that are scheduled now, or are new, and would be unschedulable. */
   readonly unplaced: readonly UnplacedUnit[]
-  /** Units that have none now, and would have one, or would be gone. */
+  /** Units that are unschedulable now, and would be scheduled or removed. */
   readonly placed: readonly string[]
-  /** Units that have none now and would have none. */
+  /** Units that are unschedulable now and would remain so. */
   readonly stillUnplaced: readonly string[]
-  /** Global units that come in or are changed, and on which machines they would run. */
+  /** New or edited global units, with the machines they would run on. */
   readonly globals: readonly { readonly unit: string; readonly machines: readonly string[] }[]
-  /** Machines with another load, by ID; `null`: not there. */
+  /** Machines whose number of units changes, by ID. `null`: the machine is not in the cluster at that time. */
   readonly loads: readonly { readonly machine: string; readonly before: number | null; readonly after: number | null }[]
   readonly before: LoadSummary
   readonly after: LoadSummary
 }
 
-/** Reasons are found for at most this many units; the others are only named. Each takes a look at every machine. */
+/** Explain at most this many units, because each explanation checks every machine. The rest are only named. */
 const explainedMax = 200
 
-/** Changes to ask about; `planWhatIf` makes them of a question. */
+/** Hypothetical changes to a cluster. `planWhatIf` builds them from a question. */
 export type Scenario = {
   readonly changes: readonly ClusterChange[]
-  /** Machines that are not lost but drained: global units stay on them, and what fits nowhere else. */
+  /** Machines that are drained rather than lost: global units and units that fit nowhere else stay on them. */
   readonly drained?: readonly string[] | undefined
-  /** Texts of units that come in or are changed. */
+  /** Texts of new or edited units, by name, so that reasons can cite their lines. */
   readonly sources?: ReadonlyMap<string, UnitSource> | undefined
 }
 
 /**
- * The consequences of changes, with the reasons of units that have no place.
+ * Predicts the effect of a scenario, and explains each unit that would become unschedulable.
  *
- * @param planner holds the snapshot's state
- * @param given the planner's answer to the changes, where it was asked before
+ * @param planner a planner for `snapshot.state`
+ * @param given the planner's result for these changes, if the caller has it already
  */
 export function consequencesOf(
   planner: Planner,
@@ -94,13 +96,13 @@ export function consequencesOf(
   }
 }
 
-/** Machines that are drained already, and go on being left as soon as something fits elsewhere. */
+/** Machines that are being drained already. The scenario may make room for their remaining units. */
 function drainingBeside(changes: readonly ClusterChange[], { state }: ClusterSnapshot): readonly string[] {
   const named = new Set(changes.flatMap((change) => (change.kind === 'remove-machine' ? [change.machine] : [])))
   return state.machines.flatMap(({ id, isDrained }) => (isDrained === true && !named.has(id) ? [id] : []))
 }
 
-/** Loads in which drained machines keep what has not moved. */
+/** Corrects the loads of drained machines: the planner treats them as empty, but units that do not move stay. */
 function loadsWithDrained(planner: Planner, { moves, loads }: Attempt, drained: readonly string[]): Attempt['loads'] {
   const leaving = new Map<string, number>()
   for (const { from } of moves) if (from !== undefined) leaving.set(from, (leaving.get(from) ?? 0) + 1)
@@ -151,7 +153,7 @@ function summaryOf(loads: ReadonlyMap<string, number>): LoadSummary {
   return { machines: loads.size, units, busiest }
 }
 
-/** The consequences of losing one set of machines. */
+/** Predicts the effect of losing one set of machines from `whatIfLost`. */
 export const consequencesOfLoss = (
   planner: Planner,
   { machines, outcome }: SetOutcome,

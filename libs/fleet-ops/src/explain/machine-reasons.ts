@@ -1,28 +1,28 @@
-/** What machines say to a unit: equal answers together, so that a thousand machines take a few lines. */
+/** Groups the scheduler's verdicts for a unit, so that a thousand machines can be shown in a few lines. */
 import { type Explanation, verdictText } from '@cluster/scheduler'
 import { createFileLines, type FileLine, type Sources } from '../files/unit-source.ts'
 
-/** What one machine says. */
+/** The scheduler's verdict on running a unit on one machine. */
 export type MachineReason = {
   readonly machineId: string
   readonly fits: boolean
-  /** Name of the rule that decided; programs go by it. */
+  /** Name of the deciding rule. Programs should test this, not `text`. */
   readonly rule: string
-  /** The same for a person. */
+  /** The verdict as a sentence. */
   readonly text: string
-  /** The line of the unit file that decided; absent where none did. */
+  /** The deciding line of a unit file; absent if the verdict does not come from one. */
   readonly line?: FileLine | undefined
 }
 
-/** Machines that say the same: one rule, one wording in the unit files. */
+/** Machines with the same verdict: the same rule and the same unit file line. */
 export type ReasonGroup = {
   readonly fits: boolean
   readonly rule: string
-  /** At least one. */
+  /** Never empty. */
   readonly reasons: readonly MachineReason[]
 }
 
-/** What machines say, with the lines that decided. */
+/** Converts the verdicts of an explanation, and adds the deciding line to each. */
 export function reasonsOf({ unit, machines }: Explanation, sources: Sources): readonly MachineReason[] {
   const lineOf = createFileLines(sources)
   return machines.map(({ machine, verdict }) => ({
@@ -34,10 +34,10 @@ export function reasonsOf({ unit, machines }: Explanation, sources: Sources): re
   }))
 }
 
-/** Of one rule at most this many wordings are told apart; more are one group. */
+/** If one rule yields more distinct texts than this, its machines form a single group. */
 const wordingsMax = 3
 
-/** Groups, first those that fit, then by size; machines stay in order. */
+/** Groups equal verdicts: fitting machines first, then larger groups first. Machines keep their order. */
 export function groupReasons(reasons: readonly MachineReason[]): readonly ReasonGroup[] {
   const byRule = groupBy(reasons, ({ fits, rule, line, text }) => `${fits} ${rule} ${line?.text ?? text}`)
   return byRule
@@ -52,7 +52,7 @@ export function groupReasons(reasons: readonly MachineReason[]): readonly Reason
     .sort((one, other) => Number(other.fits) - Number(one.fits) || other.reasons.length - one.reasons.length)
 }
 
-/** Items with equal keys together, groups in the order of their first items. */
+/** Groups items by key, in order of first appearance. */
 export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): readonly (readonly Item[])[] {
   const groups = new Map<string, Item[]>()
   for (const item of items) {
@@ -64,5 +64,5 @@ export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => str
   return [...groups.values()]
 }
 
-/** `1 machine`, `3 machines`. */
+/** A count with its noun: `1 machine`, `3 machines`. */
 export const pluralize = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -1,4 +1,4 @@
-/** A question of the kind “what if”, as changes of the cluster. */
+/** Translates a what-if question into changes that the scheduler can plan. */
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type ClusterChange,
@@ -19,35 +19,35 @@ import type { Scenario } from './consequences.ts'
 import { pluralize } from './machine-reasons.ts'
 
 export type WhatIfQuestion =
-  /** `machines`: their IDs. */
+  /** `machines` holds full IDs. */
   | { readonly kind: 'drain' | 'lose'; readonly machines: readonly string[] }
-  /** Each set by itself. */
+  /** Simulates the loss of each set of machines separately. */
   | { readonly kind: 'lose-sets'; readonly which: MachineSets }
   | { readonly kind: 'add-machine'; readonly count: number; readonly metadata: Machine['metadata'] }
   | { readonly kind: 'remove'; readonly units: readonly string[] }
-  /** Units with their files in `files`. */
+  /** `files` holds the texts of the units. */
   | { readonly kind: 'add' | 'edit'; readonly units: readonly UnitArgument[]; readonly files: UnitFiles }
 
-/** One set of changes, or many sets of machines to lose. */
+/** Either one scenario, or many sets of machines whose loss is simulated one set at a time. */
 export type WhatIfPlan =
-  /** `notices`: what is to be said of the files. */
+  /** `notices` holds warnings about the unit files. */
   | (Scenario & { readonly kind: 'changes'; readonly notices: readonly SubmissionNotice[] })
   | { readonly kind: 'sets'; readonly sets: ReturnType<typeof machineSets> }
 
-/** Why a question has no answer in this cluster. */
+/** Why a what-if question does not apply to this cluster. */
 export type WhatIfError =
   | { readonly kind: 'no-such-units'; readonly units: readonly string[]; readonly isToBeEdited: boolean }
   | { readonly kind: 'unit-is-there'; readonly unit: string }
   | { readonly kind: 'too-few-machines'; readonly count: number; readonly up: number }
   | { readonly kind: 'too-many-sets'; readonly count: number; readonly up: number; readonly sets: number }
-  /** `known`: keys, or values of that key, that machines have. */
+  /** `known` lists the metadata keys that machines have or, if a value was asked for, the values of that key. */
   | { readonly kind: 'no-such-metadata'; readonly wanted: string; readonly known: readonly string[] }
   | { readonly kind: 'refused'; readonly refusal: SubmissionError }
 
-/** Sets beyond this are not counted out: it would take days. */
+/** Refuse more combinations than this: simulating them would take days. */
 const setsMax = 10_000_000
 
-/** The question as changes of this cluster. */
+/** Checks a question against the snapshot, and translates it into changes. */
 export function planWhatIf(
   question: WhatIfQuestion,
   planner: Planner,
@@ -139,7 +139,10 @@ function planUnits(
   return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
 }
 
-/** Units that come, change or go, and those in the cluster that follow others because of it: sockets, timers and the like. */
+/**
+ * The changes for new, edited and removed units, plus those for sockets and timers whose implicit `MachineOf=` changes
+ * as a result.
+ */
 function unitChanges(
   planner: Planner,
   snapshot: ClusterSnapshot,
@@ -161,11 +164,11 @@ function unitChanges(
   ]
 }
 
-/** For a question nothing is in the way of a replacement. */
+/** Marks all units inactive, so that `planSubmission` allows a hypothetical replacement of any of them. */
 const asInactive = (units: ClusterSnapshot['units']): ClusterSnapshot['units'] =>
   new Map([...units].map(([name, unit]) => [name, { ...unit, targetState: 'inactive' }]))
 
-/** Why there is no answer, and what to do, one line each. @param near units that a name may be meant for */
+/** Formats the error and its remedy as lines. @param near returns the unit names that are similar to a mistyped one */
 export const whatIfErrorLines = (why: WhatIfError, near: (unit: string) => readonly string[]): readonly string[] =>
   match(why)
     .with({ kind: 'no-such-units' }, ({ units, isToBeEdited }) => [
@@ -193,7 +196,7 @@ export const whatIfErrorLines = (why: WhatIfError, near: (unit: string) => reado
     .with({ kind: 'refused' }, ({ refusal }) => submissionErrorLines(refusal))
     .exhaustive()
 
-/** The question as a sentence: `What if 1a000000... is lost?` @param nameOf how a machine is shown */
+/** Formats the question: `What if 1a000000... is lost?` @param nameOf returns the label of a machine */
 export function questionText(
   question: WhatIfQuestion,
   nameOf: (machineId: string) => string,

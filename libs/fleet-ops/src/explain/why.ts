@@ -1,5 +1,5 @@
 /**
- * Why a unit is where it is, or nowhere: what the daemon says, with the lines of unit files that decide, and changes that
+ * Explains the scheduling of a unit: fleetd's answer, extended by the deciding lines of unit files and by changes that
  * would help.
  */
 import {
@@ -23,42 +23,43 @@ import {
 import { createFileLines, sourcesIn, type UnitSource } from '../files/unit-source.ts'
 import { type MachineReason, pluralize, reasonsOf } from './machine-reasons.ts'
 
-/** A change that would give the unit a place; it was tried. */
+/** A change that makes the unit schedulable, as verified by simulation. */
 export type TestedRemedy = {
   readonly kind: Remedy['kind']
   readonly text: string
-  /** Other units that it moves. */
+  /** The number of other units that the change would move. */
   readonly moves: number
-  /** Other units that it leaves without a place. */
+  /** Other units that the change would make unschedulable. */
   readonly unplaced: readonly string[]
 }
 
-/** What becomes of a unit, as a daemon says it. */
+/** fleetd's answer to `why`. */
 export type DaemonExplanation = {
   readonly unit: string
-  /** The kind of a `Situation`, or a word of a later daemon. */
+  /** The kind of the scheduler's `Situation`. A newer fleetd may send other values. */
   readonly situation: string
   readonly machineId?: string | undefined
-  /** For a person, one line each; `summary` without what single machines say. */
+  /** The explanation as lines of text. `summary` leaves out the verdicts of single machines. */
   readonly lines: readonly string[]
   readonly summary: readonly string[]
   readonly machines: readonly (Omit<MachineReason, 'line'> & { readonly verdict?: Verdict | undefined })[]
 }
 
 export type WhyAnswer = Omit<DaemonExplanation, 'machines'> & {
-  /** `false`: it is a file here, and the answer is what would be if it were started. */
+  /** False if the unit is only a local file, and the answer predicts its start. */
   readonly isSubmitted: boolean
   readonly reasons: readonly MachineReason[]
-  /** The text that lines of the unit are of. */
+  /** The text that the line numbers in `reasons` refer to. */
   readonly source: UnitSource
-  /** For a unit that no machine can run, the smallest change first; `undefined` for any other. */
+  /** Present only for an unschedulable unit; smallest change first. */
   readonly remedies?: readonly TestedRemedy[] | undefined
 }
 
 /**
- * Of a unit in the cluster.
+ * Explains a unit that is stored in the cluster.
  *
- * @param told by the daemon, which has the last word; an original one cannot tell, and its rules are followed here
+ * @param told fleetd's answer, which is authoritative. With `unsupported`, the original fleetd's rules are evaluated
+ *   here.
  */
 export function explainStoredUnit(
   told: DaemonExplanation | 'unsupported',
@@ -82,7 +83,7 @@ export function explainStoredUnit(
   return { ...words, isSubmitted: true, reasons, source, remedies }
 }
 
-/** Of a unit that is not in the cluster: what would be if it were started now. */
+/** Predicts where a unit that is not in the cluster would run if it were started now. */
 export function explainIfStarted(
   name: string,
   options: readonly UnitOption[],
@@ -122,7 +123,7 @@ function ifStarted({ situation, machines }: Explanation): string {
   return `if started, it would wait: ${of} can run it`
 }
 
-/** At most this many ideas are tried: one for each machine, and those that concern none. */
+/** Simulate at most this many candidate remedies. There is about one for each machine. */
 const triesMax = 2000
 const ofOneKindMax = 100
 

@@ -1,4 +1,4 @@
-/** What is wrong with the Quadlet files among files to lint. Those of a folder are read together: they name each other. */
+/** Lints Quadlet files. The files of one folder are translated together, because they refer to each other. */
 
 import { type QuadletProblem, translateQuadlet } from '@cluster/quadlet'
 import { decodeBytes, type LintFile, type LintFinding, parseUnitFile } from '@cluster/unit-file'
@@ -6,8 +6,8 @@ import { quadletSuffix } from './quadlet-types.ts'
 import { quadletFilesIn } from './quadlet-units.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
 
-/** Whether the file is one, or a drop-in of one. */
-export const isOfQuadlet = ({ path }: LintFile): boolean => quadletSuffix.test(path.replace(/\.d\/[^/]*$/, ''))
+/** Whether the file is a Quadlet file, or a drop-in of one. */
+export const isQuadletFile = ({ path }: LintFile): boolean => quadletSuffix.test(path.replace(/\.d\/[^/]*$/, ''))
 
 export async function quadletFindings(
   asked: readonly LintFile[],

@@ -1,9 +1,10 @@
 /**
- * podman's Quadlet files, known by their extensions: a command on units does not load what translates them.
+ * The extensions of podman's Quadlet files. They are declared here so that recognising one does not load the
+ * translator.
  */
 export const quadletTypes = ['container', 'pod', 'volume', 'network', 'image', 'build', 'kube', 'artifact']
 
 export const quadletSuffix = new RegExp(`\\.(?:${quadletTypes.join('|')})$`)
 
-/** Whether an argument means Quadlet files: one of them, or a folder, which ends in a slash. */
+/** Whether an argument names a Quadlet file, or a folder (with a trailing slash) that may hold some. */
 export const isQuadletArgument = (arg: string): boolean => arg.endsWith('/') || quadletSuffix.test(arg)

@@ -1,4 +1,4 @@
-/** Quadlet files of this computer as units: the arguments that name them, and what a command reads under those names. */
+/** Translates the Quadlet files among a command's arguments, and presents the results as ordinary unit files. */
 
 import {
   type ClusterUnits,
@@ -19,21 +19,24 @@ import type { UnitFileReader } from './read-unit-files.ts'
 import { isTemplate } from './unit-argument.ts'
 
 export type QuadletArguments = {
-  /** With names of units in the place of Quadlet files and folders. */
+  /** The arguments, with unit paths in place of Quadlet files and folders. */
   readonly args: readonly string[]
-  /** As they are on this computer, and what the units are made of. */
+  /** The original reader, extended by the texts of the generated units. */
   readonly files: UnitFileReader
-  /** With paths as a person knows them. */
+  /** Paths are relative to the current folder, like the arguments. */
   readonly problems: readonly QuadletProblem[]
 }
 
-/** What a command does with units: bring them with all that they need, or only act on the ones that are named. */
+/**
+ * `submit` and `start` need the named units with their dependencies; `act` (stop, status, …) needs only the named
+ * units.
+ */
 export type QuadletUse = 'submit' | 'start' | 'act'
 
-/** More than this is no configuration, and the store would not take it. */
+/** Size limit of the files that travel with a folder's units. The store would refuse much more. */
 const besideBytesMax = 512 * 1024
 
-/** Puts units in the place of the Quadlet files and folders among the arguments. */
+/** Replaces each Quadlet file or folder among the arguments by the units that it generates. */
 export async function unitsForQuadlet(
   args: readonly string[],
   files: UnitFileReader,
@@ -44,7 +47,7 @@ export async function unitsForQuadlet(
   const problems: QuadletProblem[] = []
   const expanded: string[] = []
   for (const arg of args) {
-    // The cluster knows what came with a folder, also if files were removed or spoilt since.
+    // Prefer the cluster's record of the folder's units: local files may have been deleted or broken since.
     const known = use === 'act' && arg.endsWith('/') ? unitsOfFolder(cluster, folderName(arg) ?? '') : []
     if (known.length > 0) {
       expanded.push(...known.filter((name) => !isTemplate(name)))
@@ -58,7 +61,7 @@ export async function unitsForQuadlet(
     const { folder, draft: asked, instance } = found
     const draft = asPartOfFolder(asked, folderName(folder), cluster)
     const needed = new Set(asked.services.map(({ path }) => path))
-    // Who acts on units needs their names alone.
+    // `act` needs only unit names, so the accompanying files are not read.
     const beside =
       use === 'act' ? new Map(draft.beside.map((path) => [path, isFolder])) : await readBeside(files, folder, draft)
     const { units, problems: own } = finishQuadlet(draft, beside, cluster)
@@ -67,7 +70,8 @@ export async function unitsForQuadlet(
     const isAsked = (path: string | undefined): boolean => {
       if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
       if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
-      // The other units of a folder follow the one that writes its files.
+      // A unit without a path writes the accompanying files. Skip it if it belongs to a whole folder, whose other units
+      // need it.
       return path === asked.set.only || (path === undefined && draft === asked)
     }
     const isMeant = ({ name, path }: QuadletUnit): boolean =>
@@ -82,17 +86,20 @@ export async function unitsForQuadlet(
         const text = texts.get(path)
         return text === undefined ? await files.read(path) : { kind: 'text', text }
       },
-      // Those of the Quadlet file are in the text.
+      // The generated text already includes the Quadlet file's drop-ins.
       dropIns: async (path) => (texts.has(path) ? [] : await files.dropIns(path)),
     },
     problems,
   }
 }
 
-/** A file of a folder that is in the cluster makes the same units as that folder, so that nothing moves. */
+/**
+ * If a file's folder is in the cluster already, translates the whole folder, so that the units are identical and none
+ * is rescheduled.
+ */
 function asPartOfFolder(draft: QuadletDraft, named: string | undefined, cluster: ClusterUnits): QuadletDraft {
   const { only, files } = draft.set
-  // From inside, a folder is known by its units: all of them have their files here.
+  // The current folder has no name in the argument, so look up which stored folder these units belong to.
   const name = named ?? draft.services.flatMap((service) => folderOfUnit(cluster, service.name) ?? [])[0]
   const units = name === undefined ? [] : unitsOfFolder(cluster, name)
   if (only === undefined || name === undefined || units.length === 0 || draft.services.length === 0) return draft
@@ -102,13 +109,13 @@ function asPartOfFolder(draft: QuadletDraft, named: string | undefined, cluster:
   return named !== undefined || units.every(isHere) ? whole : draft
 }
 
-/** Whether a container is one of the pod that is meant. */
+/** Whether a container belongs to the pod that the argument names. */
 function isInPod({ set, services }: QuadletDraft, container: string): boolean {
   const pod = services.find(({ path }) => path === set.only)?.name ?? ''
   return services.some(({ path, needs }) => path === container && needs.includes(pod))
 }
 
-/** Undefined for the current folder, and for those above it. */
+/** The folder's name in the cluster; `undefined` for paths such as `./` and `../`. */
 function folderName(folder: string): string | undefined {
   const last = folder.split('/').findLast((part) => /[^.]/.test(part))
   return last === undefined ? undefined : nameOnMachines(last)
@@ -119,7 +126,7 @@ const isFolder = { kind: 'folder' } as const
 const nameOf = (unit: string, instance: string | undefined): string =>
   instance === undefined ? unit : unit.replace('@.', `@${instance}.`)
 
-/** Undefined for a folder without Quadlet files, which is none of ours. */
+/** Reads and drafts the units of one argument; `undefined` for a folder without Quadlet files. */
 async function readQuadlet(
   arg: string,
   files: UnitFileReader,
@@ -131,7 +138,7 @@ async function readQuadlet(
     if (!found.some(({ path }) => quadletSuffix.test(path))) return undefined
     const own = folderName(folder)
     if (own !== undefined) return { folder, draft: draftQuadlet({ name: own, files: found }) }
-    // Two folders must not share one name in the cluster.
+    // A default name would make different folders collide in the cluster.
     return refused(folder, '', 'the folder has no name here', 'name it from outside, such as ../shop/')
   }
   // web@1.container is an instance of web@.container, unless it has a file of its own.
@@ -158,7 +165,10 @@ function refused(
 
 const nameOnMachines = (name: string): string => name.replaceAll(/[^\w.-]+/g, '-')
 
-/** The Quadlet files of a folder with their drop-ins, and its units; the folder ends in a slash or is the current one. */
+/**
+ * Reads the Quadlet files, drop-ins and unit files of a folder. `folder` ends in a slash, or is empty for the current
+ * one.
+ */
 export async function quadletFilesIn(files: UnitFileReader, folder: string): Promise<readonly QuadletFile[]> {
   const paths = [...(await files.glob(`${folder}*`)), ...(await files.glob(`${folder}*.d/*.conf`))]
   const wanted = paths.filter((path) => quadletSuffix.test(path) || hasFleetUnitType(path) || path.endsWith('.conf'))
@@ -171,7 +181,10 @@ export async function quadletFilesIn(files: UnitFileReader, folder: string): Pro
   return read.flat().filter(({ path }) => !path.endsWith('.conf') || path.includes('/'))
 }
 
-/** What the services name beside their files. A folder comes with all that is in it. */
+/**
+ * Reads the files and folders that the services refer to by relative path, such as environment files. Folders are read
+ * recursively.
+ */
 async function readBeside(
   files: UnitFileReader,
   folder: string,

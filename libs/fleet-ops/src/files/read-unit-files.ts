@@ -1,4 +1,4 @@
-/** Reads what is on this computer of the units that a person names. */
+/** Reads the local files of the units that a command names. */
 import { hasFleetUnitType } from '@cluster/unit-file'
 import {
   candidatePaths,
@@ -14,11 +14,11 @@ import {
 /** The port to local unit files. fleetctl implements it with the file system; see also {@link memoryFiles}. */
 export type UnitFileReader = {
   readonly read: (path: string) => Promise<FoundFile>
-  /** The drop-ins beside a unit's file, in the order in which they apply; the file itself need not be there. */
+  /** The drop-ins next to a unit file, in the order in which systemd applies them. The unit file need not exist. */
   readonly dropIns: (path: string) => Promise<readonly FoundDropIn[]>
   readonly exists: (path: string) => Promise<boolean>
   readonly isFolder: (path: string) => Promise<boolean>
-  /** Paths of files that match, as a shell would find them; a backslash is an ordinary character. */
+  /** Paths of the files that match a shell pattern. A backslash does not escape, because unit names contain it. */
   readonly glob: (pattern: string) => Promise<readonly string[]>
 }
 
@@ -34,7 +34,7 @@ export const memoryFiles = (texts: ReadonlyMap<string, string>): UnitFileReader 
   glob: async () => [],
 })
 
-/** Reads the files that a submission of these units may look at. */
+/** Reads every file that `planSubmission` may need: the unit files, their templates and their drop-ins. */
 export async function readUnitFiles(files: UnitFileReader, units: readonly UnitArgument[]): Promise<UnitFiles> {
   const places = units.flatMap(candidatePaths)
   const paths = units.flatMap((unit) => {
@@ -53,8 +53,8 @@ export async function readUnitFiles(files: UnitFileReader, units: readonly UnitA
 }
 
 /**
- * Patterns that no shell has expanded, such as `units/*.service`, replaced by the unit files they match, in order of
- * name. An argument that names a file, or matches none, stays as it is.
+ * Expands quoted patterns such as `units/*.service` to the matching unit files, sorted. An argument that names an
+ * existing file, or matches nothing, is kept.
  */
 export async function expandPatterns(args: readonly string[], files: UnitFileReader): Promise<readonly string[]> {
   const expanded = await Promise.all(

@@ -1,46 +1,46 @@
-/** A unit as a person names it, and the files that it may be in. */
+/** Parses unit arguments, and describes the local files that they refer to. */
 import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
 
 export type UnitArgument = {
-  /** The argument with its suffix; where its file would be. */
+  /** The argument with its type suffix: the path of the unit file, if there is one. */
   readonly path: string
-  /** Its last path element. */
+  /** The unit name: the last element of `path`. */
   readonly name: string
-  /** The same as it was typed. */
+  /** The last path element as typed, without an added suffix. */
   readonly typed: string
-  /** Where further arguments have the same unit: `a/web.service b/web.service`. */
+  /** Paths of other arguments that name the same unit, as in `a/web.service b/web.service`. */
   readonly otherPaths: readonly string[]
 }
 
-/** What there is under a path. */
+/** The result of reading a path. */
 export type FoundFile =
   | { readonly kind: 'absent' }
   | { readonly kind: 'text'; readonly text: string }
-  /** There is something, but no text of a unit; `why` names what, `remedy` what to do. */
+  /** The path exists, but cannot be read as a unit file. */
   | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
 
 export type FoundDropIn = {
   readonly path: string
   readonly file: FoundFile
-  /** Whether it is of this very unit, not of its template, of a prefix of its name or of its type. */
+  /** True for `NAME.d/`; false if the drop-in is shared through a template, a name prefix or the unit type. */
   readonly isOwn: boolean
 }
 
-/** The files of the units that a person names. */
+/** The local files of a command's unit arguments. */
 export type UnitFiles = {
-  /** By path: of the units, and of the templates beside them. */
+  /** Unit files and the templates next to them, by path. */
   readonly files: ReadonlyMap<string, FoundFile>
-  /** By the path of the unit's file, or of where it would be. */
+  /** Drop-ins, by the path of the unit file, which need not exist. */
   readonly dropIns: ReadonlyMap<string, readonly FoundDropIn[]>
 }
 
-/** Where the file of a unit may be. */
+/** All paths that the arguments gave for this unit. */
 export const candidatePaths = ({ path, otherPaths }: UnitArgument): readonly string[] => [path, ...otherPaths]
 
 /** The path of `file` in the folder that `path` is in. */
 export const siblingPath = (path: string, file: string): string => path.slice(0, path.lastIndexOf('/') + 1) + file
 
-/** The template that a unit is an instance of. */
+/** The template name of an instance: `web@1.service` → `web@.service`. `undefined` for other units. */
 export function templateOf(name: string): string | undefined {
   const parts = parseFleetName(name)
   return parts?.isInstance === true ? parts.template : undefined
@@ -50,7 +50,10 @@ export const isTemplate = (name: string): boolean => parseFleetName(name)?.isTem
 
 const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** `apache@1` → `apache@1.service`; a unit given twice counts once (trap 59), at its first place. */
+/**
+ * Adds the default suffix (`apache@1` → `apache@1.service`), and merges duplicates into the first occurrence
+ * (docs/rules/fleet.md trap 59).
+ */
 export function parseUnitArguments(args: readonly string[]): readonly UnitArgument[] {
   const byName = new Map<string, UnitArgument>()
   for (const arg of args) {
@@ -63,5 +66,5 @@ export function parseUnitArguments(args: readonly string[]): readonly UnitArgume
   return [...byName.values()]
 }
 
-/** Whether a shell would take it for a pattern. No name of a unit has any of these characters. */
+/** Whether the text has glob characters. Unit names never do. */
 export const isPattern = (text: string): boolean => /[*?[{]/.test(text)

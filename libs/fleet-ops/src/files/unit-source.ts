@@ -1,4 +1,7 @@
-/** Where the lines of a unit are: in a file here, if it says the same, else in the text that the cluster has. */
+/**
+ * Finds the text that messages cite line numbers from: the local file if it matches the stored unit, otherwise the
+ * stored text.
+ */
 import { createRuleLines, type Verdict } from '@cluster/scheduler'
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
 import type { ClusterSnapshot, ListedUnit } from '../cluster/cluster-snapshot.ts'
@@ -6,20 +9,20 @@ import { siblingPath, templateOf, type UnitArgument, type UnitFiles } from './un
 
 /** A line of a unit's text. */
 export type FileLine = {
-  /** Path of the file here, or the unit's name where the line is that of the cluster's text. */
+  /** Path of the local file, or the unit name if the line is from the stored text. */
   readonly file: string
-  /** From 1. */
+  /** 1-based. */
   readonly line: number
-  /** The words of the file, continued lines joined. */
+  /** The text of the line, with continuation lines joined. */
   readonly text: string
 }
 
-/** The text of a unit, and what to call it. */
+/** The text of a unit, and the file name to cite it by. */
 export type UnitSource = { readonly file: string; readonly text: string }
 
 type Content = Pick<ListedUnit, 'name' | 'options'>
 
-/** The source of a unit with these options. */
+/** Returns the local unit file or template if it has exactly these options, otherwise the stored text. */
 export function sourceOf(
   { name, options }: Content,
   { path }: Pick<UnitArgument, 'path'>,
@@ -36,13 +39,13 @@ export function sourceOf(
   return storedSource({ name, options })
 }
 
-/** The text that `fleetctl cat` prints. */
+/** The unit's stored text, as `fleetctl cat` prints it. */
 export const storedSource = ({ name, options }: Content): UnitSource => ({ file: name, text: renderOptions(options) })
 
-/** Gives the source of a unit; `undefined` for one that is not known. */
+/** Looks up the source of a unit; `undefined` for an unknown unit. */
 export type Sources = (unit: string) => UnitSource | undefined
 
-/** Sources of units: of some as given, of the others as the cluster has them. */
+/** Creates a lookup that prefers the `given` sources, and falls back to the stored texts. */
 export function sourcesIn({ units }: Pick<ClusterSnapshot, 'units'>, given: ReadonlyMap<string, UnitSource>): Sources {
   const known = new Map(given)
   return (name) => {
@@ -53,7 +56,7 @@ export function sourcesIn({ units }: Pick<ClusterSnapshot, 'units'>, given: Read
   }
 }
 
-/** Finds the line that decides a verdict: one of the unit in question, or of one that it cannot be beside. */
+/** Creates a lookup of the line that caused a verdict. For a conflict, the line may be in the other unit. */
 export function createFileLines(sources: Sources): (unit: string, verdict: Verdict) => FileLine | undefined {
   const lineOf = createRuleLines((name) => sources(name)?.text)
   return (unit, verdict) => {
@@ -62,5 +65,5 @@ export function createFileLines(sources: Sources): (unit: string, verdict: Verdi
   }
 }
 
-/** `units/web.service:7: Conflicts=web@*.service`. */
+/** Formats a line with its location: `units/web.service:7: Conflicts=web@*.service`. */
 export const fileLineText = ({ file, line, text }: FileLine): string => `${file}:${line}: ${text}`

@@ -5,36 +5,36 @@ import { isTemplate } from '../files/unit-argument.ts'
 export type HostUnitFile = {
   readonly path: string
   readonly text: string
-  /** Whether some users of the machine may not read it. */
+  /** Whether the file is not world-readable. */
   readonly isPrivate?: boolean
 }
 
 export type HostUnit = {
   readonly name: string
-  /** The unit file first, then the drop-ins of this unit alone; empty when there is no file. */
+  /** The unit file, then the unit's own drop-ins; empty if it has no file. */
   readonly files: readonly HostUnitFile[]
   readonly activeState: string
   readonly mainPid: number
   readonly invocationId: string
-  /** Units that start it, or do not run without it; no targets. */
+  /** Units that start or require this one, except targets. */
   readonly neededBy: readonly string[]
 }
 
-/** Whoever stops one of these loses the cluster. */
+/** The cluster depends on these services, so it must not manage them. */
 const neededByFleet = /^(fleetd|flanneld|kvd|etcd|cloudinit)(@.*)?\.service$/
 
 /** A unit that can be adopted, with the options that the cluster will store. */
-export type Candidate = { readonly own: HostUnit; readonly options: readonly UnitOption[] }
+export type AdoptionCandidate = { readonly own: HostUnit; readonly options: readonly UnitOption[] }
 
 /**
- * For each unit that the cluster does not have, what `candidateOf` says. A unit stays if one that stays needs it: that one
- * starts at boot, when the units of the cluster are not there yet.
+ * Returns a candidate, or the reason against it, for each unit that is not in the cluster. A unit cannot be adopted
+ * while a local unit needs it: that one starts at boot, before fleetd has loaded anything.
  */
-export function verdictsOn(
+export function planAdoption(
   found: readonly HostUnit[],
   inCluster: ReadonlyMap<string, unknown>,
   machineId: string,
-): ReadonlyMap<HostUnit, Candidate | string> {
+): ReadonlyMap<HostUnit, AdoptionCandidate | string> {
   const verdicts = new Map(
     found.filter(({ name }) => !inCluster.has(name)).map((own) => [own, candidateOf(own, machineId)]),
   )
@@ -48,8 +48,8 @@ export function verdictsOn(
   }
 }
 
-/** What the cluster is to have of the unit, or why it cannot have it. */
-function candidateOf(own: HostUnit, machineId: string): Candidate | string {
+/** Checks one unit and pins it to this machine. A string is the reason why it cannot be adopted. */
+function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | string {
   const { name, files, activeState } = own
   const [file] = files
   if (file === undefined) return activeState === 'active' ? 'its file is gone' : 'systemd has no such unit'
@@ -70,22 +70,25 @@ function candidateOf(own: HostUnit, machineId: string): Candidate | string {
   return checked.ok ? { own, options: checked.value.options } : problemText(checked.error)
 }
 
-/** How a unit here differs from the cluster's, in words that follow its name; `undefined` if it does not. */
-export function driftOf({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
+/**
+ * Describes how the host's files differ from the stored unit, as text that follows the unit name; `undefined` if they
+ * are equal.
+ */
+export function describeDrift({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
   if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
   const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`
   const checked = checkUnit(name, files)
   if (!checked.ok) return `${heading}\n  ${problemText(checked.error)}`
   const [here, there] = [linesOf(checked.value.options), linesOf(options)]
   const differences = [
-    ...beyond(here, there).map((line) => `  only here: ${line}`),
-    ...beyond(there, here).map((line) => `  only in the cluster: ${line}`),
+    ...multisetDifference(here, there).map((line) => `  only here: ${line}`),
+    ...multisetDifference(there, here).map((line) => `  only in the cluster: ${line}`),
   ]
   return differences.length === 0 ? undefined : [heading, ...differences].join('\n')
 }
 
-/** A repeated line counts each time: a command that is there twice runs twice. */
-function beyond(lines: readonly string[], others: readonly string[]): readonly string[] {
+/** Multiset difference. Duplicates count, because a repeated `ExecStart=` runs twice. */
+function multisetDifference(lines: readonly string[], others: readonly string[]): readonly string[] {
   const left = [...lines]
   for (const line of others) if (left.includes(line)) left.splice(left.indexOf(line), 1)
   return left

@@ -1,29 +1,29 @@
-/** Units of the cluster by name or pattern, with as few requests as possible. */
+/** Looks up stored units by name or pattern, with as few requests as possible. */
 
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isClusterError, nearestWords } from '@cluster/prelude'
 import { defaultFleetSuffix, matchGlob } from '@cluster/unit-file'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
-import { type OpsContext, orEmpty } from '../context.ts'
+import { emptyOnError, type OpsContext } from '../context.ts'
 import { isPattern, isTemplate, parseUnitArguments, templateOf, type UnitArgument } from '../files/unit-argument.ts'
 
-/** Up to this many units are asked for one by one; for more, the whole list is read. */
+/** With more units than this, listing all units is cheaper than requesting each one. */
 const singleRequestsMax = 8
 
-/** What arguments mean in the cluster, whatever files there are in the current folder. */
+/** Unit arguments resolved against the cluster. Local files play no part. */
 export type ResolvedUnits = {
-  /** Each once, in the order given; those of a pattern by name. */
+  /** Without duplicates, in argument order; the matches of one pattern are sorted by name. */
   readonly units: readonly UnitArgument[]
-  /** Names that only a pattern stands for: one that needs nothing done is passed over without a word. */
+  /** Names that were matched only by a pattern. Commands skip these silently if there is nothing to do. */
   readonly byPattern: ReadonlySet<string>
-  /** Patterns that no unit has a name for. */
+  /** Patterns that matched no unit. */
   readonly unmatched: readonly string[]
 }
 
 /**
- * Puts the units of the cluster in the place of patterns such as `web-*`; their templates only with `templates`.
+ * Expands patterns such as `web-*` to stored units. Templates match only with `templates`.
  *
- * @throws what the client throws, when there is a pattern
+ * @throws FleetApiError, only if there is a pattern
  */
 export async function resolveUnits(
   { fleet, signal }: OpsContext,
@@ -45,7 +45,10 @@ export async function resolveUnits(
   return { units, byPattern: new Set(units.flatMap(({ name }) => (named.has(name) ? [] : [name]))), unmatched }
 }
 
-/** `web-?` stands for `web-1.service`, as `web-1` does. A backslash is an ordinary character of names. */
+/**
+ * Compiles a pattern. Like a name, it gets the default suffix: `web-?` matches `web-1.service`. A backslash does not
+ * escape.
+ */
 export function unitMatcher(arg: string): (name: string) => boolean {
   const pattern = arg.slice(arg.lastIndexOf('/') + 1).replaceAll('\\', '\\\\')
   const patterns = new Set([pattern, defaultFleetSuffix(pattern)])
@@ -56,16 +59,16 @@ export function unitMatcher(arg: string): (name: string) => boolean {
 const suggestedMax = 5
 
 /**
- * `Did you mean web-1.service?`; `undefined` when nothing is near.
+ * Returns `Did you mean web-1.service?`, or `undefined` if no name is similar.
  *
- * @param files names of units here, of which one is to be started; else one of the cluster is meant
+ * @param files names of local unit files; if given, they are suggested too, and only startable names are suggested
  */
 export async function didYouMean(
   { fleet, signal }: OpsContext,
   unit: Pick<UnitArgument, 'name' | 'typed'>,
   files?: readonly string[],
 ): Promise<string | undefined> {
-  const units = await orEmpty(fleet.listUnits(signal))
+  const units = await emptyOnError(fleet.listUnits(signal))
   const inCluster = units.map(({ name }) => name)
   const known =
     files === undefined ? inCluster : [...inCluster, ...files].flatMap((name) => startedLike(unit.name, name))
@@ -73,7 +76,10 @@ export async function didYouMean(
   return near.length === 0 ? undefined : `Did you mean ${near.slice(0, suggestedMax).join(', ')}?`
 }
 
-/** A template is started as the instance that was asked for; that there are other instances does not help. */
+/**
+ * The startable name that `known` offers for a mistyped `unit`. For an instance, only templates count, with the
+ * instance filled in.
+ */
 function startedLike(unit: string, known: string): readonly string[] {
   const template = templateOf(unit)
   if (template === undefined) return isTemplate(known) ? [] : [known]
@@ -81,8 +87,8 @@ function startedLike(unit: string, known: string): readonly string[] {
 }
 
 /**
- * By what is ahead of `@` and type: these are the same for many, and would make short names look alike. Where it is the
- * type that is mistyped (`web.servce`), the whole name comes first.
+ * Finds similar unit names. Compares only the part before `@` and the suffix, because a shared suffix makes all short
+ * names look alike. If the suffix is mistyped (`web.servce`), whole names are tried first.
  */
 export function nearestNames(
   { name, typed }: Pick<UnitArgument, 'name' | 'typed'>,
@@ -94,12 +100,12 @@ export function nearestNames(
   const stem = (text: string): string => text.replace(/(@.*)?\.[^.]*$/, '')
   const word = stem(isTypeOdd ? typed : name)
   const stems = [...new Set(known.map(stem))]
-  // One or two letters are near to all others.
+  // A name of one or two letters is within the edit distance of too many others.
   const near = stems.includes(word) ? [word] : word.length < 3 ? [] : nearestWords(word, stems)
   return near.flatMap((word) => known.filter((each) => stem(each) === word))
 }
 
-/** Those of the named units that exist. Which of two requests fails first does not matter: any failure is one. */
+/** Reads the named units that exist, by name. @throws FleetApiError */
 export async function findUnits(
   fleet: FleetClient,
   names: readonly string[],
@@ -117,7 +123,7 @@ export async function findUnits(
   return found
 }
 
-/** What machines say of the named units. */
+/** Reads the published states of the named units. @throws FleetApiError */
 export async function findStates(
   fleet: FleetClient,
   names: readonly string[],
@@ -131,8 +137,8 @@ export async function findStates(
 }
 
 /**
- * As {@link findUnits}, but a unit that the daemon cannot read counts as there, with nothing known about it: it can be
- * destroyed all the same, and must not keep the others from being destroyed. A store that fails is seen by what follows.
+ * Like {@link findUnits}, but a unit that fleetd fails to read is returned as `unreadable`, so that a corrupt unit can
+ * still be destroyed. If the store is down, the delete request fails later.
  */
 export async function findUnitsToDestroy(
   fleet: FleetClient,
@@ -142,7 +148,7 @@ export async function findUnitsToDestroy(
   const readable =
     names.length > singleRequestsMax ? await findUnits(fleet, names, signal) : new Map<string, FleetUnit>()
   const found = new Map<string, FleetUnit | 'unreadable'>(readable)
-  // Lists leave out what cannot be read; so whoever is not in one is asked for alone.
+  // Lists omit corrupt units, so request each missing name separately.
   for (const name of names.filter((name) => !readable.has(name))) {
     const unit = await fleet.getUnit(name, signal).catch((error: unknown) => {
       if (isClusterError(error, 'fleet-api/server-failed')) return 'unreadable' as const
@@ -153,7 +159,9 @@ export async function findUnitsToDestroy(
   return found
 }
 
-/** The machines that have a unit, or could not load it; of a scheduled one only where it is placed. */
+/**
+ * IDs of the machines that publish a state for the unit. Unless the unit is global, only its assigned machine counts.
+ */
 export async function machinesOf(
   fleet: FleetClient,
   { name, options, machineId }: FleetUnit,

@@ -1,11 +1,14 @@
-/** Notices and refusals of a submission in words: the original's where it has some, which scripts compare. */
+/**
+ * Formats submission notices and errors. Where the original fleetctl has a message it is kept, because scripts compare
+ * it.
+ */
 import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
 import { match, P } from 'ts-pattern'
 import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
 import { fileLineText } from '../files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
 
-/** One line for a person. */
+/** Formats a notice as one line. */
 export const noticeText = (notice: SubmissionNotice): string =>
   match(notice)
     .with({ kind: 'problem' }, ({ unit, problem: { message, remedy, place } }) => {
@@ -33,15 +36,15 @@ export const noticeText = (notice: SubmissionNotice): string =>
     .exhaustive()
 
 export type SubmissionErrorText = {
-  /** One line, what and where. */
+  /** One line that names the problem and its location. */
   readonly message: string
-  /** Further lines, what to do. */
+  /** Further lines, with the remedy. */
   readonly more: readonly string[]
-  /** What to do, where a script may compare stderr with the original's. */
+  /** A remedy to show only on a terminal, because scripts may compare stderr with the original's. */
   readonly hint?: string | undefined
 }
 
-/** The lines that say why nothing is sent. */
+/** Formats the reason why a submission was rejected. */
 export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorText =>
   match(refusal)
     .returnType<SubmissionErrorText>()
@@ -84,13 +87,13 @@ export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorTe
     }))
     .exhaustive()
 
-/** All of it, one line each. */
+/** The message, the further lines and the hint, as one list. */
 export function submissionErrorLines(refusal: SubmissionError): readonly string[] {
   const { message, more, hint } = submissionErrorText(refusal)
   return [message, ...more, ...(hint === undefined ? [] : [hint])]
 }
 
-/** `my.target`: systemd has such units, fleet does not. */
+/** Explains a name such as `my.target`, whose type systemd has but fleet does not. */
 function unknownType({ typed }: UnitArgument): readonly string[] {
   const type = unitTypes.find((each) => typed.endsWith(`.${each}`))
   return type === undefined || fleetUnitTypes.some((each) => each === type)

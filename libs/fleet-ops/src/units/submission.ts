@@ -1,6 +1,6 @@
 /**
- * What has to be sent so that the named units are in the cluster: names × units in the cluster × files → steps.
- * All of the original's "look, then look again" rules in one place. Source: docs/rules/fleet.md §10.2.
+ * Plans a submission: from the arguments, the stored units and the local files, decides which units to create, replace
+ * or keep. Source: docs/rules/fleet.md §10.2.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles, isTargetState, type TargetState } from '@cluster/scheduler'
@@ -29,7 +29,7 @@ import {
 } from '../files/unit-argument.ts'
 import type { FileLine } from '../files/unit-source.ts'
 
-/** The commands that bring units into the cluster. */
+/** The commands that can submit units. */
 export type SubmittingVerb = 'submit' | 'load' | 'start'
 
 export type SubmissionInput = {
@@ -43,35 +43,35 @@ export type SubmissionInput = {
 }
 
 export type SubmissionStep =
-  /** Not in the cluster, or to be replaced there. */
+  /** The unit's text must be sent. */
   | {
       readonly kind: 'create' | 'replace'
       readonly unit: string
       readonly options: readonly UnitOption[]
       readonly isGlobal: boolean
     }
-  /** In the cluster already; its content stays, though another was to take its place if `isRefused`. */
+  /** The stored text stays. `isRefused`: it should have been replaced, but the unit's target state forbids that. */
   | { readonly kind: 'keep'; readonly unit: ListedUnit; readonly isRefused?: true | undefined }
 
-/** Something to be said of a unit that is sent all the same, or stays. `noticeText` says it. */
+/** A warning or remark that does not stop the submission. `noticeText` formats it. */
 export type SubmissionNotice =
   | { readonly kind: 'problem'; readonly unit: string; readonly problem: UnitProblem }
   | { readonly kind: 'unknown-key'; readonly unit: string; readonly key: string }
   | { readonly kind: 'cr-lf'; readonly unit: string }
   | { readonly kind: 'with-drop-ins'; readonly unit: string; readonly paths: readonly string[] }
-  /** The file says something else than the cluster has. */
+  /** The local file differs from the stored unit, and `replace` is off. */
   | { readonly kind: 'differs'; readonly unit: string; readonly path: string; readonly origin: Origin }
-  /** The file says what the cluster has. */
+  /** `replace` is on, but the local file equals the stored unit. */
   | { readonly kind: 'same'; readonly unit: string }
-  /** It cannot be replaced as long as it is wanted so. */
+  /** This verb may not replace a unit with this target state. */
   | { readonly kind: 'in-use'; readonly unit: string; readonly path: string; readonly targetState: string }
-  /** An instance is replaced; the cluster's template stays, and is another. */
+  /** An instance is replaced from a local template, while the stored template stays and differs. */
   | { readonly kind: 'template-stays'; readonly template: string; readonly path: string }
 
-/** Why nothing is sent at all. `refusalText` says it. */
+/** Why the whole submission is rejected. `submissionErrorText` formats it. */
 export type SubmissionError =
   | { readonly kind: 'unreadable-file'; readonly path: string; readonly why: string; readonly remedy: string }
-  /** `line`: the one at fault, where there is one. */
+  /** The unit is invalid. `line` is the offending line, if there is one. */
   | {
       readonly kind: 'bad-unit'
       readonly unit: string
@@ -82,27 +82,29 @@ export type SubmissionError =
   | { readonly kind: 'several-texts'; readonly unit: string; readonly paths: readonly string[] }
   | { readonly kind: 'cycle'; readonly units: readonly string[] }
   | { readonly kind: 'template-does-not-run'; readonly unit: string }
-  /** There is neither unit nor file: the name may be mistyped. */
+  /** Neither a stored unit nor a file has this name. */
   | { readonly kind: 'no-unit'; readonly argument: UnitArgument }
   | { readonly kind: 'no-template'; readonly argument: UnitArgument; readonly template: string }
-  /** There is no file to replace a unit with. */
+  /** `replace` is on, but there is no local file. */
   | { readonly kind: 'no-replacement'; readonly argument: UnitArgument; readonly template: string | undefined }
 
 export type SubmissionPlan = {
-  /** In the order of the arguments; those up to a refusal, if there is one. */
+  /** In argument order, up to the first error. */
   readonly notices: readonly SubmissionNotice[]
-  /** All steps, or why nothing is to be sent at all. */
+  /** One step for each unit, or the error that rejects all of them. */
   readonly outcome: Result<readonly SubmissionStep[], SubmissionError>
 }
 
-/** Which target states a command may replace a unit in. */
+/** The target states in which each verb may replace a unit. */
 const replaceable: Readonly<Record<SubmittingVerb, readonly TargetState[]>> = {
   submit: ['inactive'],
   load: ['inactive', 'loaded'],
   start: ['inactive', 'loaded', 'launched'],
 }
 
-/** The templates that must be looked up in the cluster: of instances whose text is needed and has no file of its own. */
+/**
+ * Names of the templates to fetch from the cluster: those of instances that need a text and have no file of their own.
+ */
 export function templatesNeeded({ units, remote, files, replace }: Omit<SubmissionInput, 'verb'>): readonly string[] {
   const templates = units
     .filter(({ name }) => replace || !remote.has(name))
@@ -111,12 +113,12 @@ export function templatesNeeded({ units, remote, files, replace }: Omit<Submissi
   return [...new Set(templates.filter((template) => template !== undefined))]
 }
 
-/** What to send, decided as a whole: one bad unit and nothing is sent. */
+/** Decides what to send. One invalid unit rejects the whole submission. */
 export function planSubmission(input: SubmissionInput): SubmissionPlan {
   const notices: SubmissionNotice[] = []
   const steps: SubmissionStep[] = []
   for (const argument of input.units) {
-    const unit = onePlace(input.files, argument)
+    const unit = choosePath(input.files, argument)
     if (!unit.ok) return { notices, outcome: unit }
     const existing = input.remote.get(argument.name)
     const step =
@@ -130,8 +132,8 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
   return { notices, outcome: cycle === undefined ? ok(steps) : err({ kind: 'cycle', units: cycle }) }
 }
 
-/** The unit with the one file that is meant; two that differ are one too many. */
-function onePlace(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, SubmissionError> {
+/** Chooses one path for a unit that several arguments name. Fails if their contents differ. */
+function choosePath(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, SubmissionError> {
   if (unit.otherPaths.length === 0) return ok(unit)
   const texts = new Map<string, string>()
   for (const path of candidatePaths(unit)) {
@@ -145,7 +147,7 @@ function onePlace(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, Su
   return err({ kind: 'several-texts', unit: unit.name, paths: [path, ...others] })
 }
 
-/** A circle of MachineOf among the units that would not be there without these steps (trap 40). */
+/** Finds a `MachineOf=` cycle among the named units that includes a unit being sent (docs/rules/fleet.md trap 40). */
 function newCycle(steps: readonly SubmissionStep[]): readonly string[] | undefined {
   const sent = new Set(steps.flatMap((step) => (step.kind === 'keep' ? [] : [step.unit])))
   const units = steps.map((step) => (step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }))
@@ -168,13 +170,13 @@ function planCreate(
   if (!found.ok) return found
   const { texts, dropIns } = found.value
   const checked = checkUnit(name, texts)
-  const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(saysNothing)
+  const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(isBlank)
   if (!checked.ok && !isEmpty) return err(badUnit(unit, checked.error, texts))
   if (isTemplate(name) && input.verb !== 'submit') {
-    // The daemon would say so, too, but only after the template has been created.
+    // Reject it here: fleetd would do so only after it has stored the template.
     return err({ kind: 'template-does-not-run', unit: name })
   }
-  // The daemon refuses an empty unit, in words that scripts may know.
+  // Send an empty unit anyway, so that scripts get fleetd's original error message.
   if (!checked.ok) return ok({ kind, unit: name, options: [], isGlobal: false })
   const { options, warnings } = checked.value
   if (texts.some(({ text }) => typeof text === 'string' && text.includes('\r\n')))
@@ -187,7 +189,7 @@ function planCreate(
   return ok({ kind, unit: name, options, isGlobal: isGlobal(name, options) })
 }
 
-const saysNothing = ({ text }: UnitFileText): boolean =>
+const isBlank = ({ text }: UnitFileText): boolean =>
   parseUnitFile(text).blocks.every(({ kind }) => kind === 'blank' || kind === 'comment' || kind === 'header')
 
 function badUnit({ name, path }: UnitArgument, problem: UnitProblem, texts: readonly UnitFileText[]): SubmissionError {
@@ -220,7 +222,7 @@ function planExisting(
   }
   const targetState = existing.targetState ?? 'inactive'
   const isReplaceable = isTargetState(targetState) && replaceable[input.verb].includes(targetState)
-  // What cannot be read is refused before anything else.
+  // A file that cannot be parsed falls through to `planCreate`, so that its error is reported first.
   if (!isReplaceable && source.hash !== undefined) {
     notices.push({ kind: 'in-use', unit: name, path, targetState })
     return ok({ kind: 'keep', unit: existing, isRefused: true })
@@ -231,13 +233,13 @@ function planExisting(
 /** A unit's own text, then its drop-ins. */
 type Texts = {
   readonly texts: readonly UnitFileText[]
-  /** Paths of the drop-ins that add something. */
+  /** Paths of the drop-ins that contain options. */
   readonly dropIns: readonly string[]
 }
 
 /**
- * Own file, else for an instance: template in the cluster, else template file in the same folder. Who replaces a unit
- * means the files here, so then the cluster's template comes last.
+ * Finds a unit's text: its own file, else the stored template, else the template file in the same folder. With
+ * `replace`, the template file takes precedence over the stored template.
  */
 function findTexts(
   { files, remote, replace }: SubmissionInput,
@@ -270,11 +272,11 @@ type Origin = 'file' | 'template'
 
 type LocalSource =
   | { readonly kind: 'absent' }
-  /** `hash`: of its options; absent for a text that cannot be read. */
+  /** `hash` is the hash of the options; absent if the text cannot be parsed. */
   | (Texts & { readonly kind: 'found'; readonly origin: Origin; readonly hash: string | undefined })
   | { readonly kind: 'refused'; readonly refusal: SubmissionError }
 
-/** What the files here say of a unit. @param applies which of its drop-ins count */
+/** Reads a unit from its local file or template, plus drop-ins. @param applies selects the drop-ins */
 function localSource(
   { files, dropIns }: UnitFiles,
   { path, name }: Pick<UnitArgument, 'path' | 'name'>,
@@ -294,7 +296,7 @@ function localSource(
   return { kind: 'found', origin: isOwn ? 'file' : 'template', hash, ...found.value }
 }
 
-/** The unit with what its drop-ins add: to systemd they are further lines of the same sections. */
+/** Appends the non-empty drop-ins to the unit's text, as systemd does. */
 function withDropIns(own: UnitFileText, dropIns: readonly FoundDropIn[]): Result<Texts, SubmissionError> {
   const texts = [own]
   const adding: string[] = []
@@ -309,7 +311,7 @@ function withDropIns(own: UnitFileText, dropIns: readonly FoundDropIn[]): Result
   return ok({ texts, dropIns: adding })
 }
 
-/** Whether the files here say something else than the cluster has of a unit. */
+/** Whether a valid local file exists for the unit and differs from the stored text. */
 export function localFileDiffers(
   files: UnitFiles,
   unit: Pick<UnitArgument, 'path' | 'name'>,

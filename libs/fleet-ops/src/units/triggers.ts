@@ -1,4 +1,4 @@
-/** Which units start another one by themselves: sockets, timers, paths and automounts. */
+/** Finds the sockets, timers, paths and automounts that activate a unit. */
 import { triggeredBy } from '@cluster/unit-file'
 import type { ListedUnit } from '../cluster/cluster-snapshot.ts'
 

@@ -43,7 +43,7 @@ export async function* poll<Event>(
     const leftMs = timeoutMs - elapsedMs()
     if (leftMs <= 0) return false
     yield* progress?.(round === 0) ?? []
-    await clock.sleep(Math.min(firstPauseMs * 1.5 ** round, pauseMsMax, leftMs), signal)
+    await clock.sleep(Math.min(Math.round(firstPauseMs * 1.5 ** round), pauseMsMax, leftMs), signal)
     signal?.throwIfAborted()
   }
 }

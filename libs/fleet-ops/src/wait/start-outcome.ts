@@ -76,7 +76,9 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
 /** Whether systemd refused to restart the unit, for example because its new text is invalid, and the old run continues. */
 export function keepsOldRun(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
-  return isUp(state) && reason !== undefined && job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
+  return (
+    isUp(state) && reason !== undefined && job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
+  )
 }
 
 /** A oneshot must stay inactive this long to count as finished: at first the state may predate the start. */
@@ -84,7 +86,8 @@ const oneshotSettleMs = 1000
 
 /** As in the original fleetctl, `active` is success and the timeout is failure. A finished oneshot is success, too. */
 function createOriginalChecker({ options, originalTimeoutMs }: ExpectedStart): StartChecker {
-  const isOneshot = options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+  const isOneshot =
+    options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
   let wasActivating = false
   let inactiveSinceMs: number | undefined
   return (state, elapsedMs) => {

@@ -4,25 +4,25 @@ import { hasReached, isActive, isUnchanged, staleStateMs, type UnitStatus } from
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
-  /** Global, and on original machines, which do not tell how far they are. */
+  /** A global unit on original agents, which do not report when it has stopped. */
   | { readonly kind: 'unknown' }
-  /** systemd would not, or could not: these machines still run it. */
+  /** systemd refused or failed to stop the unit on these machines. */
   | { readonly kind: 'failed'; readonly states: readonly FleetUnitState[] }
 
-/** What is known of a stop before its outcome. */
+/** The request whose outcome is awaited. */
 export type ExpectedStop = {
   readonly targetState: 'loaded' | 'inactive'
   readonly isGlobal: boolean
-  /** The states from before. */
+  /** The unit's states before the request. */
   readonly before: readonly FleetUnitState[]
-  /** ID of the order that stops it; absent where the target state does. */
+  /** ID of the order that stops the unit; absent if a change of its target state does. */
   readonly order?: string | undefined
 }
 
 /**
- * What came of a stop so far. A unit that no machine has is stopped, too: it can never be loaded where none qualifies.
+ * Checks the progress of a stop. An unscheduled unit counts as stopped, because it may never reach `loaded`.
  *
- * @returns `undefined` while a machine is still at it
+ * @returns `undefined` while a machine is still stopping the unit
  */
 export function checkStop(
   { targetState, isGlobal, before, order }: ExpectedStop,
@@ -34,7 +34,7 @@ export function checkStop(
     const own = before.find(({ machineId }) => machineId === state.machineId)
     const isFromBefore =
       order === undefined ? elapsedMs < staleStateMs && isUnchanged(own, state) : !hasTakenOrder(state.report, order)
-    // Something may have started it again before anybody looked: a socket with a client that waits.
+    // A socket with a waiting client may have restarted the unit between two polls.
     const isAgain = own !== undefined && own.report?.invocation !== state.report?.invocation
     return isAgain && isActive(state) && hasDoneStop(state)
       ? { state: { ...state, report: { ...state.report, reason: startedAgain } }, end: 'failed' as const }
@@ -56,12 +56,12 @@ const startedAgain: UnitReason = { kind: 'started-again', text: 'it has ended, a
 const hasDoneStop = ({ report }: FleetUnitState): boolean =>
   report?.job?.kind === 'stop' && report.job.result === 'done'
 
-/** Of a machine that reports; fleet's own word is all there is of an original one. */
+/** The outcome on one machine. An original agent counts as done; `checkStop` then goes by fleet's current state. */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {
   const { report } = state
   if (report === undefined || !isActive(state)) return 'stopped'
   const { job } = report
   if (isFromBefore || job?.result === 'running' || hasDoneStop(state)) return undefined
-  // A reason beside another job is about the run that is to be stopped.
+  // If the last job is not a stop, the agent has yet to act, and any reason is about the old run.
   return job?.kind === 'stop' ? 'failed' : undefined
 }

@@ -1,8 +1,8 @@
 /** Waits until no machine has a destroyed unit any more (docs/rules/fleet.md trap 24). */
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { checkStop } from './stop-outcome.ts'
 import { pollUnits, type WaitingEvent } from './poll-units.ts'
+import { checkStop } from './stop-outcome.ts'
 
 export type RemovalOptions = {
   /** The states of the units before they were destroyed. */

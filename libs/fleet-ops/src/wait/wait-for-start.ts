@@ -6,8 +6,8 @@ import type { OpsContext } from '../context.ts'
 import type { MachineStartResult, Operation, StartEvent } from '../events.ts'
 import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
+import { isUnschedulable, type PendingUnit, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
 import { createStartChecker, type StartChecker, type StartOutcome } from './start-outcome.ts'
-import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
 import { hasReached, type UnitStatus } from './unit-status.ts'
 
 /** A unit whose start has been requested. */
@@ -64,8 +64,17 @@ export async function* waitForStart(
       return checked
     },
   })
-  yield { kind: 'start-wait-ended', timedOut }
+  yield { kind: 'start-wait-ended', timedOut: timedOut.map((late) => withLateMachines(late, units)) }
   return !hasFailed && timedOut.length === 0
+}
+
+/** For a global unit, keeps only the states of machines that are still awaited, so that messages cite one of those. */
+function withLateMachines({ name, status }: PendingUnit, units: readonly StartingUnit[]): PendingUnit {
+  const { isGlobal = false, onlyOn } = units.find((unit) => unit.name === name) ?? {}
+  const states = status.states.filter(({ machineId, report }) =>
+    onlyOn === undefined ? report?.start?.status !== 'succeeded' : machineId === onlyOn,
+  )
+  return { name, status: isGlobal && states.length > 0 ? { ...status, states } : status }
 }
 
 const notYet: UnitCheck<never> = { isDone: false }

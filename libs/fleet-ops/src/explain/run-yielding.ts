@@ -1,16 +1,16 @@
-/** Long work in slices, so that Ctrl-C is heard and the person sees how far it is. */
+/** Runs a long computation cooperatively, so that it can be aborted and can show progress. */
 import type { Clock } from '@cluster/prelude'
 
-/** After so long others get their turn; Ctrl-C is heard at the end of a slice. */
+/** Yield to the event loop this often. An abort is noticed only then. */
 const sliceMs = 20
 
 /**
- * Takes steps until there are none or the signal fires.
+ * Iterates over `steps` until they end or the signal fires.
  *
- * @param onSlice is told the last step of each slice
- * @returns the last step, if there was any, and whether it was the end
+ * @param onSlice receives the latest step each time before the function yields to the event loop
+ * @returns the last step, if any, and whether the iteration finished
  */
-export async function runSliced<Step>(
+export async function runYielding<Step>(
   steps: Iterable<Step>,
   { clock, signal, onSlice }: { clock: Clock; signal: AbortSignal; onSlice: (last: Step) => void },
 ): Promise<{ readonly last?: Step; readonly isComplete: boolean }> {

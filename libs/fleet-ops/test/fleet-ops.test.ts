@@ -1,0 +1,128 @@
+/** The promises against real engines, agents and the real API, in virtual time. */
+import { clusterChanges, createFleetOps, type FleetOpsEvent } from '@cluster/fleet-ops'
+import { createTestCluster } from '@cluster/testing'
+import { hashOptions } from '@cluster/unit-file'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+const service = (program: string, ...lines: readonly string[]): string =>
+  ['[Service]', `ExecStart=${program}`, ...lines, ''].join('\n')
+const optionsOf = (program: string) => [{ section: 'Service', name: 'ExecStart', value: program }]
+
+async function setUp() {
+  const cluster = await createTestCluster({ machines: 3 })
+  onTestFinished(() => cluster[Symbol.asyncDispose]())
+  return { cluster, wait: cluster.wait, fleet: createFleetOps(cluster.client, { clock: cluster.clock }) }
+}
+
+describe('start', () => {
+  it('resolves when the text runs, also if it replaces another', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    for (const program of ['/bin/v1', '/bin/v2', '/bin/v2']) {
+      const states = await wait(fleet.start('web', service(program)))
+      expect(states).toMatchObject([{ activeState: 'active', hash: hashOptions(optionsOf(program)) }])
+      expect(cluster.runsOn('web.service')).toHaveLength(1)
+    }
+  })
+
+  it('rejects a replacement that cannot start, although the old version was active', async () => {
+    const { fleet, wait } = await setUp()
+    await wait(fleet.start('web', service('/bin/web')))
+    await expect(wait(fleet.start('web', service('/nonexistent/web')))).rejects.toMatchObject({
+      code: 'fleet-ops/start-failed',
+      reason: { text: expect.stringContaining('/nonexistent/web') },
+    })
+  })
+
+  it('does not take the old run for a text that another client has just stored', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    await wait(fleet.start('web', service('/bin/web')))
+    await cluster.client.putUnit('web.service', { options: optionsOf('/nonexistent/web'), targetState: 'launched' })
+    await expect(wait(fleet.start('web'))).rejects.toMatchObject({ code: 'fleet-ops/start-failed' })
+  })
+
+  it('finds the stored template of an instance', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    await wait(fleet.submit('web@.service', service('/bin/web')))
+    await wait(fleet.start('web@1'))
+    expect(cluster.runsOn('web@1.service')).toHaveLength(1)
+  })
+
+  it('waits for a global unit on every machine', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    await wait(fleet.start('agent', service('/bin/agent', '[X-Fleet]', 'Global=true')))
+    expect(cluster.runsOn('agent.service')).toEqual([0, 1, 2])
+  })
+
+  it.each([
+    ['web', undefined, 'fleet-ops/not-found'],
+    ['web@1', undefined, 'fleet-ops/not-found'],
+    ['web*', undefined, 'fleet-ops/invalid-unit'],
+    ['web', service('/bin/web', '[X-Fleet]', 'Global=true', 'MachineOf=a.service'), 'fleet-ops/invalid-unit'],
+    ['web', service('/bin/web', '[X-Fleet]', 'MachineMetadata=disk=none'), 'fleet-ops/unschedulable'],
+  ])('of %s with %j rejects with %s', async (name, text, code) => {
+    const { fleet, wait } = await setUp()
+    await expect(wait(fleet.start(name, text))).rejects.toMatchObject({ code })
+  })
+
+  it('times out on a slow start, and leaves the unit launched', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    for (const machine of cluster.machines) machine.systemd.slowStart('web.service')
+    const starting = fleet.start('web', service('/bin/web'), { timeoutMs: 5000 })
+    await expect(wait(starting)).rejects.toMatchObject({ code: 'fleet-ops/timeout' })
+    for (const machine of cluster.machines) machine.systemd.finishStart('web.service')
+    await wait(fleet.waitFor('web', 'running'))
+    expect(cluster.runsOn('web.service')).toHaveLength(1)
+  })
+})
+
+it('stop resolves when the unit has stopped, and again when there is nothing to stop', async () => {
+  const { cluster, fleet, wait } = await setUp()
+  await wait(fleet.start('web', service('/bin/web')))
+  await wait(fleet.stop('web'))
+  expect(cluster.runsOn('web.service')).toEqual([])
+  await wait(fleet.stop('web'))
+  await wait(fleet.waitFor('web', 'stopped'))
+})
+
+it('submit does not replace a launched unit', async () => {
+  const { fleet, wait } = await setUp()
+  await wait(fleet.start('web', service('/bin/v1')))
+  await expect(wait(fleet.submit('web', service('/bin/v2')))).rejects.toMatchObject({ code: 'fleet-ops/refused' })
+})
+
+it('restart resolves with a new invocation, and does a global unit one machine at a time', async () => {
+  const { cluster, fleet, wait } = await setUp()
+  const before = await wait(fleet.start('agent', service('/bin/agent', '[X-Fleet]', 'Global=true')))
+  const restarted: string[] = []
+  const onEvent = (event: FleetOpsEvent) => void (event.kind === 'machine-restarted' && restarted.push(event.machineId))
+  const after = await wait(fleet.restart('agent', { onEvent }))
+  expect(restarted).toEqual(cluster.machines.map(({ id }) => id))
+  for (const [index, { report }] of after.entries())
+    expect(report?.invocation).not.toBe(before[index]?.report?.invocation)
+})
+
+it('drain makes the moves that whatIf predicts, and status reports the drained machine', async () => {
+  const { fleet, wait } = await setUp()
+  const [{ machineId = '' } = {}] = await wait(fleet.start('web', service('/bin/web')))
+  expect(await fleet.why('web')).toMatchObject({ situation: 'placed', machineId })
+  const { moves } = await fleet.whatIf({ kind: 'drain', machines: [machineId] })
+  expect(moves).toHaveLength(1)
+  expect(await wait(fleet.drain([machineId]))).toMatchObject({ moved: moves, staying: [] })
+  expect((await wait(fleet.status())).problems).toMatchObject([{ kind: 'machine', about: machineId }])
+})
+
+it('clusterChanges yields after a change, and does not poll a quiet cluster', async () => {
+  const { cluster, wait } = await setUp()
+  const { clock, client } = cluster
+  const changes = clusterChanges({ fleet: client, clock })
+  const msUntilNext = async (): Promise<number> => {
+    const startMs = clock.monotonicMs()
+    return await wait(changes.next().then(() => clock.monotonicMs() - startMs))
+  }
+  // The first refreshes poll, until the stream has delivered its snapshot.
+  let quietMs = 0
+  for (let round = 0; round < 100 && quietMs < 10_000; round++) quietMs = await msUntilNext()
+  expect(quietMs).toBeGreaterThan(10_000)
+  await client.putUnit('web.service', { options: optionsOf('/bin/web') })
+  expect(await msUntilNext()).toBeLessThan(10_000)
+})
