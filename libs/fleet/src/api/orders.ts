@@ -66,5 +66,5 @@ function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: numbe
   const given = (orders.get(unit) ?? []).map(({ id }) => id)
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')
   const latest = Math.max(0, ...[...given, ...taken].filter((id) => isTimelyOrder(id, nowMs)).map(Number))
-  return String(Math.max(nowMs, latest + 1)).padStart(13, '0')
+  return String(Math.max(Math.floor(nowMs), latest + 1)).padStart(13, '0')
 }
