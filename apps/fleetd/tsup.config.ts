@@ -2,8 +2,8 @@ import { defineConfig } from 'tsup'
 import { appFilesWithTunnel } from '../../tools/config/tsup.program.config.ts'
 
 /**
- * `fleetd.cjs` alone is enough with systemd and a store elsewhere; the process manager, the embedded store and the packets
- * of an overlay over udp are files of their own beside it, because they run on their own.
+ * `fleetd.cjs` is enough with systemd and an external store. The supervisor, the store's worker and the udp worker are
+ * separate files, because they run in their own process or thread.
  */
 export default defineConfig(
   appFilesWithTunnel({

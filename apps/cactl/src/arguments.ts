@@ -1,11 +1,11 @@
-/** What several commands read from their flags and words. */
+/** Parses the flags and arguments that several commands share. */
 import { randomBytes } from 'node:crypto'
 import type { FlagValues } from '@cluster/cli'
 import { type KeyType, PkiError, type Subject } from '@cluster/pki'
 
 export const dayMs = 24 * 60 * 60 * 1000
 
-/** The one name that a command is about. */
+/** The NAME argument of a command. */
 export function nameIn(args: readonly string[]): string {
   const [name] = args
   if (name === undefined) throw new PkiError('pki/invalid-name', 'One host name must be provided.')
@@ -18,7 +18,7 @@ export const listIn = (flags: FlagValues, name: string): readonly string[] =>
     .split(',')
     .filter((word) => word !== '')
 
-/** How long it is to be valid, if that is said. */
+/** The lifetime from `--days` and `--years` in milliseconds, or undefined if neither is given. */
 export function lifetimeIn(flags: FlagValues): number | undefined {
   if (!flags.given('days') && !flags.given('years')) return undefined
   const days = flags.number('days') + flags.number('years') * 365
@@ -26,7 +26,7 @@ export function lifetimeIn(flags: FlagValues): number | undefined {
   return days * dayMs
 }
 
-/** `--key-bits` is from the time when every key was an RSA key. */
+/** The key type. `--key-bits` comes from etcd-ca, which made only RSA keys, so it implies RSA. */
 export function keyTypeIn(flags: FlagValues): KeyType {
   const type = flags.given('key-bits') ? `rsa-${flags.number('key-bits')}` : flags.text('key-type')
   const known = keyTypes.find((name) => name === type)
@@ -39,16 +39,16 @@ export function keyTypeIn(flags: FlagValues): KeyType {
 
 const keyTypes: readonly KeyType[] = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096']
 
-/** In the words of etcd-ca, and before anybody is asked for a passphrase. */
+/** The error for an existing file, worded as in etcd-ca. Commands throw it before they prompt for a passphrase. */
 export const hasExisted = (what: string): PkiError =>
   new PkiError('pki/exists', `${what} has existed!`, { hint: 'choose another name or depot, or move the files away' })
 
-/** Who it belongs to, from the flags, and its own name. */
+/** A subject with the country and organization from the flags, and `name` as the common name. */
 export function subjectIn(flags: FlagValues, name: string): Subject {
   const country = flags.text('country')
   return [...(country === '' ? [] : ([['C', country]] as const)), ['O', flags.text('organization')], ['CN', name]]
 }
 
-/** With the day and something random, because two authorities of one name are hard to tell apart. */
+/** The common name of a new CA. The date and a random suffix keep CAs distinguishable. */
 export const authorityName = (now: Date): string =>
   `root ${now.toISOString().slice(0, 10)} ${randomBytes(2).toString('hex')}`

@@ -1,4 +1,4 @@
-/** The command line of cactl: flags and commands as declared, each with the file that runs it. */
+/** The commands and global flags of cactl. */
 import type { Command, CommandLine, Flag } from '@cluster/cli'
 import type { Context, RunCommand } from './context.ts'
 import { version } from './version.ts'
@@ -29,7 +29,7 @@ const keyFlags = {
   'key-type': choice('Kind of key', 'ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096'),
   'key-bits': count('The same as --key-type rsa-N'),
 }
-/** Who an authority or a holder belongs to. */
+/** The flags for the subject of a CA or a host. */
 const ownerFlags = {
   organization: text('NAME', 'Organization in the certificate', 'etcd-ca'),
   country: text('CODE', 'Country in the certificate'),
@@ -42,7 +42,7 @@ const command = (
   load: () => Promise<RunCommand>,
 ): Command<Context> => ({
   ...declared,
-  // That of etcd-ca.
+  // etcd-ca exits with 1 on a usage error.
   usageExitCode: 1,
   load,
 })

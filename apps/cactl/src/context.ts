@@ -1,4 +1,4 @@
-/** What every command gets: the depot, the passphrases, the clock. */
+/** The context that every command receives. */
 import type { FlagValues, Invocation, Io } from '@cluster/cli'
 import { Depot } from '@cluster/pki/files'
 import { type Passphrases, passphrasesFrom } from './passphrases.ts'
@@ -15,7 +15,7 @@ export type RunCommand = (context: Context, invocation: Invocation) => Promise<n
 export type Surroundings = {
   readonly io: Io
   readonly now: () => Date
-  /** Asks a person for a secret; absent where nobody sits at a terminal. */
+  /** Prompts for a secret. Absent if stdin is not a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined
 }
 

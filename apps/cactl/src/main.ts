@@ -1,4 +1,4 @@
-/** cactl, also as etcd-ca: the real surroundings, the exit code. */
+/** The entry point of cactl, which is also installed as etcd-ca. */
 import { ioOf, readPassword, runCommandLine } from '@cluster/cli'
 import { cactl } from './cactl.ts'
 import { contextOf } from './context.ts'

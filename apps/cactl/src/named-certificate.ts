@@ -1,14 +1,14 @@
-/** A certificate that a person names: one of the depot, any file, or that of a server. */
+/** Resolves a command-line argument to a certificate: a host in the depot, a file, or the URL of a server. */
 import { readFile } from 'node:fs/promises'
 import { fetchServerCertificates } from '@cluster/http'
 import { type Certificate, PkiError, readCertificate, readCertificates } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import type { Context } from './context.ts'
 
-/** Whether it is the address of a server, whose certificate is what it shows there. */
+/** Whether the argument is the URL of a server, whose certificate is then fetched. */
 export const isServer = (name: string): boolean => /^https:\/\//i.test(name)
 
-/** The certificate, and those that stand behind it in its file. */
+/** The certificate that the argument names, followed by the rest of its chain. */
 export async function readNamed({ depot }: Context, name: string): Promise<readonly [Certificate, ...Certificate[]]> {
   if (isServer(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
   if (name === 'ca') return [await depot.readAuthorityCertificate()]

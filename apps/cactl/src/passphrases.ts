@@ -1,15 +1,15 @@
 /**
- * Where passphrases come from: a file, the environment, or a person who types them. Never from the command line, which every user of
- * the machine can read.
+ * Reads passphrases from a file, the environment or a prompt. They are never taken from the command line, which other
+ * users can read.
  */
 import { readFile } from 'node:fs/promises'
 import { PkiError } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 
 export type Passphrases = {
-  /** For a key that is about to be made. Empty: it will not be encrypted. */
+  /** The passphrase for a new key. If it is empty, the key is not encrypted. */
   readonly choose: () => Promise<string>
-  /** Opens a key that is there. Nobody is asked if it is not encrypted: `open` is called with an empty passphrase first. */
+  /** Opens an existing key. `open` is first called with an empty passphrase, so an unencrypted key causes no prompt. */
   readonly open: <Opened>(what: string, open: (passphrase: string) => Promise<Opened>) => Promise<Opened>
 }
 

@@ -1,18 +1,21 @@
-/** Who changed what through the API, and who was refused: one JSON object a line, in files of limited size. */
+/** The audit log of changes and denied requests: one JSON object per line, in files that are rotated by size. */
 import { appendFileSync, existsSync, lstatSync, renameSync } from 'node:fs'
 import { type AuditEntry, isAccessDenied } from '@cluster/fleet'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
-/** Of one user, or of all strangers together. Whoever is refused could else push all other lines out. */
+/**
+ * Limit per user, and for all unauthenticated clients together. Without it, denied requests could rotate all other
+ * entries out of the log.
+ */
 const refusalsPerMinuteMax = 60
-/** A rule may repeat the name of a unit, as it was sent. */
+/** A rule is truncated, because it may contain a unit name from the request. */
 const ruleLengthMax = 300
 
-/** A full file becomes `NAME.1`, that one `NAME.2`, and so on. The last one is dropped. */
+/** A file of this size is renamed to `NAME.1`, the previous `NAME.1` to `NAME.2`, and so on. The oldest is deleted. */
 const sizeBytesMax = 10 * 2 ** 20
 const olderFilesMax = 9
 
-/** Links, pipes and devices belong to whoever has put them there. */
+/** Only regular files are rotated. Symbolic links, pipes and devices are left to the operator. */
 function rotateIfFull(path: string, comingBytes: number): void {
   const file = lstatSync(path, { throwIfNoEntry: false })
   if (file?.isFile() !== true || file.size + comingBytes <= sizeBytesMax) return
@@ -22,11 +25,14 @@ function rotateIfFull(path: string, comingBytes: number): void {
   }
 }
 
-/** Trouble with the file is said once, until it is over. Requests are answered all the same. */
+/**
+ * Returns the function that writes an entry. A write error is logged once until a write succeeds again, and never fails
+ * the request.
+ */
 export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: Logger): (entry: AuditEntry) => void {
   let isFailing = false
   let minute = 0
-  /** By user, in this minute. */
+  /** The number of denied requests per user in the current minute. */
   const refusals = new Map<string, number>()
 
   const write = (fields: object): void => {

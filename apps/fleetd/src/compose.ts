@@ -1,4 +1,7 @@
-/** From configuration to a running daemon: adapters are made, handed to the service, and closed in reverse. */
+/**
+ * Wires fleetd together from its configuration. Adapters are opened, passed to the fleet service, and closed in reverse
+ * order.
+ */
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createNotifier, createProcessMetrics, type DaemonContext, type Metrics } from '@cluster/daemon'
@@ -22,7 +25,6 @@ import {
   parseListener,
   publishedUrls,
   serveApi,
-  unusableJoinListen,
   type Wiring,
 } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
@@ -32,16 +34,17 @@ import { createRecordFile } from './record-file.ts'
 import { choosePeer, type StorePeers } from './store-peers.ts'
 import { version } from './version.ts'
 
-/** What the process is given by its parent. */
+/** The parts of the process environment that fleetd uses. */
 export type ProcessInput = {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly pid: number
-  /** Where the built files of the program lie. */
+  /** The directory that contains fleetd's bundled files. */
   readonly programFolder: string
 }
 
 /**
- * The stores of several fleetd as one. Whoever reaches this port can change the cluster, so it is held to the same rule as the API.
+ * The peer listener of the embedded store. Access to it allows changing the cluster, so it must be secured like the
+ * API.
  *
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
@@ -49,12 +52,14 @@ export type ProcessInput = {
 async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const chosen = choosePeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
-  // Whoever gets in has the whole cluster: agents and people have certificates of the same authority.
+  // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
   const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
 
-/** Runs fleetd until the context's signal fires. Returns what SIGHUP may change. */
+/**
+ * Starts fleetd, which runs until the context's signal fires. `fleet` is returned so that SIGHUP can reconfigure it.
+ */
 export async function composeFleetd(
   given: FleetdConfig,
   context: DaemonContext,
@@ -65,7 +70,6 @@ export async function composeFleetd(
   const clock = systemClock
   const random = systemRandom
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
-  if (trustModule === undefined && given.joinListen !== '') throw unusableJoinListen('trust_dir is not set')
   const config = trustModule?.withTrustFiles(given) ?? given
   const listeners = chooseListeners(config, process)
   const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
@@ -146,7 +150,7 @@ export async function composeFleetd(
   }
 }
 
-/** What a crash must not forget lies beside the units, wherever those are kept. */
+/** The file with the state that must survive a crash of fleetd. It is kept next to the unit files. */
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
 
@@ -164,11 +168,11 @@ function openUnits(config: FleetdConfig, id: string, process: ProcessInput, log:
 
 type OpenedKv = {
   readonly kv: Kv
-  /** Where it is now; nowhere when it is in this process. */
+  /** The current addresses of the store's members. Empty for the embedded store. */
   readonly addresses: () => readonly string[]
-  /** Rejects when the store has failed for good; one elsewhere never does. */
+  /** Rejects when the embedded store has failed permanently. It never settles for an external store. */
   readonly failed: Promise<never>
-  /** Absent: nobody can say who keeps it. */
+  /** The membership API of the store. Absent unless the store is embedded and has peers. */
   readonly members?: StoreMembers | undefined
 }
 
@@ -180,7 +184,7 @@ async function* readLog(
   yield* readProcessJournal({ ...query, directory: processDir })
 }
 
-/** The store: in this process with `store_dir`, else wherever `etcd_servers` says. */
+/** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */
 async function openKv(
   config: FleetdConfig,
   machine: string,
@@ -189,15 +193,15 @@ async function openKv(
   metrics: Metrics,
 ): Promise<OpenedKv> {
   if (config.storeDir !== '') {
-    // Its code is loaded only where it is used.
+    // Imported lazily, because most machines do not embed the store.
     const { openEmbeddedStore } = await import('./embedded-store.ts')
     const listen = chooseStoreListener(config)
-    // People stay out: roles for the API do not hold there.
+    // Users' certificates are refused, because the store does not enforce the API's roles.
     const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
     const access = accessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
     const hostName = config.hostName === '' ? hostname() : config.hostName
-    // Whoever revokes a machine finds its member by this.
+    // "fleetctl machine revoke" finds the store member of a machine by this name.
     const name = config.trustDir === '' ? hostName : machine
     const clientUrls = await publishedUrls(listen, config)
     const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
@@ -209,14 +213,15 @@ async function openKv(
     keyFile: unlessEmpty(config.etcdKeyfile),
     certFile: unlessEmpty(config.etcdCertfile),
     caFile: unlessEmpty(config.etcdCafile),
-    // A member of the store that was shut out must not go on to tell this machine what to run.
+    // A CRL is needed here, so that a revoked store member cannot keep telling this machine which units to run.
     crlFile:
       unlessEmpty(config.etcdCrlfile) ??
       machineCrlFile(config.etcdCafile) ??
       (config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined),
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
-  // `etcd_servers` has the members of the minute in which this machine joined. All of them may be replaced.
+  // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
+  // current list is saved.
   const known = config.trustDir === '' ? undefined : createRecordFile(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
@@ -235,7 +240,7 @@ async function openKv(
   return { kv, addresses: kv.addresses, failed: new Promise(() => undefined) }
 }
 
-/** What the machine says of itself, and what a reload may change. */
+/** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */
 export async function describeMachine({
   publicIp,
   hostName,

@@ -1,4 +1,4 @@
-/** What fleetd can be told: all keys of fleet.conf under their old names, and ours. Source: docs/rules/fleet.md §9. */
+/** The options of fleetd: all keys of the original fleet.conf, and our additions. Source: docs/rules/fleet.md §9. */
 import {
   booleanOption,
   type ConfigDeclaration,
@@ -23,7 +23,7 @@ import { version } from './version.ts'
 
 const unitManagers = ['systemd', 'process'] as const
 
-/** What flannel calls backends. */
+/** The overlay types, which flannel calls backends. */
 const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 
 const options = {
@@ -221,7 +221,7 @@ export const declaration: ConfigDeclaration<typeof options> = {
 }
 
 /**
- * Refuses options that exclude each other, with their places.
+ * Rejects conflicting options. The error says where each of them was set.
  *
  * @throws DaemonError `daemon/bad-config`
  */
@@ -261,13 +261,17 @@ export function checkConfig({
 }
 
 /**
- * How often to check whether the server of a quiet watch lives. The heartbeat does that too, three times per TTL, so our own
- * check comes a little later. With a long TTL it does not wait for the heartbeat: until then, fleetd would hear of no unit.
+ * The interval at which the server of an idle watch is probed. The heartbeat already does that three times per TTL, so
+ * the probe comes slightly later. The interval is capped, because with a long TTL fleetd would miss unit changes until
+ * the next heartbeat.
  */
 export const probeMsOf = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
   Math.round(Math.min(agentTtl, 5000) / 3) + 500
 
-/** When the engine holds back what a mass loss would move. A share of a third is exactly that. */
+/**
+ * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
+ * means exactly one third.
+ */
 export function brakeOf({
   brake,
   brakeShare,
@@ -279,7 +283,7 @@ export function brakeOf({
   return { ...defaultBrakePolicy, movedShareMax, windowMs: brakeWindow }
 }
 
-/** What is given and does nothing, in words for the log. */
+/** Warnings about options that are set but have no effect. */
 export function idleOptions(config: FleetdConfig): readonly string[] {
   const isProcess = config.unitManager === 'process'
   const given = [
@@ -302,5 +306,5 @@ export function idleOptions(config: FleetdConfig): readonly string[] {
   return given.filter((text) => text !== false)
 }
 
-/** Where flannel keeps its network, so that machines with flanneld take part in the same one. */
+/** flannel's default key prefix, so that machines that run flanneld join the same overlay network. */
 export const overlayPrefix = '/coreos.com/network'

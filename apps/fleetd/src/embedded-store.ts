@@ -1,4 +1,4 @@
-/** The store in this process (`store_dir`), with etcd's v2 API beside it where that is asked for. */
+/** The store that runs inside fleetd (`store_dir`), optionally serving etcd's v2 API. */
 import { join } from 'node:path'
 import type { DaemonContext, Metrics } from '@cluster/daemon'
 import { type AuditEntry, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
@@ -16,22 +16,22 @@ import { membershipOf, rememberPeers, type StorePeers, withFleetRemedy } from '.
 export type EmbeddedStoreSettings = {
   readonly directory: string
   readonly listen: ListenAddress | undefined
-  /** What its clients are told; as it listens when this is not given. */
+  /** The advertised client URLs. By default they are derived from `listen`. */
   readonly clientUrls: readonly string[] | undefined
   readonly tls: ServerTls | undefined
   readonly access: BrowserAccess
-  /** Of fleet's keys. */
+  /** The key prefix of fleet's registry. */
   readonly prefix: string
-  /** Told of what agents are refused. */
+  /** Receives the requests that agents are denied. */
   readonly audit: ((entry: AuditEntry) => void) | undefined
-  /** Undefined: the store is in this process alone. */
+  /** Undefined for a store with a single member. */
   readonly peers: StorePeers | undefined
-  /** The name of this machine among them. */
+  /** The member name of this machine. */
   readonly name: string
   readonly isForcedNewCluster: boolean
-  /** Gives up the start. */
+  /** Aborts the start-up. */
   readonly signal: AbortSignal
-  /** Where the built file of the store's threads lies. */
+  /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
   readonly metrics: Metrics
   readonly log: Logger
@@ -41,15 +41,15 @@ export type EmbeddedStoreSettings = {
 export type OpenedStore = {
   readonly kv: Kv
   readonly failed: Promise<never>
-  /** Undefined: it is in this process alone. */
+  /** Undefined for a store with a single member. */
   readonly members: StoreMembers | undefined
 }
 
 /**
- * Opens the store. `failed` rejects when it has failed for good: then nothing is acknowledged any more, and the daemon
- * has to end.
+ * Opens the store. `failed` rejects when the store has failed permanently. It then acknowledges no more writes, and the
+ * daemon must exit.
  *
- * @throws FleetError `fleet/local-record` when the folder cannot be made; errors of `openServer`
+ * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
 export async function openEmbeddedStore({
   directory,
@@ -80,7 +80,7 @@ export async function openEmbeddedStore({
   const failed = new Promise<never>((_, reject) => {
     fail = reject
   })
-  // Until somebody waits for it.
+  // Avoid an unhandled rejection before the caller awaits `failed`.
   failed.catch(() => undefined)
   const waiting = { log, clock: systemClock, signal }
   const { member, peerPort } = peers === undefined ? {} : await membershipOf(directory, name, peers, waiting)
@@ -103,7 +103,8 @@ export async function openEmbeddedStore({
   onClose('store', () => store.close(200))
   if (peers !== undefined) void rememberPeers(directory, store.members, waiting)
   log.info('the store is open in this process', { directory, url: store.url })
-  // Kept, with its connections: a handshake with every member would be most of what `fleetctl status` takes.
+  // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
+  // `fleetctl status`.
   const client = createHttpClient({ tls: peers?.tls })
   onClose('questions to members', async () => await client[Symbol.asyncDispose]())
   return { kv: store, failed, members: peers && createStoreMembers(store.members, client) }

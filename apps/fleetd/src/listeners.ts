@@ -1,5 +1,5 @@
 /** The addresses on which fleetd listens, and their TLS options. */
-import { type DaemonContext, DaemonError } from '@cluster/daemon'
+import type { DaemonContext } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, checkListener } from '@cluster/fleet'
 import {
@@ -23,14 +23,15 @@ export type Wiring = DaemonContext & { readonly log: Logger; readonly audit: ((e
 
 const defaultListener: ListenAddress = { kind: 'unix', path: '/run/fleet.sock', mode: 0o660 }
 
-/** An address, and whether TLS is spoken there. */
+/** A listen address. `isSecure` is set for https. */
 export type FleetdListener = ListenAddress & { readonly isSecure?: true }
 
 type ListenerConfig = Pick<FleetdConfig, 'insecureAllowNetwork'> &
   Partial<Pick<FleetdConfig, 'apiCertfile' | 'apiCafile'>>
 
 /**
- * Where to listen: sockets from systemd and what the configuration names; without either, /run/fleet.sock.
+ * The API's listeners: sockets from systemd's socket activation, and those in `listen`. Without either,
+ * /run/fleet.sock.
  *
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`
@@ -45,8 +46,8 @@ export function chooseListeners(
 }
 
 /**
- * Where the embedded store serves its API, if anywhere. It has no users until somebody makes them, so it is held to the
- * same rule as our own API.
+ * The client listener of the embedded store, if one is configured. A new store has no authentication, so the listener
+ * must be secured like the API.
  *
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`
@@ -71,7 +72,8 @@ export function parseListener(
   const isSecure = scheme === 'https'
   if (isSecure && apiCertfile === '')
     throw invalid('there is no certificate for it', 'set api_certfile and api_keyfile')
-  // On the network, everybody has to say who he is: to the API by a certificate or a secret, to the store by a certificate.
+  // A listener on the network must authenticate its clients. The API and the join endpoint accept tokens; the store
+  // needs client certificates.
   const isGuarded = isSecure && (['listen', 'join_listen'].includes(option) || apiCafile !== '')
   if (!insecureAllowNetwork && !isGuarded) checkListener(address.value)
   return isSecure ? { ...address.value, isSecure } : address.value
@@ -91,13 +93,13 @@ export const listenerTls = async (
   ...clients,
 })
 
-/** By what clients ask over https, as far as the listeners tell. */
+/** The hosts of the https listeners, which the server certificate should cover. */
 const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =>
   listeners.flatMap((one) =>
     one.isSecure === true && one.kind === 'tcp' && !['0.0.0.0', '::'].includes(one.host) ? [one.host] : [],
   )
 
-/** Neither the API nor the store of this process has anything for web pages. */
+/** The Host header check of all listeners. No cross-origin browser requests are allowed. */
 export const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
@@ -105,8 +107,8 @@ export const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>)
 })
 
 /**
- * What the embedded store tells clients of where it is, if that is not as it listens: on all addresses is no address that
- * another machine could use.
+ * The advertised client URL of an embedded store that listens on a wildcard address, which other machines cannot
+ * connect to. Undefined for other listeners.
  */
 export async function publishedUrls(
   listen: FleetdListener | undefined,
@@ -135,8 +137,3 @@ export async function serveApi(
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }
 }
-
-export const unusableJoinListen = (reason: string): DaemonError =>
-  new DaemonError('daemon/bad-config', `join_listen cannot be used: ${reason}`, {
-    hint: 'machines join where "fleetctl cluster init" was run; remove join_listen elsewhere',
-  })

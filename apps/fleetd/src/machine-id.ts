@@ -1,4 +1,4 @@
-/** Which machine is this? Its own identity where it was given one, else that of the computer. */
+/** Determines the machine ID of this fleetd. */
 
 import { randomBytes } from 'node:crypto'
 import { link, rm, writeFile } from 'node:fs/promises'
@@ -12,11 +12,11 @@ import type { FleetdConfig } from './config.ts'
 const defaultStateDirectory = '/var/lib/fleet'
 
 /**
- * `machine_id`; with a `state_dir` the identity kept there, made at the first start; else /etc/machine-id. Where that is
- * missing and systemd does not run the units (a container, say), one is kept in /var/lib/fleet.
+ * Returns the first that applies: `machine_id`; the ID in `state_dir`, generated at the first start; /etc/machine-id.
+ * If that file is missing and units run as plain processes, as in a container, an ID is kept in /var/lib/fleet.
  *
  * @throws SystemdError `systemd/host`
- * @throws FleetError `fleet/local-record` when the identity cannot be kept
+ * @throws FleetError `fleet/local-record` if the ID cannot be stored
  */
 export async function chooseMachineId(
   { machineId, stateDir, unitManager }: Pick<FleetdConfig, 'machineId' | 'stateDir' | 'unitManager'>,
@@ -33,7 +33,10 @@ export async function chooseMachineId(
   }
 }
 
-/** The identity in a folder. Of two that make one at the same time, the first counts for both. */
+/**
+ * Reads the machine ID in a directory, and generates it if there is none. If two processes race, both use the first
+ * one's ID.
+ */
 async function keepMachineId(directory: string): Promise<string> {
   const path = join(directory, 'machine-id')
   const own = `${path}.${randomBytes(4).toString('hex')}`
@@ -41,7 +44,7 @@ async function keepMachineId(directory: string): Promise<string> {
     ensureDirectory(directory)
     await writeFile(own, `${randomBytes(16).toString('hex')}\n`, { mode: 0o644 })
     try {
-      // Appears with its text, or not at all; never in place of another.
+      // `link` is atomic, and fails instead of replacing an existing file.
       await link(own, path)
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'EEXIST')) throw error

@@ -1,14 +1,16 @@
-/** Whether this machine is only an agent. Then the store lets it write only about itself (docs/security.md). */
+/**
+ * Detects whether this machine has the agent role. The store lets an agent write only its own keys (docs/security.md).
+ */
 import { DaemonError } from '@cluster/daemon'
 import { readTlsFiles } from '@cluster/http'
 import { readCertificate, roleOf } from '@cluster/pki'
 import type { FleetdConfig } from './config.ts'
 
 /**
- * The certificate that it shows to the store decides. Without `trust_dir`, the store may be one that knows no agents; so there
- * `disable_engine` must be set, too.
+ * The role comes from the client certificate for the store. Without `trust_dir` the store may not enforce roles, so
+ * `disable_engine` must be set too.
  *
- * @throws DaemonError `daemon/bad-config` when an agent is told to serve; HttpError `http/tls-file`
+ * @throws DaemonError `daemon/bad-config` if an agent is configured as a server; HttpError `http/tls-file`
  */
 export async function isOnlyAgent(config: FleetdConfig): Promise<boolean> {
   const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config

@@ -1,4 +1,4 @@
-/** fleetd: reads its configuration, runs, and takes a changed one at SIGHUP as far as that needs no restart. */
+/** The entry point of fleetd. SIGHUP reloads the options that need no restart. */
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createLogger, exitCodeOf, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
@@ -31,11 +31,11 @@ async function main(): Promise<void> {
   await runDaemon({
     name: 'fleetd',
     log,
-    // A drain takes as long as the slowest unit may take to stop.
+    // With `drain_on_stop`, shutdown waits for the slowest unit to stop.
     shutdownTimeoutMs: config.drainOnStop ? 120_000 : 30_000,
     async main(context) {
       const composed = composeFleetd(config, context, surroundings, log)
-      // Before it runs: until somebody reloads, SIGHUP ends a daemon.
+      // Registered before start-up finishes, because SIGHUP terminates a daemon that has no reload handler.
       context.onReload(async () => {
         const again = await readConfig(declaration, input)
         if (again.kind === 'print') return

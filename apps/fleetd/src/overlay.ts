@@ -1,4 +1,4 @@
-/** The overlay inside fleetd: the service of flanneld over fleetd's own store. Loaded only where it is asked for. */
+/** Runs flannel's overlay network inside fleetd, on fleetd's store. This file is loaded only if `overlay` is set. */
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createFlannel, type FindExternal, type SubnetFile } from '@cluster/flannel'
@@ -11,11 +11,11 @@ import { type FleetdConfig, overlayPrefix as prefix } from './config.ts'
 
 export type OverlayOptions = {
   readonly kv: Kv
-  /** An agent waits for the configuration of the network: it may not write one. */
+  /** An agent may not write the network configuration, so it waits for one. */
   readonly isAgent?: boolean
-  /** Where the store is now, if it is elsewhere: a network that would swallow it is refused. */
+  /** The current addresses of an external store. A network range that contains one of them is refused. */
   readonly storeAddresses: () => readonly string[]
-  /** Where the thread of the udp tunnel lies. */
+  /** The directory that contains the bundled worker file of the udp tunnel. */
   readonly programFolder: string
   readonly log: Logger
   readonly meter: Meter
@@ -23,16 +23,18 @@ export type OverlayOptions = {
 
 type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'publicIp'>
 
-/** Where docker and others look for the subnet, as flanneld writes it. */
+/** The file in which flanneld publishes the subnet, and where Docker and other tools expect it. */
 const subnetPath = '/run/flannel/subnet.env'
 
-/** At a boot the store of another machine comes a moment later; what lasts is looked at less often. */
+/** Retries start fast, because at boot the store is often only a moment late, and then back off. */
 const retry = { initialMs: 500, maxMs: 10_000 }
 
 /**
- * Runs the overlay until the signal fires. Its failure, whatever it is, is said and tried again after a while: units go on
- * without it.
- * What it made in the kernel stays when fleetd ends, so that a restart loses no packet; only a udp tunnel ends with it.
+ * Runs the overlay until the signal fires. Every failure is logged and retried with backoff, and units keep running
+ * meanwhile.
+ *
+ * Links and routes stay in the kernel when fleetd exits, so a restart drops no packets. Only a udp tunnel ends with the
+ * process.
  */
 export async function runOverlay(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
   const { log } = options
@@ -63,7 +65,8 @@ async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: A
     findExternal: findExternalFor(config),
     openUdpTunnel: (tunnel) => openUdpTunnel({ ...tunnel, workerFile: join(programFolder, 'fleetd-udp-worker.cjs') }),
     storeAddresses,
-    // A machine whose subnet another one has takes the next: nobody is there to start fleetd anew for it.
+    // If another machine has taken the lease, allocate a new subnet. flanneld would exit instead, but fleetd must keep
+    // running.
     config: { masquerade: config.overlayIpMasq, onLeaseTaken: 'reallocate' },
     clock: systemClock,
     random: systemRandom,
@@ -73,14 +76,17 @@ async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: A
   await flannel.run(signal)
 }
 
-/** The configuration of a new network. One that is there already counts, whoever has written it. */
+/** The flannel configuration for a new network. An existing configuration in the store takes precedence. */
 export const networkConfigOf = ({
   overlay,
   overlayNetwork,
 }: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
   JSON.stringify({ Network: overlayNetwork, Backend: { Type: overlay } })
 
-/** Writes it unless there is one. A store that is not there yet is an error of this round, and the next tries again. */
+/**
+ * Writes the network configuration unless the store has one. If the store is unreachable, this throws and `runOverlay`
+ * retries.
+ */
 export async function writeConfigIfAbsent(
   config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>,
   kv: Kv,

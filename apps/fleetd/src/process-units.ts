@@ -1,4 +1,4 @@
-/** Units as processes of our own (`unit_manager = process`). */
+/** Runs units as plain processes, without systemd (`unit_manager = process`). */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FleetError } from '@cluster/fleet'
@@ -7,17 +7,17 @@ import { createProcessUnitManager, type ProcessUnitManager } from '@cluster/supe
 import type { FleetdConfig } from './config.ts'
 
 export type ProcessUnitsSettings = {
-  /** Of this machine: what `%m` says, and by what fleetctl finds the logs of its units. */
+  /** The machine ID. It is the value of `%m`, and fleetctl uses it to find the logs of this machine's units. */
   readonly id: string
-  /** Where the built file of the supervisor lies. */
+  /** The directory that contains the bundled supervisor program. */
   readonly programFolder: string
   readonly log: Logger
   readonly clock: Clock
 }
 
 /**
- * Connects to the supervisor of `process_dir`, or starts it, and notes whose units these are: fleetctl on this computer
- * reads `machine-id` there.
+ * Connects to the supervisor of `process_dir`, or starts it. It also writes `machine-id` into that directory, for a
+ * local fleetctl.
  *
  * @throws SystemdError `systemd/unavailable`, `systemd/directory`
  * @throws FleetError `fleet/local-record`

@@ -1,11 +1,11 @@
-/** What fleetd remembers across a crash, in a file. Below /run, a reboot clears it. */
+/** A file for state that must survive a crash of fleetd. If it is below /run, a reboot clears it. */
 
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { FleetError, type RecordStore } from '@cluster/fleet'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 
-/** A record in `path`, replaced as a whole by each write. */
+/** A `RecordStore` in the file `path`. Each write replaces the file atomically. */
 export function createRecordFile(path: string): RecordStore {
   return {
     async read() {

@@ -1,4 +1,6 @@
-/** Who keeps the store together, for the API: the list is the store's, and each member says how it is. */
+/**
+ * The store's membership for fleet's API. The list comes from the store, and each member is asked for its own state.
+ */
 import { FleetError, type StoreMembers } from '@cluster/fleet'
 import type { HttpClient } from '@cluster/http'
 import { type EmbeddedMembers, readMemberStates } from '@cluster/kv-server'

@@ -1,4 +1,7 @@
-/** Which of `peers` this fleetd is, and whether it founds the cluster of their stores or joins it. */
+/**
+ * Determines which entry of `peers` is this fleetd, and whether its store bootstraps a new cluster or joins an existing
+ * one.
+ */
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
@@ -14,14 +17,14 @@ import {
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 import { createRecordFile } from './record-file.ts'
 
-/** This fleetd among those that keep the store together. */
+/** The peer configuration of the embedded store. */
 export type StorePeers = {
   readonly own: string
-  /** All of them, as URLs. */
+  /** The peer URLs of all members, including this one. */
   readonly urls: readonly string[]
   readonly listen: ListenAddress
   readonly tls: PeerTls | undefined
-  /** It never founds a store, even if none of the others answers. */
+  /** Never bootstrap a new cluster, even if no peer answers. */
   readonly onlyJoins: boolean
 }
 
@@ -30,9 +33,9 @@ type Waiting = { readonly log: Logger; readonly clock: Pick<Clock, 'sleep'>; rea
 const urlOf = (peer: string): string => (/^https?:/.test(peer) ? peer.replace(/\/$/, '') : `http://${peer}`)
 
 /**
- * All peers as URLs, and the one that is this fleetd.
+ * Returns all peers as URLs, and the one that is this fleetd.
  *
- * @param addresses of this machine
+ * @param addresses the IP addresses of this machine
  * @throws DaemonError `daemon/bad-config`
  */
 export function choosePeer(
@@ -53,7 +56,7 @@ export function choosePeer(
 const ownAddresses = (): readonly string[] =>
   Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address))
 
-/** What the store must know of the others, for `openStore`. */
+/** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
 export async function membershipOf(
   directory: string,
   name: string,
@@ -64,7 +67,8 @@ export async function membershipOf(
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = identityOf(founding)
   const running = hasLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
-  // A founder that waits for the others answers already. Who took it for a running cluster would wait for it in turn.
+  // A peer that is still bootstrapping already answers. If this member treated it as a running cluster, each would wait
+  // for the other.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
     member: { ...founding, name, publishesPeerUrls: true, joins: isFounder ? undefined : running },
@@ -77,8 +81,9 @@ const askEveryMs = 1000
 const peersFile = (directory: string) => createRecordFile(`${resolve(directory)}.peers`)
 
 /**
- * Keeps the list of members beside the store, until the signal fires. The first machine has only itself in `peers`: if
- * its store is deleted, it must find the others, and not found an empty store under their cluster's ID.
+ * Saves the member list next to the data directory until the signal fires. The first machine has only itself in
+ * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
+ * cluster ID.
  */
 export async function rememberPeers(
   directory: string,
@@ -96,8 +101,8 @@ export async function rememberPeers(
 }
 
 /**
- * The cluster that the others have already; it waits until they let this one in. Undefined: nobody is there, so this one
- * is among its founders.
+ * Finds the cluster that the other peers already run, and waits until this member has been added to it. Returns
+ * undefined if no peer answers, in which case this member bootstraps a new cluster.
  */
 async function clusterOf(
   directory: string,
@@ -130,7 +135,7 @@ async function clusterOf(
 const replaceIt = (own: string): string =>
   `on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
 
-/** The store's own remedies name kvd's flags and commands. */
+/** Replaces hints of the store that name kvd's flags and commands with their equivalents for fleetd. */
 export function withFleetRemedy(error: Error, directory: string, own = 'MACHINE'): Error {
   if (!isClusterError(error)) return error
   const remedies: Readonly<Record<string, string>> = {

@@ -1,2 +1,2 @@
-/** The threads of the embedded store, as a file beside the program. */
+/** The entry point of the embedded store's worker threads, bundled as a separate file. */
 import '@cluster/kv-server/worker'

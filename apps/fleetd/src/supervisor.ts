@@ -1,2 +1,2 @@
-/** The supervisor of `unit_manager = process`, built as a file beside the program: it goes on when fleetd ends. */
+/** The entry point of the supervisor for `unit_manager = process`. It is a separate process that outlives fleetd. */
 import '@cluster/supervisor/program'

@@ -7,22 +7,14 @@ import { systemClock as clock, systemRandom as random } from '@cluster/prelude/s
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
 import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
 import type { FleetdConfig } from './config.ts'
-import {
-  accessOf,
-  chooseStoreListener,
-  listenerTls,
-  parseListener,
-  publishedUrls,
-  unusableJoinListen,
-  type Wiring,
-} from './listeners.ts'
+import { accessOf, chooseStoreListener, listenerTls, parseListener, publishedUrls, type Wiring } from './listeners.ts'
 
 export type Trust = Pick<TrustManager, 'renewUntil'> & {
   readonly run: (kv: Kv, signal: AbortSignal) => Promise<void>
   readonly certificates: (kv: Kv) => ListCertificates
 }
 
-/** The files in `trust_dir` are used wherever no others are named. */
+/** Fills in the TLS file options that are not set with the files in `trust_dir`. */
 export function withTrustFiles(config: FleetdConfig): FleetdConfig {
   const { certFile, keyFile, caFile, crlFile } = machineFilesIn(config.trustDir)
   const hasOwn = config.apiCertfile !== ''
@@ -78,3 +70,8 @@ async function serveJoins(
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
 }
+
+const unusableJoinListen = (reason: string): DaemonError =>
+  new DaemonError('daemon/bad-config', `join_listen cannot be used: ${reason}`, {
+    hint: 'machines join where "fleetctl cluster init" was run; remove join_listen elsewhere',
+  })

@@ -1,2 +1,2 @@
-/** The thread that moves an overlay's packets over udp, as a file of its own beside the program. */
+/** The entry point of the worker thread that forwards the packets of a udp overlay, bundled as a separate file. */
 import '@cluster/linux-net/udp-tunnel-worker'

@@ -1,2 +1,2 @@
-/** Version of this daemon: published with the machine, and said by `--version` and the API. */
+/** The version of fleetd. It is published in the machine's record, and reported by `--version` and the API. */
 export const version = '0.1.0'

@@ -1,30 +1,40 @@
 /**
- * How much one agent may put into the store. `agentRights` leave it the names of units and leases, so a stolen one could
- * else fill memory and disks, until not even its own revocation can be written. docs/security.md has these numbers.
+ * The storage quota of an agent. `agentRights` let an agent choose unit and lease names freely, so without a quota a
+ * compromised agent could fill the store until even its own revocation cannot be written. docs/security.md lists these
+ * numbers.
  */
 import type { Decision } from './decide.ts'
 import type { AgentFacts, StoreRequest } from './store.ts'
 
-/** An honest machine with a thousand units needs a tenth of it. */
+/** The quota per agent. A machine with a thousand units uses a tenth of it. */
 const roomBytes = 64 * 2 ** 20
-/** What a key takes beside its name and value. Its directory stays when it is gone. */
+/**
+ * The overhead that is charged per key, in addition to its name and value. It also covers the key's directory, which
+ * outlives the key.
+ */
 const keyBytes = 1024
-/** The log of the store keeps thousands of requests, also those that change nothing. What is beyond this counts each time. */
+/**
+ * The part of a request above this size is charged every time, because the Raft log keeps thousands of requests, even
+ * those that change nothing.
+ */
 const requestBytes = 32 * 1024
-/** What the store no longer has stops counting at the next count. */
+/** How often usage is recounted, which releases the quota of deleted and expired keys. */
 const recountMs = 3_600_000
 
 type Account = {
-  /** The most that each key was given, and when it was last written. */
+  /** For each key, the largest size that was written and the time of the last write. */
   readonly keys: Map<string, { readonly bytes: number; readonly atMs: number }>
   usedBytes: number
   countedMs: number
 }
 
-/** Decides on a request that `decideForAgent` has allowed, and counts it. `nowMs` never goes back. */
+/** Charges a request that `decideForAgent` has allowed, or denies it if the quota is used up. `nowMs` is monotonic. */
 type AgentRoom = (request: StoreRequest, facts: AgentFacts, nowMs: number) => Decision
 
-/** One for each member of the store. It counts what is asked for, since it does not hear what becomes of it. */
+/**
+ * Creates the quota accounts of one store member. Requests are charged when they are authorized, whether or not they
+ * succeed.
+ */
 export function createAgentRoom(): AgentRoom {
   const accounts = new Map<string, Account>()
   const rule = `an agent may take ${roomBytes / 2 ** 20} MiB of the store`
@@ -37,7 +47,7 @@ export function createAgentRoom(): AgentRoom {
     const { key, replaces = '' } = request
     const before = account.keys.get(key)?.bytes
     const bytes = request.kind === 'put' ? keyBytes + key.length + request.value.length : 0
-    // Somebody else has asked for it, and only once.
+    // The first write of a response to a log request is free, because another client asked for it.
     const isAnswer = before === undefined && replaces === '' && key.startsWith(`${fleet}-answers/`)
     const cost = isAnswer ? 0 : Math.max(0, bytes - (before ?? 0), bytes + replaces.length - requestBytes)
     if (cost > 0 && account.usedBytes + cost > roomBytes) return { kind: 'deny', rule: `${rule}, and has used them up` }
@@ -51,7 +61,7 @@ function recount(account: Account, valueAt: AgentFacts['valueAt'], nowMs: number
   account.usedBytes = 0
   account.countedMs = nowMs
   for (const [key, { bytes, atMs }] of account.keys) {
-    // The latest writes may still be on their way into the store.
+    // Recent writes count even if the key is missing, because they may not be applied yet.
     if (valueAt(key) !== undefined || nowMs - atMs < 60_000) account.usedBytes += bytes
     else account.keys.delete(key)
   }

@@ -1,8 +1,8 @@
-/** Who a request says it is from: the Authorization header, as Go's net/http reads it (docs/rules/etcd-v2.md §4.2). */
+/** Parses the Authorization header as Go's net/http does (docs/rules/etcd-v2.md §4.2). */
 
 /** User and password are byte strings, as sent. */
 export type Credentials =
-  /** No header, or an empty one: a guest. */
+  /** The header is missing or empty: the client is a guest. */
   | { readonly kind: 'none' }
   | { readonly kind: 'basic'; readonly user: string; readonly password: string }
   | { readonly kind: 'unreadable'; readonly why: string }
@@ -22,7 +22,9 @@ const unreadable = (why: string): Credentials => ({ kind: 'unreadable', why })
 
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 
-/** Padding must be there, as Go wants it; bits left over in the last character may be anything. */
+/**
+ * Decodes as Go's `base64.StdEncoding` does: padding is required, and unused bits in the last character are ignored.
+ */
 function decodeBase64(encoded: string): string | undefined {
   if (encoded.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(encoded)) return undefined
   let bytes = ''

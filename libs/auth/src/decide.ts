@@ -1,29 +1,34 @@
 /**
- * May this one do that? Who asks is known by now (passwords are checked by the caller); what roles allow is the matter
- * of an API's rules, one file each: `etcd-v2.ts`.
+ * Authorization: whether a principal may perform an access. The caller has already authenticated the principal. Each
+ * API supplies its own `Rules`, as in `etcd-v2.ts`.
  */
 
-/** Who asks. */
+/** The sender of a request, after authentication. */
 export type Principal =
-  /** Nobody in particular: no credentials were given. */
+  /** The request has no credentials. */
   | { readonly kind: 'guest' }
-  /** Somebody whose credentials were found right, with the names of his roles. */
+  /** An authenticated user, with the names of the user's roles. */
   | { readonly kind: 'user'; readonly name: string; readonly roles: readonly string[] }
-  /** Credentials were given and are no good; guest rights do not apply. */
+  /** The request has invalid credentials. Guest permissions do not apply. */
   | { readonly kind: 'stranger'; readonly why: string }
 
-/** The answer, and the rule that gave it in words for logs and people (never for parsing). */
+/** The result of an authorization. `rule` is the reason as text for logs and messages; do not parse it. */
 export type Decision =
   | { readonly kind: 'allow'; readonly rule: string }
   | { readonly kind: 'deny'; readonly rule: string }
 
-/** What an API's roles and guests may do: the rule that allows it in words, or undefined. */
+/**
+ * The permissions of an API's roles and guests. Each function returns a description of the rule that allows the access,
+ * or undefined.
+ */
 export type Rules<Access> = {
   readonly roleAllows: (roleName: string, access: Access) => string | undefined
   readonly guestAllows: (access: Access) => string | undefined
 }
 
-/** Whether access is allowed. A user's rights are the union of his roles; guest rights are not added to them. */
+/**
+ * Decides whether an access is allowed. A user has the union of the permissions of all roles, but not those of guests.
+ */
 export function decide<Access>(principal: Principal, access: Access, rules: Rules<Access>): Decision {
   switch (principal.kind) {
     case 'guest': {

@@ -1,44 +1,44 @@
 /**
- * The rules of etcd's v2 API: the role root may do everything, the role guest is for those without credentials, and
- * all else is patterns over keys. Rules: docs/rules/etcd-v2.md §4.2.
+ * The authorization rules of etcd's v2 API. The role `root` may do everything, the role `guest` applies to requests
+ * without credentials, and other roles list key patterns. See docs/rules/etcd-v2.md §4.2.
  */
 import type { Principal, Rules } from './decide.ts'
 import { type KeyAccess, permittingPattern } from './permission.ts'
 import type { Role } from './role.ts'
 import type { User } from './user.ts'
 
-/** What a request wants, as far as rights matter. A POST is a write to the directory that it names. */
+/** The access that a request needs. A POST counts as a write to the directory that it names. */
 export type EtcdV2Access =
   | ({ readonly kind: 'key' } & KeyAccess)
-  /** Only the role root may. */
+  /** An operation that requires the role `root`. */
   | { readonly kind: 'root' }
 
-/** Name of the user who cannot be deleted while auth is on, and of the role that he always has. */
+/** The name of the user that cannot be deleted while auth is enabled, and of the role that this user always has. */
 export const rootName = 'root'
 
-/** Name of the role of those who give no credentials. */
+/** The name of the role that applies to requests without credentials. */
 export const guestName = 'guest'
 
 /** The role root: built in, never stored, cannot be changed. */
 export const rootRole: Role = { name: rootName, permissions: { read: ['/*'], write: ['/*'] } }
 
-/** The role guest as it is made when auth is enabled and there is none: everything may be read and written. */
+/** The `guest` role that is created when auth is enabled and none exists. It may read and write every key. */
 export const defaultGuestRole: Role = { name: guestName, permissions: { read: ['/*'], write: ['/*'] } }
 
-/** The user as he is after a read: root always has the role root, appended last. */
+/** Appends the role `root` to the user `root` if it is missing, as etcd does when it reads a user. */
 export function withRootRole(user: User): User {
   if (user.name !== rootName || user.roles?.includes(rootName)) return user
   return { ...user, roles: [...(user.roles ?? []), rootName] }
 }
 
-/** A user whose password was right, as one who asks. */
+/** The principal of a user whose password has been verified. */
 export const principalOf = (user: User): Principal => ({ kind: 'user', name: user.name, roles: user.roles ?? [] })
 
 /**
- * The rules over the roles there are.
+ * Creates the rules for a set of stored roles.
  *
- * @param roleOf a stored role, undefined when there is none (skipped); not asked for root. Called as late as possible,
- *   in the order of the user's roles
+ * @param roleOf looks up a role; a missing role is skipped. It is called lazily in the order of the user's roles, and
+ *   never for `root`
  */
 export function etcdV2Rules(roleOf: (name: string) => Role | undefined): Rules<EtcdV2Access> {
   return {
@@ -48,8 +48,9 @@ export function etcdV2Rules(roleOf: (name: string) => Role | undefined): Rules<E
     },
     guestAllows: (access) => {
       if (access.kind === 'root') return undefined
-      // What a guest reads with all below it is checked like a plain read: tools/vectors/sets/etcd-v2/auth-star.json.
-      // What he writes is checked as for users, unlike there: a right to one key must not remove a tree.
+      // As in etcd, a guest's recursive read is checked like a plain read (tools/vectors/sets/etcd-v2/auth-star.json).
+      // Unlike in etcd, a guest's recursive write is checked as recursive: permission for one key must not allow
+      // deleting a tree.
       return roleRule(roleOf(guestName), { ...access, isRecursive: access.isRecursive && access.isWrite })
     },
   }
@@ -57,7 +58,7 @@ export function etcdV2Rules(roleOf: (name: string) => Role | undefined): Rules<E
 
 function roleRule(role: Role | undefined, access: KeyAccess): string | undefined {
   if (role === undefined) return undefined
-  // A stored record that calls itself root is the role root to etcd, whatever it is stored as.
+  // etcd treats any stored role whose name field is `root` as the root role, whichever key it is stored under.
   if (role.name === rootName) return 'the role root may do everything'
   const pattern = permittingPattern(role.permissions, access)
   if (pattern === undefined) return undefined

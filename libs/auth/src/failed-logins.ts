@@ -1,19 +1,25 @@
-/** Slows down whoever guesses: ten failures are free, then each doubles the wait, from a second to five minutes. */
+/**
+ * Rate limit against password guessing. The first ten failures are free. Each further one doubles the delay, from one
+ * second to five minutes.
+ */
 import { backoffMs } from '@cluster/prelude'
 
-/** A key is whatever failures are counted for, such as an address or a user. Times are of a monotonic clock. */
+/** Counts failed logins per key, such as a source address or a user name. Times come from a monotonic clock. */
 export type FailedLogins = {
-  /** How long to wait before the next try; 0: try now. */
+  /** The remaining delay before the next attempt is allowed, or 0. */
   readonly waitMs: (keys: readonly string[], nowMs: number) => number
   readonly add: (keys: readonly string[], nowMs: number) => void
 }
 
 const freeFailures = 10
 const waitMsMax = 5 * 60_000
-/** Long enough that waiting for free tries gives no more guesses than going on. */
+/**
+ * Failures are forgotten after this time. It is long enough that waiting for ten free attempts is no faster than
+ * guessing at the maximum delay.
+ */
 const forgetAfterMs = 2 * 60 * 60_000
 
-/** @param keysMax beyond it, the key whose last failure is the oldest is forgotten */
+/** @param keysMax the number of keys to track; above it, the key with the oldest failure is evicted */
 export function createFailedLogins(keysMax = 10_000): FailedLogins {
   const failures = new Map<string, { readonly count: number; readonly atMs: number }>()
   const untilMs = (key: string): number => {
@@ -34,7 +40,10 @@ export function createFailedLogins(keysMax = 10_000): FailedLogins {
   }
 }
 
-/** What counts as one address, of those that a socket gives: whoever has an IPv6 address has its whole /64. */
+/**
+ * The rate-limit key of a remote address. IPv6 addresses are reduced to their /64, because one client usually controls
+ * a whole /64.
+ */
 export function sourceOf(address: string): string {
   if (/^(::ffff:)?[\d.]*$/.test(address)) return address.replace('::ffff:', '')
   const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter((group) => group !== ''))

@@ -1,23 +1,23 @@
 /**
- * The rules of fleet's API. A role is a name, `operator`, or a name and what it is for: `operator:web@*`. Such a pattern
- * limits what somebody changes, not what he sees.
+ * The authorization rules of fleet's API. A role is a name (`operator`), optionally with a scope (`operator:web@*`). A
+ * unit scope limits what the user can change, but not what the user can read.
  */
 import type { Rules } from './decide.ts'
 
-/** What a request wants. */
+/** The access that a request needs. */
 export type FleetAccess =
-  /** Lists, states, reasons; with `logOf`, the logs on that machine. */
+  /** Read units, machines and their states. With `logOf`, read the logs of that machine. */
   | { readonly action: 'read'; readonly logOf?: string | undefined }
-  /** Start, stop and restart what the cluster has. */
+  /** Start, stop or restart a unit that is already submitted. */
   | { readonly action: 'run'; readonly unit: string }
-  /** Decide what a unit does. Whoever may can run anything as root. */
+  /** Create or change a unit file. This allows running any command as root. */
   | { readonly action: 'submit'; readonly unit: string }
-  /** Change a machine, or without one the cluster itself, and who may do what. */
+  /** Change one machine. Without `machine`, change cluster settings, users or roles. */
   | { readonly action: 'manage'; readonly machine?: string | undefined }
 
 type RoleKind = {
   readonly actions: readonly FleetAccess['action'][]
-  /** What may stand behind the colon. */
+  /** The kind of scope that may follow the colon. */
   readonly scope?: 'units' | 'machine'
 }
 
@@ -26,11 +26,11 @@ const roleKinds: Readonly<Record<string, RoleKind>> = {
   operator: { actions: ['read', 'run'], scope: 'units' },
   deployer: { actions: ['read', 'run', 'submit'], scope: 'units' },
   admin: { actions: ['read', 'run', 'submit', 'manage'] },
-  // Of the fleetd on one machine.
+  // The role of one machine's fleetd.
   agent: { actions: ['read', 'manage'], scope: 'machine' },
 }
 
-/** Why no role is called so, in words; undefined: it is one. */
+/** Validates a role string. Returns a description of the problem, or undefined if it is valid. */
 export function fleetRoleProblem(role: string): string | undefined {
   const { kind, name, scope } = readRole(role)
   if (kind === undefined)
@@ -40,7 +40,7 @@ export function fleetRoleProblem(role: string): string | undefined {
   return kind.scope === undefined ? `the role ${name} is for everything: leave out ":${scope}"` : undefined
 }
 
-/** Guests may do nothing. A role that is none gives no rights. */
+/** The rules of fleet's API. Guests may do nothing, and an invalid role grants nothing. */
 export const fleetRules: Rules<FleetAccess> = {
   guestAllows: () => undefined,
   roleAllows: (role, access) => {
@@ -68,7 +68,7 @@ function covers(kind: RoleKind, scope: string | undefined, access: FleetAccess):
   return kind.scope === 'units' && matches(scope, access.unit)
 }
 
-/** `*` stands for any text; everything else for itself. */
+/** Glob matching in which `*` matches any text, and no other character is special. */
 function matches(pattern: string, text: string): boolean {
   const [first = '', ...others] = pattern.split('*')
   const last = others.pop()

@@ -1,7 +1,7 @@
 /**
- * Who may do what: users, roles, patterns over keys and decisions, as pure functions. Passwords are hashed and compared
- * by the caller. `etcdV2Rules` are the rules of etcd's v2 API, `fleetRules` those of fleet's, and `agentRights` say
- * what a machine may do in the store.
+ * Authorization as pure functions: users, roles, key patterns and decisions. The caller hashes and compares passwords.
+ * `etcdV2Rules` are the rules of etcd's v2 API, `fleetRules` those of fleet's API, and `agentRights` limit what a
+ * machine may do in the store.
  * @packageDocumentation
  */
 export { createAgentRoom } from './agent-room.ts'
@@ -15,7 +15,7 @@ export { type Role, type RoleChange, type RoleRefusal, updateRole } from './role
 export { type AgentFacts, type AgentRight, agentRights, decideForAgent, type StoreRequest } from './store.ts'
 export { type User, type UserChange, type UserRefusal, updateUser } from './user.ts'
 
-// For whoever keeps users and roles as etcd does.
+// For servers that store users and roles as etcd does.
 
 export { defaultGuestRole, guestName, rootName, rootRole, withRootRole } from './etcd-v2.ts'
 export { type DuplicatePattern, isEmpty, noPermissions } from './permission.ts'

@@ -1,33 +1,35 @@
 /**
- * Which keys may be read and written: lists of patterns over keys. Keys and patterns are byte strings (one character a
- * byte), so that a prefix is a prefix of bytes. Rules: docs/rules/etcd-v2.md §4.2.
+ * Read and write permissions as lists of key patterns. Keys and patterns are byte strings (one character per byte), so
+ * prefixes are compared bytewise. See docs/rules/etcd-v2.md §4.2.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 
-/** Patterns in stored order. `null`: never given, which etcd keeps apart from an empty list. */
+/** Key patterns in stored order. `null` means never set, which etcd distinguishes from an empty list. */
 export type Patterns = readonly string[] | null
 
-/** What may be read and what may be written. */
+/** The key patterns that a role may read and write. */
 export type Permissions = { readonly read: Patterns; readonly write: Patterns }
 
-/** What somebody wants to do with a key, or with everything below it. */
+/** A read or write of one key, or of the subtree below it. */
 export type KeyAccess = {
-  /** The key as asked for: `""` is not `/`, and a trailing slash counts. */
+  /** The key exactly as requested: `""` differs from `/`, and a trailing slash is significant. */
   readonly key: string
   readonly isWrite: boolean
   /** The whole tree below the key is read or removed. */
   readonly isRecursive: boolean
 }
 
-/** Neither list was ever given. */
+/** Permissions in which neither list has been set. */
 export const noPermissions: Permissions = { read: null, write: null }
 
-/** Whether a pattern is for this key: all that begins with it when it ends in `*`, else this one key. Empty: none. */
+/**
+ * Whether a pattern matches a key: by prefix if it ends in `*`, otherwise exactly. An empty pattern matches nothing.
+ */
 export function matchesKey(pattern: string, key: string): boolean {
   return pattern.endsWith('*') ? key.startsWith(pattern.slice(0, -1)) : pattern !== '' && key === pattern
 }
 
-/** Whether a pattern is for all that lies below this key: only one ending in `*` can be. */
+/** Whether a pattern matches the whole subtree below a key. Only a pattern that ends in `*` can. */
 export function coversTree(pattern: string, key: string): boolean {
   return pattern.endsWith('*') && key.startsWith(pattern.slice(0, -1))
 }
@@ -39,19 +41,19 @@ export function permittingPattern(permissions: Permissions, access: KeyAccess): 
   return patterns.find((pattern) => matches(pattern, access.key))
 }
 
-/** Whether there is no pattern in it. */
+/** Whether the permissions contain no pattern. */
 export function isEmpty(permissions: Permissions | undefined): boolean {
   return (permissions?.read?.length ?? 0) === 0 && (permissions?.write?.length ?? 0) === 0
 }
 
-/** Why patterns cannot be granted: one of them is there already, or twice among the new ones. */
+/** The reason why a grant fails: a pattern is already granted, or appears twice in the grant. */
 export type DuplicatePattern = {
   readonly kind: 'already-granted'
   readonly access: 'read' | 'write'
   readonly pattern: string
 }
 
-/** The permissions with more patterns, sorted and each once; reads are looked at before writes. */
+/** Adds patterns. The resulting lists are sorted. Duplicates are reported for reads before writes. */
 export function grant(permissions: Permissions, added: Permissions): Result<Permissions, DuplicatePattern> {
   const read = union(permissions.read, added.read)
   if (!read.ok) return err({ kind: 'already-granted', access: 'read', pattern: read.error })
@@ -60,7 +62,7 @@ export function grant(permissions: Permissions, added: Permissions): Result<Perm
   return ok({ read: read.value, write: write.value })
 }
 
-/** The permissions without some patterns, sorted and each once; what is not there is skipped. */
+/** Removes patterns, ignoring those that are not granted. The resulting lists are sorted and have no duplicates. */
 export function revoke(permissions: Permissions, removed: Permissions): Permissions {
   return { read: difference(permissions.read, removed.read), write: difference(permissions.write, removed.write) }
 }
@@ -79,7 +81,7 @@ function difference(patterns: Patterns, removed: Patterns): readonly string[] {
   return [...new Set(patterns ?? [])].filter((pattern) => !gone.has(pattern)).sort()
 }
 
-/** Whether two lists are the same to etcd: order counts, and never given is not empty. */
+/** Compares two lists as etcd does: order matters, and `null` differs from an empty list. */
 export function isSameList(left: readonly string[] | null, right: readonly string[] | null): boolean {
   if (left === null || right === null) return left === right
   return left.length === right.length && left.every((item, at) => item === right[at])

@@ -5,15 +5,15 @@ import { type DuplicatePattern, grant, isSameList, type Permissions, revoke } fr
 export type Role = RoleChange & { readonly name: string; readonly permissions: Permissions }
 
 /**
- * What a change asks for. A role itself carries one only when it was created with an empty one, which etcd stores as
- * sent and forgets at the first update.
+ * An update of a role. A stored role has these fields only if it was created with empty ones: etcd stores them as sent,
+ * and drops them at the first update.
  */
 export type RoleChange = { readonly grant?: Permissions; readonly revoke?: Permissions }
 
-/** Why a role stays as it is. */
+/** The reason why an update of a role is rejected. */
 export type RoleRefusal = DuplicatePattern | { readonly kind: 'nothing-changes' }
 
-/** The role after grants and then revokes; lists that were touched are sorted and hold each pattern once. */
+/** Applies the grants and then the revocations. Lists that change are sorted and have no duplicates. */
 export function updateRole(role: Role, change: RoleChange): Result<Role, RoleRefusal> {
   const granted = change.grant === undefined ? ok(role.permissions) : grant(role.permissions, change.grant)
   if (!granted.ok) return granted

@@ -1,69 +1,72 @@
 /**
- * What an agent may do in the store. An agent is a machine that runs units and does not keep the store. It reads what it needs
- * to run them, and writes only about itself. What has no row is denied. docs/security.md shows the same table.
+ * The store permissions of an agent, which is a machine that runs units and is not a store member. It may read what it
+ * needs to run them, and write only its own keys. Everything that is not in the table is denied. docs/security.md shows
+ * the same table.
  */
 import type { Decision } from './decide.ts'
 
 /** A request as the store will perform it. Keys are decoded and clean, without a trailing slash. */
 export type StoreRequest =
-  /** A read or a watch, of this key and maybe of everything below it. */
+  /** A read or a watch, possibly recursive. */
   | { readonly kind: 'read'; readonly key: string }
   | StorePut
   | StoreDelete
-  /** Makes or removes a directory, or lets the store choose a name in one. */
+  /** Creates or deletes a directory, or creates an in-order key in one. */
   | { readonly kind: 'directory'; readonly key: string }
-  /** Anything but keys. */
+  /** A request outside the keys API. */
   | { readonly kind: 'route'; readonly method: string; readonly path: string }
 
 type StorePut = Omit<StoreDelete, 'kind'> & {
   readonly kind: 'put'
   readonly value: string
-  /** Undefined: it stays for ever. */
+  /** Undefined if the key has no TTL. */
   readonly ttlSeconds: number | undefined
-  /** Whether it fails if somebody else writes the key first. */
+  /** Whether the write has a condition, so that it fails if another client changes the key first. */
   readonly isConditional: boolean
 }
 
 type StoreDelete = {
   readonly kind: 'delete'
   readonly key: string
-  /** The value that is gone if the request succeeds; undefined: none. */
+  /** The current value that the request would overwrite or delete, if there is one. */
   readonly replaces: string | undefined
 }
 
-/** Who asks, and what the rules must know about the cluster. */
+/** The identity of the agent, and the cluster state that the rules depend on. */
 export type AgentFacts = {
-  /** The machine ID in its certificate. */
+  /** The machine ID in the agent's certificate. */
   readonly machine: string
-  /** Where fleet and the overlay keep their keys, without a trailing slash. */
+  /** The key prefixes of fleet and of the overlay, without a trailing slash. */
   readonly fleet: string
   readonly overlay: string
-  /** What the store has now. */
+  /** Reads the current value of a key. */
   readonly valueAt: (key: string) => string | undefined
-  /** Whether this is a lease of the overlay for an address in its certificate. */
+  /** Whether a value is an overlay lease for one of the addresses in the agent's certificate. */
   readonly isOwnLease: (value: string) => boolean
 }
 
-/** `name` is what `*` stands for in the key. */
+/** A condition on a write. `name` is the path segment that matched `*`. */
 type Condition<Request> = (request: Request, facts: AgentFacts, name: string) => boolean
 
 export type AgentRight = {
-  /** `ID` is the agent's machine ID, `*` any one name, and `/**` the key itself and everything below it. */
+  /**
+   * A key pattern. `ID` is the agent's machine ID, `*` any one path segment, and `/**` the key itself and its subtree.
+   */
   readonly key: string
   readonly read?: true
   readonly put?: Condition<StorePut>
   readonly delete?: Condition<StoreDelete>
-  /** The conditions, in words. */
+  /** The conditions as text, for the denial message and the documentation. */
   readonly only?: string
 }
 
-/** What a machine has said about itself is gone this long after it was shut out. */
+/** The longest TTL that an agent may set, so that its keys disappear soon after it is revoked. */
 const ttlSecondsMax = 300
-/** A claim lasts as long as its unit may take to stop. */
+/** The longest TTL of a claim, which must cover the stop timeout of its unit. */
 const claimSecondsMax = 3600
-/** In bytes. The longest answer with lines of a log fits. */
+/** In bytes. Large enough for the longest response to a log request. */
 const valueLengthMax = 1024 * 1024
-/** Also of reads: one with `quorum=true` goes into the log of the store. */
+/** Also applies to reads, because a read with `quorum=true` is written to the Raft log. */
 const keyLengthMax = 1024
 
 const always = (): boolean => true
@@ -74,7 +77,7 @@ const expiring = `with a TTL of at most ${ttlSecondsMax} s`
 const isPlacedHere: Condition<unknown> = (_, { fleet, machine, valueAt }, unit) =>
   valueAt(`${fleet}/job/${unit}/target`) === machine
 
-/** Global units are placed nowhere. */
+/** Whether a unit exists and is not placed on another machine. Global units have no target machine. */
 const mayRunHere = ({ fleet, machine, valueAt }: AgentFacts, unit: string): boolean =>
   valueAt(`${fleet}/job/${unit}/object`) !== undefined &&
   (valueAt(`${fleet}/job/${unit}/target`) ?? machine) === machine
@@ -117,14 +120,17 @@ export const agentRights: readonly AgentRight[] = [
     delete: ({ replaces }, { isOwnLease }) => replaces !== undefined && isOwnLease(replaces),
     only: 'for a lease of the address with which it has joined',
   },
-  // Our clients read it to see whether a store answers.
+  // Our clients read this key to probe whether a store is reachable.
   { key: '/any/**', read: true },
 ]
 
-/** With these, clients find the store and its members. */
+/** The routes that clients need to discover the store and its members. */
 const openRoutes = ['GET /version', 'GET /health', 'GET /v2/members']
 
-/** Whether an agent may make a request to the store. The rule repeats nothing that the agent has sent. */
+/**
+ * Decides whether an agent may make a store request. The returned rule never quotes the agent's input, so it is safe to
+ * log.
+ */
 export function decideForAgent(request: StoreRequest, facts: AgentFacts): Decision {
   if (request.kind === 'route') {
     const isOpen = openRoutes.includes(`${request.method} ${request.path}`)
@@ -148,7 +154,10 @@ export function decideForAgent(request: StoreRequest, facts: AgentFacts): Decisi
   return { kind: 'deny', rule: `an agent may not ${request.kind} this key` }
 }
 
-/** What `*` stands for, or an empty text; undefined: the key does not match. An ID is compared as it is, never as a pattern. */
+/**
+ * Matches a key against a pattern. Returns the segment that matched `*` (empty without one), or undefined if the key
+ * does not match. The machine ID is compared literally.
+ */
 function nameIn(
   parts: readonly string[],
   pattern: string,

@@ -1,11 +1,14 @@
-/** Users: a password's hash and names of roles, and how they change. Rules: docs/rules/etcd-v2.md §4.3. */
+/** Users, each with a password hash and role names, and their updates. See docs/rules/etcd-v2.md §4.3. */
 import { err, ok, type Result } from '@cluster/prelude'
 import { isSameList } from './permission.ts'
 
 export type User = {
   readonly name: string
   readonly passwordHash: string
-  /** Names, in stored order, of roles that need not exist. `null`: never given, which etcd keeps apart from empty. */
+  /**
+   * Role names in stored order; the roles need not exist. `null` means never set, which etcd distinguishes from an
+   * empty list.
+   */
   readonly roles: readonly string[] | null
 }
 
@@ -16,13 +19,13 @@ export type UserChange = {
   readonly revoke: readonly string[]
 }
 
-/** Why a user stays as he is. */
+/** The reason why an update of a user is rejected. */
 export type UserRefusal =
   | { readonly kind: 'already-granted'; readonly role: string }
   | { readonly kind: 'not-granted'; readonly role: string }
   | { readonly kind: 'nothing-changes' }
 
-/** The user after grants and then revokes; his roles are then sorted, each once. */
+/** Applies the grants and then the revocations. The resulting roles are sorted and have no duplicates. */
 export function updateUser(user: User, change: UserChange): Result<User, UserRefusal> {
   const roles = new Set(user.roles ?? [])
   for (const role of change.grant) {

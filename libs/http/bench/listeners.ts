@@ -24,7 +24,7 @@ const requests = {
   PUT: `PUT /v2/keys/bench/some/key-1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: ${value.length + 6}\r\n\r\nvalue=${value}`,
 } as const
 
-/** Answers as the store does: a few header lines and some 400 bytes. */
+/** Responds like the store: a few headers and about 400 bytes. */
 const handler: ExchangeHandler = (exchange) => {
   exchange.header('content-type')
   exchange.respond(200, head, `{"length":${exchange.body.length},"value":"${value}"}\n`)

@@ -1,12 +1,12 @@
-/** Where to listen: an address and port, a unix socket, or a socket that systemd has opened already; and the host of a URL. */
+/** Listen addresses: a host and port, a unix socket, or a socket from systemd's socket activation. */
 import { err, ok, type Result } from '@cluster/prelude'
 
 export type ListenAddress =
-  /** Port 0: any free one. `host` without brackets. */
+  /** Port 0 picks a free port. An IPv6 `host` has no brackets. */
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
   /** `mode` of the socket file; default 0o660. */
   | { readonly kind: 'unix'; readonly path: string; readonly mode?: number }
-  /** An open, listening socket of this process. */
+  /** The file descriptor of a socket that is already listening. */
   | { readonly kind: 'fd'; readonly fd: number }
 
 export type InvalidAddress = { readonly kind: 'invalid-address'; readonly input: string; readonly reason: string }
@@ -17,7 +17,7 @@ export function parseListenAddress(input: string): Result<ListenAddress, Invalid
   const [, scheme = '', rest = ''] = /^(?:([a-z]+):\/\/)?(.*)$/s.exec(input) ?? []
   if (scheme === 'unix' || (scheme === '' && rest.startsWith('/'))) {
     if (!rest.startsWith('/')) return invalid('the path of a unix socket is absolute: unix:///run/NAME.sock')
-    // What the kernel's sun_path holds, without the closing NUL.
+    // The size of the kernel's sun_path, without the terminating NUL.
     if (new TextEncoder().encode(rest).length > 107) return invalid('the path of a unix socket has at most 107 bytes')
     return ok({ kind: 'unix', path: rest })
   }
@@ -46,19 +46,22 @@ export function renderListenAddress(address: ListenAddress): string {
   }
 }
 
-/** Whether only this machine can ask there: a unix socket or a loopback address. An inherited socket counts as not. */
+/**
+ * Whether only local clients can connect: a unix socket or a loopback address. False for an inherited socket, whose
+ * address is unknown.
+ */
 export function isLocalOnly(address: ListenAddress): boolean {
   if (address.kind === 'unix') return true
   if (address.kind === 'fd') return false
   return address.host === 'localhost' || address.host === '::1' || /^(::ffff:)?127(\.\d{1,3}){3}$/.test(address.host)
 }
 
-/** The host of a URL as sockets and certificates have it: an IPv6 address without its brackets. */
+/** The host of a URL as sockets and certificates need it: an IPv6 address has no brackets. */
 export const hostOf = (url: string | URL): string => new URL(url).hostname.replace(/^\[(.*)\]$/, '$1')
 
 /**
- * The sockets that systemd handed to this process (`LISTEN_FDS`, see sd_listen_fds(3)): descriptors from 3 on, by
- * name where they have one. None when the variables are meant for another process.
+ * The sockets from systemd's socket activation (`LISTEN_FDS`, see sd_listen_fds(3)), with their names if they have any.
+ * Empty if the variables are meant for another process.
  */
 export function inheritedSockets(
   environment: Readonly<Record<string, string | undefined>>,

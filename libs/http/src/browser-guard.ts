@@ -1,39 +1,44 @@
 /**
- * Keeps web pages away from a listener. A browser asks wherever a page tells it to, also on this machine: a form may POST
- * to any address (CVE-2018-1098), and a page whose name is made to point at 127.0.0.1 (DNS rebinding, CVE-2018-1099) may
- * do all that a program here may. Programs send no `Origin`, and know the listener by a name that is its own.
+ * Protects a listener against requests from web pages. A form can POST to any address, including localhost (CSRF,
+ * CVE-2018-1098), and DNS rebinding gives a page the same access as a local program (CVE-2018-1099). Other clients send
+ * no `Origin`, and use one of the listener's own names as `Host`.
  */
 import { isLocalOnly, type ListenAddress } from './address.ts'
 import { type Refusal, refusal } from './parse-head.ts'
 
-/** Who may ask beside the programs of this machine and its network. */
+/** The allowed values of the `Host` and `Origin` headers. */
 export type BrowserAccess = {
   /**
-   * Names by which clients may call a plain listener on a loopback address, beside IP addresses and localhost; `*`: any.
+   * The host names that a plain-HTTP listener on loopback accepts, in addition to IP addresses and localhost. `*`
+   * allows all.
    */
   readonly hosts?: readonly string[]
-  /** Asks for a known name on all plain listeners, not only on those of this machine. */
+  /** Checks `Host` on all plain-HTTP listeners, and not only on local ones. */
   readonly hostsEverywhere?: boolean
-  /** Origins whose pages may ask, as browsers send them (`https://ui.example`); `*`: all. */
+  /** The allowed origins, as browsers send them (`https://ui.example`). `*` allows all. */
   readonly origins?: readonly string[]
-  /** What the two lists are called where the operator sets them, for the refusal. */
+  /** The names of the operator's settings for these two lists, for error messages. */
   readonly settings?: { readonly hosts: string; readonly origins?: string }
 }
 
-/** Why a request is refused, told from its header fields by lower-case name; undefined: it is not. */
+/**
+ * Checks a request's headers, which it reads by lower-case name. Returns the error response, or undefined if the
+ * request is allowed.
+ */
 export type BrowserGuard = (field: (name: string) => string | undefined) => Refusal | undefined
 
 /**
- * The rules of one listener:
+ * Creates the check for one listener:
  *
- * - A page may ask when its origin is listed, or is the listener itself under a known name.
- * - On loopback `Host` must be a known name. So it must on a unix socket, for what is forwarded there; but a name without
- *   a dot is none of the Internet, and clients of sockets send one that stands for nothing (`domain-sock`).
- * - On the network every `Host` is taken unless `hostsEverywhere` is set: machines have more names than they know of.
- * - With TLS every `Host` is taken: the certificate has the names.
+ * - A web page is allowed if its origin is listed, or is the listener itself under a known name.
+ * - On loopback, `Host` must be a known name. The same holds on a unix socket, which may be forwarded to a port. There
+ *   a name without a dot is accepted too, because clients send placeholders such as `domain-sock`.
+ * - On the network, any `Host` is accepted unless `hostsEverywhere` is set, because a machine does not know all its
+ *   names.
+ * - With TLS, any `Host` is accepted, because the browser verifies the name against the certificate.
  *
- * @param listen where it was told to listen: a name there is a known one
- * @param address where that is
+ * @param listen the configured address; its host name counts as known
+ * @param address the address that was actually bound
  */
 export function createBrowserGuard(
   listen: ListenAddress,
@@ -60,10 +65,13 @@ export function createBrowserGuard(
   }
 }
 
-/** The name in a `Host` field or a setting, without port and closing dot. */
+/** The host name in a `Host` header or a setting, in lower case, without port and trailing dot. */
 const nameOf = (host: string): string => host.toLowerCase().replace(/:\d*$/, '').replace(/\.$/, '')
 
-/** Addresses, in all forms that browsers read as one (a name never ends in a number), and localhost. */
+/**
+ * Names that DNS rebinding cannot use: localhost, and IP addresses in every form that browsers accept (a DNS name never
+ * ends in a number).
+ */
 const isOwnName = (name: string): boolean =>
   name.startsWith('[') || /(^|\.)(\d+|0x[0-9a-f]*)$/.test(name) || /(^|\.)localhost$/.test(name)
 

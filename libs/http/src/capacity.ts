@@ -1,22 +1,25 @@
-/** What all listeners of a process share: descriptors and memory do not ask which port a client came through. */
+/** The limits that all listeners of a process share, because file descriptors and memory are per process. */
 import { readFileSync } from 'node:fs'
 import { processLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
-/** A connection of whatever kind. */
+/** A connection of any listener, as seen by the connection limit. */
 export type Guest = {
   /**
-   * Closes it if nothing is asked or answered there, or nobody can tell whether the client is still there, and nothing was
-   * heard since the last call. Returns whether it did.
+   * Closes the connection if it is idle, or if its client's liveness cannot be observed, and it has received nothing
+   * since the last call. Returns whether it was closed.
    */
   leaveIfSilent(): boolean
 }
 
-/** How many are looked at for one that is silent: a full house must not cost each newcomer a walk through it. */
+/**
+ * The most connections that one eviction scans, so that a full server does not scan all of them for each new
+ * connection.
+ */
 const looksMax = 4096
 
 export class Capacity {
-  /** Connections that are served at once. */
+  /** The maximum number of concurrent connections. */
   readonly connectionsMax: number
   readonly handshakesMax: number
   readonly incoming: MemoryBudget
@@ -26,7 +29,7 @@ export class Capacity {
   constructor(limits: Partial<Record<keyof typeof processLimits | 'descriptorsMax', number>> = {}) {
     const { descriptorsMax = fileDescriptorsMax() ?? Number.POSITIVE_INFINITY } = limits
     const { descriptorsKept, handshakesMax, incomingBytesMax, outgoingBytesMax } = { ...processLimits, ...limits }
-    // With very few, a third must do.
+    // With a very low descriptor limit, a third of it is still available for connections.
     this.connectionsMax = Math.max(descriptorsMax - descriptorsKept, Math.floor(descriptorsMax / 3))
     this.handshakesMax = handshakesMax
     this.incoming = new MemoryBudget(incomingBytesMax)
@@ -45,21 +48,21 @@ export class Capacity {
     this.#guests.delete(guest)
   }
 
-  /** Closes a silent connection of any listener. False: all are in use. */
+  /** Evicts an idle connection of any listener. Returns false if none was found. */
   makeRoom(): boolean {
     return closeSilent(this.#guests)
   }
 }
 
-/** Closes one of these that is silent, those that have been there for longest first. False: there is none. */
+/** Closes one idle connection, trying the oldest first. Returns false if none was found. */
 export function closeSilent(guests: Set<Guest>): boolean {
-  // Each once: those at the end of the line come up again.
+  // Bound the loop: connections that are moved to the end of the set would be visited again.
   let looks = Math.min(guests.size, looksMax)
   for (const guest of guests) {
     if (looks === 0) return false
     looks--
     if (guest.leaveIfSilent()) return true
-    // To the end of the line: the next newcomer looks at others.
+    // Move it to the end, so that the next eviction starts with other connections.
     guests.delete(guest)
     guests.add(guest)
   }
@@ -68,13 +71,13 @@ export function closeSilent(guests: Set<Guest>): boolean {
 
 let ofProcess: Capacity | undefined
 
-/** The one that listeners share unless they are given another. */
+/** The process-wide `Capacity`, which listeners use by default. */
 export const processCapacity = (): Capacity => {
   ofProcess ??= new Capacity()
   return ofProcess
 }
 
-/** How many files this process may have open; undefined where the system does not say. */
+/** The soft limit on open files of this process, or undefined without /proc. */
 export function fileDescriptorsMax(): number | undefined {
   try {
     const [, soft = ''] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []

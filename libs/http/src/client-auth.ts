@@ -1,6 +1,6 @@
 /**
- * The clients of a TLS server: those who must show a certificate are let in only with one that we accept, and only for as
- * long as it is good. A client that shows a renewed certificate on any connection keeps all that it has.
+ * Client certificate authentication for a TLS server. Certificates are verified at the handshake and again while the
+ * connection is open. A client that presents a renewed certificate on any connection keeps all its connections.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { Server, TlsOptions as ServerOptions, TLSSocket } from 'node:tls'
@@ -14,30 +14,35 @@ import { describeCertificate, type PeerRefusal, type PeerVerdict, refused, TlsCo
 import { clientOf } from './tls-handshakes.ts'
 
 export type ClientAuth = {
-  /** For Node's server. */
+  /** The options to create Node's TLS server with. */
   readonly options: ServerOptions
-  /** Makes a server with `options` decide on all who come, before anybody else sees them. */
+  /**
+   * Installs the client check on a server that was created with `options`. It runs before the server's other handlers.
+   */
   readonly guard: <Guarded extends Server>(server: Guarded) => Guarded
 }
 
-/** How often clients that stay are looked at again: what was revoked has to be gone within five seconds. */
+/**
+ * How often changed files and expired certificates are checked for. A revoked client must be disconnected within five
+ * seconds.
+ */
 const pollIntervalMs = 1000
-/** How often they are judged again although no file has changed: authorities and lists expire by themselves. */
+/** How often all clients are verified again without a file change, because CAs and CRLs expire too. */
 const reverifyIntervalMs = 60_000
-/** A thousand machines take half a second: others have their turn in between. */
+/** Verifying a thousand clients takes about a second, so the loop yields to the event loop this often. */
 const yieldAfterMs = 5
 
-/** One key with one name: the certificates that were shown for it, by fingerprint, and the connections that were made with them. */
+/** One client identity: the certificates that it has presented, by fingerprint, and its open connections. */
 type Client = {
   readonly shown: Map<string, { readonly chain: readonly Uint8Array[]; readonly endsMs: number }>
   readonly sockets: Set<TLSSocket>
 }
 
-/** What stays the same when a certificate is renewed. */
+/** The parts of a certificate that do not change when it is renewed. */
 const identityOf = ({ subject, extensions, publicKey }: Certificate): string =>
   JSON.stringify([subject, extensions.subjectAltName, publicKey.export({ type: 'spki', format: 'pem' })])
 
-/** @throws HttpError `http/tls-file` when something in the options cannot be used */
+/** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Logger): ClientAuth {
   const tls = new TlsContext(given, log)
   const { clientAuth = 'required', allowedClients = 'any' } = given
@@ -52,7 +57,7 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
     const isAgent = roleOf(certificate)?.role === 'agent'
-    // One that is trusted by itself need not say what it is for.
+    // A pinned certificate (one that is itself in the CA file) may lack extKeyUsage, and then counts as a peer.
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
@@ -112,10 +117,11 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
   }
 
   return {
-    // Node would cut off whom it does not like without a word about why.
+    // With `rejectUnauthorized`, Node would close the connection without a reason to log. `authorize` enforces
+    // OpenSSL's verdict instead.
     options: { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] },
     guard: (server) => {
-      // First in line: a server of HTTP would begin to read.
+      // Prepended, so that it runs before the HTTP server starts reading.
       if (requestCert) server.prependListener('secureConnection', admit)
       const poll = (): void => {
         const now = tls.context()

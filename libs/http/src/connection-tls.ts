@@ -1,16 +1,17 @@
-/** For clients that make their connections themselves. */
+/** TLS options for clients that open their own connections, such as gRPC. */
 import type { ConnectionOptions } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import type { ClientTls } from './tls.ts'
 
 /**
- * What to tell Node for each connection over TLS: options that follow their files, with our check of the server.
+ * Returns a function that gives the `tls.connect` options for a new connection: the current credentials, and our
+ * verification of the server.
  *
- * @param log told when files have changed
- * @throws HttpError `http/tls-file` when something in the options cannot be used
+ * @param log receives a message when files are reloaded
+ * @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid
  */
 export async function openConnectionTls(options: ClientTls, log?: Logger): Promise<() => ConnectionOptions> {
-  // Read when it is first needed: TLS costs every program a few milliseconds.
+  // Imported lazily: the TLS code adds a few milliseconds to start-up.
   const { connectionOptions, TlsContext } = await import('./secure.ts')
   const tls = new TlsContext(options, log)
   return () => connectionOptions(tls, options)

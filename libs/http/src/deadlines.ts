@@ -1,22 +1,27 @@
-/** One coarse timer for all who wait: what is due is found a little late, but nobody needs a timer of its own. */
+/**
+ * Timeouts for many connections on one coarse timer. They fire slightly late, but no connection needs its own timer.
+ */
 
 export type Overdue = { onDeadline(): void }
 
-/** Deadlines of many, one each. The timer runs only while somebody waits, and keeps no process alive. */
+/**
+ * Holds at most one deadline per waiter. The timer runs only while there is a deadline, and does not keep the process
+ * alive.
+ */
 export class Deadlines<Waiter extends Overdue> {
   readonly #tickMs: number
   readonly #dueTicks = new Map<Waiter, number>()
   #tick = 0
   #timer: NodeJS.Timeout | undefined
 
-  /** @param tickMs how late a deadline may be found */
+  /** @param tickMs the resolution of the timer */
   constructor(tickMs: number) {
     this.#tickMs = tickMs
   }
 
-  /** Calls `waiter.onDeadline` once after at least `delayMs`, unless stopped or set anew. */
+  /** Calls `waiter.onDeadline` once after at least `delayMs`, unless the deadline is stopped or replaced first. */
   start(waiter: Waiter, delayMs: number): void {
-    // One more, since the running tick has partly gone.
+    // Add one tick, because the current one has partly elapsed.
     this.#dueTicks.set(waiter, this.#tick + Math.ceil(delayMs / this.#tickMs) + 1)
     this.#timer ??= setInterval(() => this.#onTick(), this.#tickMs).unref()
   }

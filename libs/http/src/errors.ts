@@ -1,43 +1,43 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** What can go wrong on the wire, for servers and clients. */
+/** The codes of `HttpError`, for servers and clients. */
 export type HttpErrorCode =
-  /** Nobody listens there. The request was not sent. */
+  /** No server listens at the address. The request was not sent. */
   | 'http/connection-refused'
-  /** The name has no address. The request was not sent. */
+  /** The DNS lookup failed. The request was not sent. */
   | 'http/name-not-found'
-  /** No way to the host. The request was not sent. */
+  /** There is no route to the host. The request was not sent. */
   | 'http/unreachable'
-  /** No connection in time. The request was not sent. */
+  /** Connecting timed out. The request was not sent. */
   | 'http/connect-timeout'
   /** The unix socket does not exist. The request was not sent. */
   | 'http/no-such-socket'
-  /** The system forbids it: a socket's mode, a low port. The request was not sent. */
+  /** The process lacks permission, for example for a socket file or a privileged port. The request was not sent. */
   | 'http/permission-denied'
-  /** The two ends could not agree on TLS, or one does not trust the other. The request was not sent. */
+  /** The TLS handshake or the verification of a certificate failed. The request was not sent. */
   | 'http/tls'
-  /** A connection ended before the answer was whole; what was asked may have happened. */
+  /** The connection closed before the response was complete. The request may have been processed. */
   | 'http/connection-reset'
-  /** No answer in time; what was asked may have happened. */
+  /** The response timed out. The request may have been processed. */
   | 'http/timeout'
-  /** What came back is not HTTP; what was asked may have happened. */
+  /** The response is not valid HTTP. The request may have been processed. */
   | 'http/invalid-answer'
-  /** The caller's signal fired; what was asked may have happened. */
+  /** The caller's signal fired. The request may have been processed. */
   | 'http/aborted'
   /** A body is longer than the limit. */
   | 'http/body-too-large'
-  /** A request that cannot be understood. */
+  /** The request is malformed. */
   | 'http/bad-request'
-  /** Somebody listens there already. */
+  /** Another process already listens at the address. */
   | 'http/address-in-use'
-  /** What should name a place to listen or to ask does not. */
+  /** A listen address or a URL is invalid. */
   | 'http/invalid-address'
   /** A key or certificate file that cannot be used. */
   | 'http/tls-file'
-  /** Anything else that the system said; see the cause. */
+  /** Any other system error; see the cause. */
   | 'http/failed'
 
-/** A failure of a listener, a request or an answer. Recognise it by its code. */
+/** A failure of a listener, a request or a response. Recognise it by its code. */
 export class HttpError extends ClusterError<HttpErrorCode> {
   override readonly name = 'HttpError'
 }
@@ -53,10 +53,13 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
   'http/invalid-address',
 ])
 
-/** Whether a client's error says that the request certainly never reached the other side, so that asking elsewhere is safe. */
+/** Whether an error proves that the request never reached the server, so that it is safe to retry elsewhere. */
 export const wasNotSent = (error: unknown): boolean => error instanceof HttpError && notSent.has(error.code)
 
-/** The system's name of an error (`ECONNREFUSED`), if it has one. Alerts that OpenSSL 3.2 has renamed keep their old names. */
+/**
+ * The `code` of a system error (`ECONNREFUSED`), if it has one. TLS alerts that OpenSSL 3.2 renamed are mapped to their
+ * old names.
+ */
 export const errnoOf = (error: unknown): string | undefined =>
   error instanceof Error && 'code' in error && typeof error.code === 'string'
     ? error.code.replace('SSL/TLS_', 'SSLV3_')
@@ -141,7 +144,10 @@ const weakKey = 'the server shows a certificate with a weak key: issue it again,
 const unknownAuthority =
   'the authority that signed the certificate of the server is not known here: give its certificate (--ca-file)'
 
-/** By what our side found, or by what the server says of our certificate. Older servers say of every fault that it is bad. */
+/**
+ * Hints by OpenSSL's verification error, or by the alert that the server sent about our certificate. Older servers send
+ * "bad certificate" for every fault.
+ */
 const tlsHints: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'the certificate of the server has expired: make a new one there',
   CERT_NOT_YET_VALID: 'the certificate of the server is not valid yet: compare the clocks of both machines',
@@ -157,7 +163,10 @@ const tlsHints: Readonly<Record<string, string>> = {
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: 'the server wants a client certificate: set certificate and key',
 }
 
-/** What the system said, as an error of ours; `place` is what was asked or listened on. Errors of ours pass unchanged. */
+/**
+ * Converts a system error to an `HttpError`; an `HttpError` is returned unchanged. `place` is the URL or listen address
+ * for the message.
+ */
 export function toHttpError(error: unknown, place: string): HttpError {
   if (error instanceof HttpError) return error
   const errno = errnoOf(error) ?? ''
@@ -168,9 +177,9 @@ export function toHttpError(error: unknown, place: string): HttpError {
     })
   }
   if (isTlsErrno(errno)) {
-    // What we have found ourselves brings its remedy along.
+    // Errors from our own certificate check already carry a hint.
     const found = error instanceof Error && 'hint' in error ? String(error.hint) : undefined
-    // OpenSSL has no name for this, and newer versions of Node leave it to OpenSSL.
+    // Node has no code for this error, and newer versions let OpenSSL refuse weak keys before our check runs.
     const isWeak = error instanceof Error && error.message.endsWith('key too weak')
     const hint = found ?? (isWeak ? weakKey : tlsHints[errno]) ?? tlsHint
     return new HttpError('http/tls', `no TLS with ${place}`, { hint, cause: error })
@@ -183,13 +192,13 @@ export function toHttpError(error: unknown, place: string): HttpError {
   }
   const rule = rules[errno]
   if (rule === undefined) return new HttpError('http/failed', `${place} failed`, { cause: error })
-  // A connection that was never made has sent nothing, however that came about.
+  // A timeout during connect means that nothing was sent.
   const isConnecting = error instanceof Error && 'syscall' in error && error.syscall === 'connect'
   const code = isConnecting && errno === 'ETIMEDOUT' ? 'http/connect-timeout' : rule.code
   return new HttpError(code, `${place} ${rule.what}`, { hint: rule.hint, cause: error })
 }
 
-/** OpenSSL's words for certificates that it refuses have no common beginning; for some it has none. */
+/** OpenSSL's verification errors have no common prefix, and some are reported only as `UNSPECIFIED`. */
 const isTlsErrno = (errno: string): boolean =>
   errno === 'EPROTO' ||
   /^(ERR_TLS|ERR_SSL|ERR_OSSL|CERT_|CRL_|ERROR_IN_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(errno) ||

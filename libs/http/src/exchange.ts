@@ -1,6 +1,6 @@
 /**
- * One request and its answer for servers that count microseconds: nothing is parsed before it is asked for, and the
- * answer is written where it is made. Text is bytes here: every character stands for one byte (latin1), as sent.
+ * The request and response interface of the fast listener. Headers are parsed on demand, and the handler writes the
+ * response directly. All strings are Latin-1: one character per byte.
  */
 import type { Logger } from '@cluster/prelude'
 import type { ListenAddress } from './address.ts'
@@ -11,96 +11,119 @@ import { exchangeLimits } from './limits.ts'
 import type { ServerTls } from './tls.ts'
 
 export interface Exchange {
-  /** As sent; not always upper case, not always a known one. */
+  /** The method as sent. It may be lower case or unknown. */
   readonly method: string
   /**
-   * The request target as sent, query included; absolute form reduced to path and query. One character a byte. Begins
-   * with `/`, and the percent escapes of the path (not of the query) are valid. It may be a slice that holds the whole
-   * head in memory: copy what is kept for long.
+   * The request target with its query, in Latin-1. An absolute-form target is reduced to path and query. It starts with
+   * `/`, and the percent escapes of the path (not of the query) are valid. The string may be a slice that keeps the
+   * whole head in memory, so copy it before storing it.
    */
   readonly target: string
-  /** The first value of a header, by its lower-case name. One character a byte. */
+  /** The first value of a header, by its lower-case name, in Latin-1. */
   header(name: string): string | undefined
-  /** All of them, as sent. */
+  /** All headers, as sent. */
   headers(): HttpHeaders
-  /** The whole body, empty for none. Valid until the answer has begun. */
+  /** The complete body, which may be empty. It is valid until the response starts. */
   readonly body: Uint8Array
-  /** The body was longer than the listener's limit: `body` is its beginning, and the connection closes after the answer. */
+  /**
+   * The body exceeded the listener's limit. `body` holds its beginning, and the connection closes after the response.
+   */
   readonly isBodyCut: boolean
   readonly peer: HttpPeer
   /**
-   * Gives the whole answer; once. HEAD: the head that GET would have, without the body.
+   * Sends the complete response. Call it once. For HEAD, the body is omitted but its length is sent.
    *
-   * @param head header lines ready made, each ended by CRLF: `Content-Type: application/json\r\n`. Content-Length,
-   *   Date and Connection are the listener's.
-   * @param body text is one character a byte; bytes are not changed afterwards
+   * @param head preformatted header lines, each ending in CRLF: `Content-Type: application/json\r\n`. The listener adds
+   *   Content-Length, Date and Connection
+   * @param body a Latin-1 string, or bytes that the caller must not modify afterwards
    */
   respond(status: number, head: string, body: string | Uint8Array): void
-  /** Begins an answer whose length is not known; its head leaves at once. Chunked, or to the end of the connection for HTTP/1.0. */
+  /**
+   * Starts a response of unknown length, and sends its head at once. The body is chunked; for HTTP/1.0 it ends with the
+   * connection.
+   */
   stream(status: number, head: string): AnswerStream
   /**
-   * Calls back once if the client goes away (or the listener is closed by force) before the answer is complete; soon
-   * after, if that was before asking. What is answered afterwards is dropped without a word. A client that closes only
-   * its sending side cannot be told from one that has gone: whoever has asked is called, may still answer in the
-   * callback, and is cut off otherwise; whoever has not asked answers as always.
+   * Calls back once if the client disconnects, or the listener is force-closed, before the response is complete. If
+   * that has already happened, the callback runs in a microtask. Later output is silently dropped.
+   *
+   * A half-close cannot be told from a disconnect. With a callback registered, it counts as a disconnect: the callback
+   * may still respond, and otherwise the connection is closed. Without a callback, the handler responds as usual.
    */
   onGone(callback: () => void): void
 }
 
 export interface AnswerStream {
-  /** False: more than the listener's limit waits for the client; write again at `onDrain`. Nothing is lost meanwhile. */
+  /**
+   * Returns false if the write buffer is above the high-water mark. The chunk is still queued; wait for `onDrain`
+   * before writing more.
+   */
   write(chunk: string | Uint8Array): boolean
-  /** Calls back once, when what waited has gone out. */
+  /** Calls back once, when the write buffer has drained. */
   onDrain(callback: () => void): void
-  /** The end, together with what is left to say: one call of the system for both. */
+  /** Ends the response. `last` is sent in the same system call. */
   end(last?: string | Uint8Array): void
-  /** Cuts the connection without a proper end, so that nobody takes a part for the whole. */
+  /**
+   * Closes the connection without the final chunk, so that the client does not mistake a partial response for a
+   * complete one.
+   */
   abort(): void
 }
 
 /**
- * Answers one request, now or later. A throw becomes 500 without a word to the client about why, and so does one in a
- * callback while nothing was answered; later it cuts this connection. Answering twice, or writing after the end, is a bug
- * and throws `InvariantError`.
+ * Handles one request, and may respond later. An exception in the handler or in a callback becomes a 500 without
+ * details, or closes the connection if the response has started. Responding twice, or writing after the end, throws
+ * `InvariantError`.
  */
 export type ExchangeHandler = (exchange: Exchange) => void
 
-/** What a listener allows; what is not given is as in `exchangeLimits`. Sizes in bytes, times in milliseconds. */
+/** The limits of a fast listener. The defaults are in `exchangeLimits`. */
 export type ExchangeLimits = {
-  /** The request line and all headers; beyond: 431. */
+  /** The maximum size of the request line and headers. A larger head gets 431. */
   readonly headSizeBytesMax?: number
-  /** Beyond: the handler sees `isBodyCut`. */
+  /** The maximum size of a body. For a larger one the handler sees `isBodyCut`. */
   readonly bodySizeBytesMax?: number
-  /** From the first byte of a head to its last; beyond: 408. */
+  /** The time allowed from the first to the last byte of a head. A slower request gets 408. */
   readonly headTimeoutMs?: number
-  /** From the end of the head to the end of the body; beyond: 408. */
+  /** The time allowed from the end of the head to the end of the body. A slower request gets 408. */
   readonly bodyTimeoutMs?: number
-  /** In which a client that has more than `writeHighWaterBytes` to read reads some of it; beyond: cut off. */
+  /** The connection is closed if more than `writeHighWaterBytes` are buffered and do not drain within this time. */
   readonly stallTimeoutMs?: number
-  /** Silence on a connection on which nothing is asked or answered; beyond: closed. */
+  /** An idle connection is closed after this time. */
   readonly idleTimeoutMs?: number
-  /** How far and how long a client may be ahead of the answer that it gets; beyond: cut off. */
+  /**
+   * Limits on pipelined input while a response is pending. Above the size, reading pauses; after the timeout, the
+   * connection is closed.
+   */
   readonly aheadSizeBytesMax?: number
   readonly aheadTimeoutMs?: number
-  /** At once. For one more a silent connection is closed; without such a one it is answered with 503. */
+  /**
+   * The maximum number of concurrent connections. A further one evicts an idle connection, or gets 503 if there is
+   * none.
+   */
   readonly connectionsMax?: number
-  /** How much of an answer waits for the client before `write` says so. At least 16 KiB, which is the socket's own. */
+  /**
+   * The size of the write buffer above which `write` returns false. At least 16 KiB, the socket's own high-water mark.
+   */
   readonly writeHighWaterBytes?: number
 }
 
 export type ExchangeServeOptions = {
   readonly listen: ListenAddress
-  /** Serves HTTPS. With `ca`, clients must show a certificate signed by it. */
+  /** Serves HTTPS. With `ca`, clients must by default present a certificate from that CA. */
   readonly tls?: ServerTls | undefined
-  /** What web pages may ask; by default nothing, and on this machine's own addresses only under names that are known. */
+  /**
+   * The allowed `Origin` and `Host` headers. By default web pages are refused, and local listeners accept only known
+   * host names.
+   */
   readonly access?: BrowserAccess
   readonly limits?: ExchangeLimits
-  /** What it shares with other listeners; default: with all of the process. */
+  /** The limits that are shared with other listeners. Default: the process-wide ones. */
   readonly capacity?: Capacity
   readonly log?: Logger
 }
 
-/** The limits with what was not given filled in. */
+/** Fills in the default limits. */
 export const fullLimits = (limits: ExchangeLimits): Required<ExchangeLimits> => {
   const full = { ...exchangeLimits, ...limits }
   return { ...full, writeHighWaterBytes: Math.max(full.writeHighWaterBytes, 16 * 1024) }

@@ -1,7 +1,7 @@
 /**
- * One connection of the fast listener: bytes in, exchanges to the handler one at a time and in order, answers out.
- * What arrives while a request is answered waits, at most `aheadSizeBytesMax` of it, then reading pauses. Answers of
- * requests that arrived together leave together.
+ * One connection of the fast listener. It parses requests, and passes them to the handler one at a time and in order.
+ * Pipelined input is buffered up to `aheadSizeBytesMax`, and then reading pauses. Responses to requests that arrived
+ * together are sent in one write.
  */
 import type { Socket } from 'node:net'
 import { assert, type Logger } from '@cluster/prelude'
@@ -30,7 +30,7 @@ import type { RefusalLog } from './refusal-log.ts'
 import { BodyBytes, ChunkedReader, noBytes } from './request-body.ts'
 import { dateHeader, latin1Of, mayHaveBody, refusalText, statusLine } from './write-answer.ts'
 
-/** What all connections of a listener share. */
+/** The state that all connections of a listener share. */
 export type ConnectionContext = {
   readonly handler: ExchangeHandler
   readonly limits: Required<ExchangeLimits>
@@ -38,7 +38,7 @@ export type ConnectionContext = {
   readonly refusals: RefusalLog
   readonly log: Logger
   readonly deadlines: Deadlines<Connection>
-  /** Heads seen lately: ten thousand clients of one kind share one. */
+  /** A cache of recently parsed header blocks. Clients of the same kind send identical headers, and share one entry. */
   readonly recentBlocks: HeaderBlock[]
   readonly open: Set<Connection>
   guard: BrowserGuard
@@ -46,26 +46,32 @@ export type ConnectionContext = {
   isClosing: boolean
 }
 
-/** How much of a head is looked at first; longer ones take a slower way. */
+/** A head up to this size takes the fast path. A longer one is scanned line by line. */
 const firstLookBytes = 2048
-/** Text gathered for one write. */
+/** Buffered output is flushed when it exceeds this size. */
 const outputBytesMax = 64 * 1024
-/** Longer answers leave piece by piece, so that a slow reader can be told from one that does not read. */
+/** A longer response is written in pieces of this size, so that a slow reader can be told from a stalled one. */
 const pieceBytes = 256 * 1024
-/** Bytes up to this size are cheaper to join with their head than to write apart. */
+/** Up to this size, copying a body into the head's string is cheaper than a separate write. */
 const joinedBytesMax = 16 * 1024
 const recentBlocksMax = 8
 const recentBlockBytesMax = 2048
-/** A longer head counts for as long as its answer is streamed: a watch may go on for ever. */
+/** A longer head counts against the memory budget while its response is streamed, because a watch can last forever. */
 const uncountedHeadBytes = 16 * 1024
-/** After the last answer: closing on unread data would take the answer away from the client. */
+/**
+ * Lingering close: input is read and discarded for this long after the last response. Closing with unread data would
+ * reset the connection, and the client could lose the response.
+ */
 const lingerMs = 2000
 const lingerBytesMax = 64 * 1024 * 1024
 
-/** `ahead`: more waits behind the request that is being answered than is read, so that nobody would see the client go. */
+/**
+ * The timeout that is running. `ahead`: reading is paused because of pipelined input, so a disconnect would go
+ * unnoticed.
+ */
 type Phase = 'none' | 'head' | 'body' | 'ahead' | 'stall' | 'linger'
 
-/** A request whose head is known and whose body is not whole. */
+/** A request whose head is parsed and whose body is incomplete. */
 type Incoming = {
   readonly line: RequestLine
   readonly block: HeaderBlock
@@ -78,26 +84,26 @@ export class Connection implements Guest {
   readonly #socket: Socket
   readonly #context: ConnectionContext
   #peer: HttpPeer | undefined
-  /** Unread input is from `#from` to `#to`. */
+  /** The input buffer. Its unread part is from `#from` to `#to`. */
   #input: Buffer | undefined
   #from = 0
   #to = 0
   #isOwnInput = false
-  /** How much of the unread input is known to hold no end of a head. */
+  /** The number of unread bytes that were already scanned without finding the end of the head. */
   #scannedBytes = 0
   #isLineForgiven = false
   #block: HeaderBlock | undefined
   #incoming: Incoming | undefined
   #exchange: FastExchange | undefined
-  /** Of a long head whose answer is streamed. */
+  /** The size of a long head whose response is being streamed. */
   #heldHeadBytes = 0
   #output = ''
-  /** The rest of a long answer. */
+  /** The part of a long response that is not written yet. */
   #rest: Buffer | undefined
-  /** In the budgets of the process, while it has something there. */
+  /** This connection's entries in the process's memory budgets, while it holds memory. */
   #inputHolder: MemoryHolder | undefined
   #outputHolder: MemoryHolder | undefined
-  /** Since somebody looked. */
+  /** Whether data has arrived since the last idle check. */
   #wasHeard = true
   #silentLooks = 0
   #phase: Phase = 'none'
@@ -162,14 +168,14 @@ export class Connection implements Guest {
     if (isAhead && this.#phase === 'none') this.#wait('ahead', this.#context.limits.aheadTimeoutMs)
   }
 
-  /** Keeps a head in mind until the end of its answer. */
+  /** Counts a long head against the memory budget until its response ends. */
   holdHead(sizeBytes: number): void {
     if (sizeBytes <= uncountedHeadBytes || this.#socket.destroyed) return
     this.#heldHeadBytes = sizeBytes
     if (!this.#isAdvancing) this.#holdInput()
   }
 
-  /** Tells the budget of the process what of requests is here and not handed out, and of long heads. */
+  /** Reports to the memory budget how much input this connection holds. */
   #holdInput(): void {
     const heldBytes = (this.#input?.length ?? 0) + (this.#incoming?.body.heldBytes ?? 0) + this.#heldHeadBytes
     const { incoming } = this.#context.capacity
@@ -198,7 +204,8 @@ export class Connection implements Guest {
       return
     }
     if (this.#isOwnInput && this.#to + chunk.length <= input.length) {
-      // Behind what is being read: a body that was handed out is never overwritten.
+      // Append in place. Earlier bytes are never overwritten, because the handler may hold a body that points into
+      // them.
       chunk.copy(input, this.#to)
       this.#to += chunk.length
       return
@@ -213,7 +220,7 @@ export class Connection implements Guest {
     this.#isOwnInput = true
   }
 
-  /** Reads and hands out requests until one waits for its answer or for more bytes. */
+  /** Parses and dispatches requests until one awaits its response or more input is needed. */
   #advance(): void {
     if (this.#isAdvancing) return
     this.#isAdvancing = true
@@ -232,7 +239,10 @@ export class Connection implements Guest {
     this.#settle()
   }
 
-  /** What follows from where reading has stopped. */
+  /**
+   * After parsing stops: flushes output, updates the memory budget, and closes the connection or starts the next
+   * timeout.
+   */
   #settle(): void {
     if (this.#output !== '') this.#flush()
     if (this.#from === this.#to) this.#dropInput()
@@ -245,7 +255,7 @@ export class Connection implements Guest {
       else this.#refuse(badRequest)
       return
     }
-    // The last answer was on its way before the listener was told to close.
+    // The listener began to close after the last response was sent with keep-alive.
     if (isBetween && this.#context.isClosing) {
       this.#end()
       return
@@ -261,10 +271,10 @@ export class Connection implements Guest {
     this.#scannedBytes = 0
   }
 
-  /** @returns whether anything was read; otherwise more is needed */
+  /** @returns whether input was consumed; if not, more is needed */
   #readHead(input: Buffer): boolean {
     const from = this.#from
-    // RFC 9112 §2.2: one empty line before a request is forgiven.
+    // RFC 9112 §2.2: one empty line before a request is ignored.
     if (input[from] === 0x0d) {
       if (this.#to - from < 2) return false
       if (input[from + 1] !== 0x0a || this.#isLineForgiven) return this.#refuse(badRequest)
@@ -296,8 +306,8 @@ export class Connection implements Guest {
   }
 
   /**
-   * Looks at lines that are new. Finds early what will never be a request: a first byte that begins no method, a line
-   * that ends in a bare LF.
+   * Scans new input for the end of the head, and returns the head's size once it is complete. It rejects early a first
+   * byte that cannot start a method, and a line that ends in a bare LF.
    */
   #scanForEnd(input: Buffer): number | Refusal | undefined {
     const { headSizeBytesMax } = this.#context.limits
@@ -328,10 +338,10 @@ export class Connection implements Guest {
     for (const block of recent) {
       if (block.text.length === to - from && text.startsWith(block.text, from)) return block
     }
-    // From the bytes: a slice of the text would hold the request line, too, for as long as the block is kept.
+    // Decode again from the buffer: a slice of `text` would keep the request line in memory while the block is cached.
     const block = parseHeaderBlock(input.toString('latin1', this.#from + from, this.#from + to))
     if (block.kind === 'refusal') return block
-    // Once for each block that is kept: requests that are alike cost nothing.
+    // The guard runs only on a cache miss, so requests with identical headers skip it.
     const refusal = this.#context.guard((name) => fieldOf(block, name))
     if (refusal !== undefined) {
       this.#context.refusals.add(refusal.reason, this.#socket.remoteAddress)
@@ -359,7 +369,7 @@ export class Connection implements Guest {
       return this.#handOut(line, block, input.subarray(headEnd, headEnd + lengthBytes), false)
     }
     if (block.expects === 'continue' && line.minorVersion === 1) {
-      // Too long is said before it is sent: that is what the client asks.
+      // With Expect: 100-continue, an oversized body is rejected before the client sends it.
       if (lengthBytes > bodySizeBytesMax) return this.#handOut(line, block, noBytes, true)
       this.#output += 'HTTP/1.1 100 Continue\r\n\r\n'
     }
@@ -407,7 +417,7 @@ export class Connection implements Guest {
 
   // --- output
 
-  /** Sends a part of a streamed answer. @returns whether more may be sent */
+  /** Sends a part of a streamed response. @returns false if the caller should wait for a drain */
   send(text: string, bytes: Uint8Array | undefined): boolean {
     if (this.#socket.destroyed) return false
     this.#output += text
@@ -416,7 +426,7 @@ export class Connection implements Guest {
     return !this.#isBlocked
   }
 
-  /** Sends the whole or the end of an answer, and turns to the next request. */
+  /** Sends a complete response or the end of a streamed one, and continues with the next request. */
   finish(text: string, bytes: Uint8Array | undefined, isKept: boolean): void {
     this.#exchange = undefined
     this.#heldHeadBytes = 0
@@ -448,7 +458,7 @@ export class Connection implements Guest {
     this.#lookWhetherBlocked(bytes)
   }
 
-  /** The last part of an answer: nobody else writes until it is out. */
+  /** Writes the last part of a response in pieces. Nothing else is written until it is done. */
   #writeLong(bytes: Buffer): void {
     this.#flush()
     this.#rest = bytes
@@ -472,7 +482,10 @@ export class Connection implements Guest {
     this.#lookWhetherBlocked()
   }
 
-  /** @param written what may be on its way to others, too: it counts once */
+  /**
+   * Starts backpressure if the write buffer is too full. @param written bytes that other connections may be sending
+   * too; the budget counts them once
+   */
   #lookWhetherBlocked(written?: Uint8Array): void {
     const { writeHighWaterBytes, stallTimeoutMs } = this.#context.limits
     if (this.#isBlocked || this.#socket.writableLength <= writeHighWaterBytes) return
@@ -496,7 +509,7 @@ export class Connection implements Guest {
   #onDrain(): void {
     this.#isBlocked = false
     this.#stopWaiting()
-    // Who reads goes to the end of the line of those who might have to give way.
+    // A client that reads leaves the budget, which makes it the last candidate for eviction when it enters again.
     this.#leaveOutput()
     this.#writePieces()
     if (this.#isBlocked) return
@@ -506,14 +519,14 @@ export class Connection implements Guest {
     else this.#advance()
   }
 
-  /** Always true: something was read. */
+  /** Sends an error response and closes. Returns true, which the parse loop takes as progress. */
   #refuse(refusal: Refusal): true {
     this.#output += refusalText(refusal)
     this.#end()
     return true
   }
 
-  /** Refuses a connection before it has asked anything. */
+  /** Rejects a new connection before its first request. */
   turnAway(refusal: Refusal): void {
     this.#refuse(refusal)
   }
@@ -529,11 +542,11 @@ export class Connection implements Guest {
   #endNow(): void {
     this.#socket.end()
     this.#wait('linger', lingerMs)
-    // The client's end, or what it still sends, must be read to let go of the connection.
+    // Keep reading, or the client's FIN is never seen and the socket stays open.
     if (this.#socket.isPaused()) this.#socket.resume()
   }
 
-  // --- the end
+  // --- closing
 
   #onEnd(): void {
     this.#isHalfClosed = true
@@ -556,7 +569,7 @@ export class Connection implements Guest {
     this.#exchange = undefined
   }
 
-  /** Nothing is asked or answered. */
+  /** No request or response is in progress. */
   get #isIdle(): boolean {
     const isBetween = this.#exchange === undefined && this.#incoming === undefined && this.#input === undefined
     return isBetween && !this.#isBlocked && !this.#isEnding
@@ -573,7 +586,7 @@ export class Connection implements Guest {
     return isSilent
   }
 
-  /** Closes a connection that was silent at so many looks in a row. */
+  /** Called at each idle check. Closes the connection after this many consecutive checks without activity. */
   closeAfterLooks(looks: number): void {
     this.#silentLooks = this.#wasHeard || !this.#isIdle ? 0 : this.#silentLooks + 1
     this.#wasHeard = false
@@ -607,7 +620,7 @@ export class Connection implements Guest {
 
 const ignore = (): void => undefined
 
-/** A request at work, and its answer while it is made. */
+/** A request in progress, and the state of its response. */
 class FastExchange implements Exchange, AnswerStream {
   readonly method: string
   readonly target: string
@@ -711,7 +724,7 @@ class FastExchange implements Exchange, AnswerStream {
     this.#connection.finish(this.#isChunked && !this.#isBodyless ? `${rest}0\r\n\r\n` : rest, undefined, isKept)
   }
 
-  /** Text as a chunk, where the answer is made of chunks. */
+  /** Frames text as a chunk if the response is chunked. */
   #coded(text: string): string {
     return this.#isChunked && text !== '' ? `${text.length.toString(16)}\r\n${text}\r\n` : text
   }
@@ -732,8 +745,8 @@ class FastExchange implements Exchange, AnswerStream {
   }
 
   /**
-   * The client has sent its end. It may wait for the answer or have gone: whoever asked to be told takes it as gone,
-   * after a last chance to answer in the callback; whoever did not still answers.
+   * The client has half-closed, and may or may not still be reading. If the handler registered `onGone`, this counts as
+   * a disconnect, after a last chance to respond in the callback. Otherwise the handler still responds.
    */
   clientEnded(): void {
     if (this.#onGone === undefined || this.#state === 'done' || this.#state === 'gone') return
@@ -741,7 +754,7 @@ class FastExchange implements Exchange, AnswerStream {
     if (this.#state === 'open' || this.#state === 'streaming') this.#connection.destroy()
   }
 
-  /** The connection is no more. */
+  /** The connection has closed. */
   gone(): void {
     if (this.#state === 'done') return
     this.#state = 'gone'
@@ -755,7 +768,7 @@ class FastExchange implements Exchange, AnswerStream {
     if (callback !== undefined) this.#call(callback)
   }
 
-  /** What fails in a callback costs its own request: nobody else's connection hangs on it. */
+  /** Runs a handler's callback. An exception fails only this request, and not the process. */
   #call(callback: () => void): void {
     try {
       callback()
@@ -784,12 +797,12 @@ class FastExchange implements Exchange, AnswerStream {
     return !this.#block.wantsClose && (this.#minorVersion === 1 || this.#block.wantsKeepAlive)
   }
 
-  /** Without the chunked coding only the end of the connection ends a body. */
+  /** Without chunked encoding, only closing the connection can end a streamed body. */
   #isStreamKept(): boolean {
     return this.#isKept() && (this.#isChunked || this.#isBodyless)
   }
 
-  /** The `Connection` header, if it says anything, and the end of the head. */
+  /** The `Connection` header if one is needed, and the empty line that ends the head. */
   #connectionHeader(isKept: boolean): string {
     if (!isKept) return 'Connection: close\r\n\r\n'
     return this.#minorVersion === 1 ? '\r\n' : 'Connection: keep-alive\r\n\r\n'

@@ -1,6 +1,6 @@
 /**
- * Asks over node:http: one client per set of TLS options, connections kept and used again, every wait bounded, every
- * failure an `HttpError` that says whether the request can have arrived.
+ * An HTTP client on node:http with keep-alive connections and timeouts. Every failure is an `HttpError` whose code says
+ * whether the request may have reached the server.
  */
 import {
   Agent as HttpAgent,
@@ -18,27 +18,29 @@ import type { HttpsAgents } from './https-agents.ts'
 import type { ClientTls } from './tls.ts'
 
 export type FetchRequest = {
-  /** `http://…` or `https://…`; with `socketPath` the host is only a header. */
+  /** `http://…` or `https://…`. With `socketPath`, the host is used only for the Host header. */
   readonly url: string
-  /** Sent as it is, in place of the path and query of `url`. */
+  /** The request target to send verbatim, instead of the path and query of `url`. */
   readonly target?: string | undefined
-  /** For https: a connection that leads to the server. */
+  /** For https: an open tunnel to the server, over which TLS is started. */
   readonly tunnel?: Socket | undefined
   /** Default `GET`. */
   readonly method?: string | undefined
   readonly headers?: HttpHeaders | undefined
   readonly body?: string | Uint8Array | undefined
-  /** Ask through this unix socket. */
+  /** Connect to this unix socket. */
   readonly socketPath?: string | undefined
-  /** Ask from this address of the machine, if it has several. */
+  /** The source address of the connection. */
   readonly localAddress?: string | undefined
-  /** From the call to the head of the answer, connecting included. Default 10 s; may be `Infinity`. */
+  /**
+   * The timeout from the call until the response headers arrive, including connecting. Default 10 s; may be `Infinity`.
+   */
   readonly timeToHeadersMs?: number | undefined
-  /** From the call until there is a connection. Default: no limit of its own. */
+  /** The timeout from the call until the connection is established. Default: none. */
   readonly timeToConnectMs?: number | undefined
-  /** From the call until the whole request is sent. Default: no limit of its own. */
+  /** The timeout from the call until the request is completely sent. Default: none. */
   readonly timeToSendMs?: number | undefined
-  /** Longest silence inside the body of the answer. Default 10 s; `Infinity` for a long poll. */
+  /** The longest pause within the response body. Default 10 s; use `Infinity` for a long poll. */
   readonly idleTimeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -46,39 +48,38 @@ export type FetchRequest = {
 export type FetchResponse = {
   readonly status: number
   readonly headers: HttpHeaders
-  /** Can be read once; leaving the loop early closes the connection. Throws `HttpError` when it breaks off. */
+  /** Can be read once. Leaving the loop early closes the connection. Throws `HttpError` if the body is truncated. */
   readonly body: AsyncIterable<Uint8Array>
-  /** Gives up the rest of the body and its connection. */
+  /** Discards the rest of the body, and closes its connection. */
   readonly discard: () => void
 }
 
 export type HttpClient = AsyncDisposable & {
   /**
-   * Sends one request. Redirects are not followed, statuses are not judged. A read on a kept connection that turns out
-   * to be dead is sent once more on a fresh one.
+   * Sends one request. Redirects are not followed, and error statuses do not throw. A GET or HEAD is retried once if a
+   * reused connection turns out to be closed.
    *
-   * @throws HttpError; `wasNotSent` tells whether it can have arrived
+   * @throws HttpError; `wasNotSent` tells whether the request may have arrived
    */
   readonly fetch: (request: FetchRequest) => Promise<FetchResponse>
-  /**
-   * Where requests go: the addresses that the name of each host stood for when a connection to it was last made, or tried.
-   */
+  /** The IP addresses that each host resolved to at its most recent connection attempt. */
   readonly addresses: () => readonly string[]
 }
 
 export type HttpClientOptions = {
   readonly tls?: ClientTls | undefined
-  /** Told when files of `tls` have changed. */
+  /** Receives a message when the files of `tls` are reloaded. */
   readonly log?: Logger | undefined
 }
 
-/** A client. Dispose of it to close the connections it keeps. */
+/** Creates a client. Dispose of it to close its keep-alive connections. */
 export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): HttpClient {
-  // Without a name for TLS, Node looks for one, and compiles a large regular expression for that: 5 ms.
+  // Without `servername`, Node derives one even for plain HTTP, and spends 5 ms compiling a regular expression for
+  // that.
   const plain = { keepAlive: true, servername: '' }
   const lookedUp = new Map<string, readonly string[]>()
   const http: Way = { request: httpRequest, agent: new HttpAgent(plain), lookedUp }
-  // Read when it is first needed: TLS costs every program a few milliseconds.
+  // Imported lazily: the TLS code adds a few milliseconds to start-up.
   let https: Promise<HttpsAgents> | undefined
   const secureWay = async (): Promise<Way> => {
     https ??= import('./secure.ts').then(({ openHttpsAgents }) => openHttpsAgents(tls, log))
@@ -92,7 +93,7 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
       const sent = await send(way, url, request)
       if (sent.kind === 'answered') return sent.response
       const method = request.method ?? 'GET'
-      // The server closed an idle connection just as we used it. Only reads may be said twice.
+      // The server closed an idle connection just as it was reused. Only idempotent reads are retried.
       if (sent.wasReused && sent.error.code === 'http/connection-reset' && (method === 'GET' || method === 'HEAD')) {
         const again = await send(way, url, request)
         if (again.kind === 'answered') return again.response
@@ -108,7 +109,7 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
   }
 }
 
-/** How one scheme is spoken, with the connections that are kept. */
+/** The request function and the connection pool for one URL scheme. */
 type Way = {
   readonly request: typeof httpRequest
   readonly agent: HttpAgent | HttpsAgent
@@ -116,10 +117,10 @@ type Way = {
   readonly lookedUp: Map<string, readonly string[]>
 }
 
-/** Redirects lead to other hosts: so many are remembered. */
+/** The number of hosts whose addresses are remembered. Redirects can add new ones without limit. */
 const hostsMax = 100
 
-/** Notes where a new connection leads: what the name is looked up as; an address is its own name. */
+/** Records the IP addresses that the host of a new connection resolves to. */
 function noteAddresses(socket: Socket, host: string, { lookedUp }: Way): void {
   const found: string[] = []
   const note = (address: string): void => {
@@ -164,7 +165,7 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
     const isTls = url.protocol === 'https:' && socketPath === undefined
     let isConnected = false
     outgoing.on('socket', (socket) => {
-      // A kept connection has been made long ago, and would gather one listener for each request.
+      // A reused socket is already connected. Adding listeners to it would leak one per request.
       if (outgoing.reusedSocket) isConnected = true
       else {
         if (socketPath === undefined) noteAddresses(socket, hostOf(url), way)
@@ -207,13 +208,13 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
     })
     outgoing.on('response', (incoming) => {
       settleHead()
-      // The signal ends a body, too, whether anybody reads it already or not.
+      // The signal also aborts the body, whether or not the caller has started to read it.
       const onAbortInBody = (): void => {
         incoming.destroy(abortedError(place))
       }
       signal?.addEventListener('abort', onAbortInBody, { once: true })
       incoming.on('close', () => signal?.removeEventListener('abort', onAbortInBody))
-      // Whoever reads the body gets the error; when nobody does, it is nobody's.
+      // The reader of the body gets the error. Without a reader, it must not become an uncaught exception.
       incoming.on('error', () => undefined)
       resolve({
         kind: 'answered',
@@ -230,9 +231,10 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
 }
 
 /**
- * A timer that first lets everything be read that has come: a program that stood still must not blame the server.
+ * A timeout that lets pending I/O run before it fires, so that a stall of this process is not reported as a slow
+ * server.
  *
- * @returns what cancels it; nothing for a time without end
+ * @returns the function that cancels it, or undefined for an infinite delay
  */
 function afterReading(delayMs: number, onTime: () => void): (() => void) | undefined {
   if (delayMs === Number.POSITIVE_INFINITY) return undefined
@@ -246,7 +248,10 @@ function afterReading(delayMs: number, onTime: () => void): (() => void) | undef
   }
 }
 
-/** Node gives servers no way to say why they refuse a certificate. */
+/**
+ * Adds a hint to a reset over TLS. A Node server that refuses a client certificate cannot send an alert, so it just
+ * closes the connection.
+ */
 const overTls = (error: HttpError): HttpError =>
   error.code !== 'http/connection-reset'
     ? error
@@ -255,7 +260,7 @@ const overTls = (error: HttpError): HttpError =>
         cause: error.cause,
       })
 
-/** Silence and cuts while a connection is being made: nothing of the request was sent yet. */
+/** Reclassifies timeouts and resets that happen while connecting, when no part of the request has been sent. */
 function beforeConnected(error: HttpError, place: string): HttpError {
   const options = { hint: error.hint, cause: error.cause }
   if (error.code === 'http/timeout') {
@@ -309,7 +314,7 @@ const cutOff = (place: string): HttpError =>
     hint: 'check that the server still runs; its log may say why',
   })
 
-/** Header pairs as node wants them: one flat list, so that order and duplicates stay. */
+/** Headers as Node's flat name-value list, which preserves order and duplicates. */
 function flatten(headers: HttpHeaders, body: string | Uint8Array | undefined, url: URL): string[] {
   const flat = headers.flat()
   const has = (name: string): boolean => headers.some(([given]) => given.toLowerCase() === name)

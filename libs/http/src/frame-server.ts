@@ -1,6 +1,6 @@
 /**
- * One-way streams of frames, made by an HTTP upgrade: so they share a port with plain requests, and TLS works as for these.
- * For servers that talk to each other all the time.
+ * Long-lived one-way streams of frames between servers. They are opened with an HTTP upgrade, so they share a port and
+ * its TLS settings with plain requests.
  */
 import { createServer, request as httpRequest, type IncomingMessage } from 'node:http'
 import { createServer as createTlsServer, request as httpsRequest } from 'node:https'
@@ -19,15 +19,15 @@ import { skipIssuerDetails } from './server-certificates.ts'
 import type { ClientTls, ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 
-/** By name; of a request, names are in lower case. */
+/** Headers by name. The names of request headers are in lower case. */
 export type FrameHeaders = Readonly<Record<string, string | string[] | undefined>>
 
-/** What to do with a stream that somebody wants to open. */
+/** The server's decision on an incoming stream. */
 export type FrameReception =
   | { readonly kind: 'refuse'; readonly status: number; readonly reason: string }
   | {
       readonly kind: 'accept'
-      /** A frame may be kept. It can share its memory with others that came with it. */
+      /** The callback may keep the frame. It can share its buffer with other frames from the same read. */
       readonly onFrame: (frame: Uint8Array) => void
       readonly onClose: () => void
     }
@@ -35,12 +35,12 @@ export type FrameReception =
 export type FrameServerOptions = {
   readonly listen: ListenAddress
   readonly tls?: ServerTls | undefined
-  /** The name of what is spoken, as in the header `Upgrade`. */
+  /** The protocol name in the `Upgrade` header. */
   readonly protocol: string
   readonly frameBytesMax: number
-  /** @param close ends the stream */
+  /** Decides on an incoming stream. @param close closes the stream */
   readonly receive: (headers: FrameHeaders, close: () => void) => FrameReception
-  /** Answers a plain GET with JSON; undefined: 404. */
+  /** Returns the JSON response to a plain GET, or undefined for 404. */
   readonly answer: (path: string) => { readonly headers: FrameHeaders; readonly body: string } | undefined
   readonly log?: Logger | undefined
 }
@@ -48,12 +48,12 @@ export type FrameServerOptions = {
 const keepAliveMs = 10_000
 const handshakeTimeoutMs = 10_000
 
-/** @throws HttpError when the address cannot be listened on */
+/** Listens for frame streams. @throws HttpError if the address cannot be bound */
 export async function serveFrames(options: FrameServerOptions): Promise<HttpListener> {
   const { listen, tls, protocol, frameBytesMax, receive, answer, log = silentLogger } = options
   const refusals = createRefusalLog(log, () => renderListenAddress(listen))
   const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
-  // Otherwise a stream from a machine that lost its power would stay open for ever.
+  // TCP keep-alive. Without it, a stream from a machine that lost power would stay open forever.
   const alive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
   const server =
     clients === undefined
@@ -72,7 +72,7 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
     socket.on('error', () => socket.destroy())
     const refuse = (status: number, reason: string): void => {
       const answer = `HTTP/1.1 ${status} Refused\r\nConnection: close\r\nContent-Length: ${reason.length}\r\n\r\n${reason}`
-      // The other side may never close its end.
+      // Destroy after the write, because the client may never close its side.
       socket.end(answer, () => socket.destroy())
     }
     if (request.headers.upgrade !== protocol) return refuse(400, `expected Upgrade: ${protocol}`)
@@ -107,18 +107,18 @@ export type FrameClientOptions = {
   readonly protocol: string
   readonly headers: FrameHeaders
   readonly timeoutMs: number
-  /** Called once, when the stream has ended, after `openFrames` has resolved. */
+  /** Called once when the stream closes, and only after `openFrames` has resolved. */
   readonly onClose: () => void
 }
 
-/** The other side does not want the stream, and says why. */
+/** The server refused the stream, with this status and reason. */
 export type RefusedStream = { readonly kind: 'refused'; readonly status: number; readonly reason: string }
 export type OpenedStream = { readonly kind: 'open'; readonly sender: FrameSender } | RefusedStream
 
 /**
- * Opens a stream to a `serveFrames`.
+ * Opens a stream to a server that runs `serveFrames`.
  *
- * @throws HttpError when there is no answer
+ * @throws HttpError if the server does not respond
  */
 export async function openFrames(options: FrameClientOptions): Promise<OpenedStream> {
   const { url, tls = {}, protocol, headers, timeoutMs, onClose } = options
@@ -130,7 +130,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
     const first = secure?.()
     const request = ask(url, {
       ...first,
-      // A session that is taken up again is not checked again.
+      // No TLS session reuse: a resumed session would skip certificate verification.
       agent: false,
       headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol },
     })
@@ -144,19 +144,21 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
       response.on('data', (text: string) => {
         reason = (reason + text).slice(0, 500)
       })
-      // Also when the connection breaks within the reason.
+      // `close` also fires if the connection breaks in the middle of the body.
       response.on('close', () => resolve({ kind: 'refused', status: response.statusCode ?? 0, reason }))
     })
     request.on('upgrade', (_response, socket) => {
       clearTimeout(timer)
       socket.on('error', () => socket.destroy())
       socket.on('close', onClose)
-      // Nothing comes back that would carry an acknowledgement: a small frame would wait 40 ms for it.
+      // Disable Nagle's algorithm. No data flows back to carry ACKs, so a small frame would wait 40 ms for a delayed
+      // ACK.
       socket.setNoDelay()
-      // Who believes everybody has nothing to follow, and must not have Node describe what a stranger shows.
+      // With `insecureSkipVerify` there is nothing to verify again, and Node must not parse the details of an
+      // unverified certificate.
       if (secure !== undefined && socket instanceof TLSSocket && socket.authorized)
         followCertificates(socket, options, secure, first?.cert)
-      // Nothing comes this way; but reading is how the end is noticed.
+      // No data arrives on this socket, but it must be read to notice that it has closed.
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
     })
@@ -164,12 +166,16 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
   })
 }
 
-/** What was revoked has to be gone within five seconds: one look, and one greeting that gets no answer. */
+/**
+ * How often the server's certificate is verified again. One interval plus one failed handshake must fit into the five
+ * seconds in which a revoked peer is disconnected.
+ */
 const judgeEveryMs = 1000
 
 /**
- * A stream stays open for months, longer than the certificates with which it was made. So both sides show each other their
- * renewed ones, on a connection beside it. It ends when the server has no good certificate for the same key.
+ * A stream can outlive the certificates that it was opened with. When ours has changed or the server's is no longer
+ * valid, both sides exchange their current certificates on a second connection. The stream is closed if the server has
+ * no valid certificate for the same key.
  */
 function followCertificates(
   socket: TLSSocket,
@@ -192,7 +198,7 @@ function followCertificates(
   socket.once('close', () => clearTimeout(timer))
 }
 
-/** The certificate of the server, if both sides accept each other now. */
+/** Makes a handshake on a new connection. Returns the server's certificate if both sides accept each other. */
 const greet = (url: string, options: ConnectionOptions, timeoutMs: number): Promise<PeerCertificate | undefined> =>
   new Promise((resolve) => {
     const signal = AbortSignal.timeout(timeoutMs)

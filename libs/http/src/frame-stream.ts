@@ -1,18 +1,21 @@
-/** Frames over a socket, one way: each is its length (4 bytes, little endian), then its content. */
+/** One-way framing on a socket: each frame is a 4-byte little-endian length followed by its content. */
 import type { Duplex } from 'node:stream'
 
 /** The sending end. */
 export interface FrameSender {
-  /** Sends the pieces as one frame. False: the stream is closed, or the other end reads too slowly; then nothing was sent. */
+  /**
+   * Sends the pieces as one frame. Returns false, and sends nothing, if the stream is closed or its write buffer is
+   * full.
+   */
   readonly send: (pieces: readonly Uint8Array[]) => boolean
   readonly close: () => void
 }
 
-/** More than this waits for nobody who reads. */
+/** Frames are dropped while more than this is buffered, because the receiver is not reading. */
 const waitingBytesMax = 64 * 1024 * 1024
 const lengthBytes = 4
 const noLength = Buffer.alloc(lengthBytes)
-/** Room for the beginning of a frame. */
+/** The largest initial buffer for a frame that arrives in several reads. */
 const firstBytes = 1024 * 1024
 
 export function createFrameSender(socket: Duplex): FrameSender {
@@ -24,7 +27,7 @@ export function createFrameSender(socket: Duplex): FrameSender {
   return {
     send: (pieces) => {
       if (socket.destroyed || !socket.writable || socket.writableLength > waitingBytesMax) return false
-      // What is sent in one turn leaves in one packet.
+      // Cork the socket, so that the frames of one tick go out in one write.
       if (!isCorked) {
         isCorked = true
         socket.cork()
@@ -42,13 +45,16 @@ export function createFrameSender(socket: Duplex): FrameSender {
   }
 }
 
-/** Cuts what comes from a socket into frames. */
+/** Splits the bytes from a socket into frames. */
 export class FrameReader {
   readonly #onFrame: (frame: Uint8Array) => void
   readonly #frameBytesMax: number
   readonly #length = Buffer.alloc(lengthBytes)
   #lengthAt = 0
-  /** One that did not come in one piece. It grows with what comes: a length that somebody claims takes no memory. */
+  /**
+   * The buffer of an incomplete frame. It grows with the received data, so a false length prefix cannot allocate much
+   * memory.
+   */
   #frame: Uint8Array | undefined
   #frameAt = 0
   #frameBytes = 0
@@ -58,7 +64,7 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** False: a frame is larger than allowed, and the rest means nothing. */
+  /** Consumes a chunk. Returns false if a frame exceeds the size limit; the stream is then unusable. */
   take(chunk: Uint8Array): boolean {
     let at = 0
     while (at < chunk.length) {

@@ -1,32 +1,32 @@
 /**
- * A request and a response as values, and what everybody needs to read the one and make the other. A handler knows
- * nothing of sockets, so that it can be tested by calling it.
+ * Requests and responses as plain values, with helpers to read and build them. A handler does not see sockets, so a
+ * test can simply call it.
  */
 import { HttpError } from './errors.ts'
 
-/** In the order sent, duplicates kept. Names in any case; ask with `headerOf`. */
+/** Headers in the order sent, with duplicates. Names can be in any case, so look them up with `headerOf`. */
 export type HttpHeaders = readonly (readonly [name: string, value: string])[]
 
-/** Who asks. A unix peer has no address; `certificate` is what TLS has verified. */
+/** The client of a request. `certificate` is present only if it was verified. */
 export type HttpPeer =
   | { readonly kind: 'unix' }
   | {
       readonly kind: 'tcp'
       readonly address: string
       readonly port: number
-      /** Over TLS. */
+      /** Whether the connection uses TLS. */
       readonly isSecure?: boolean | undefined
       readonly certificate?: PeerCertificate
     }
 
-/** Who the client is, as its authority says. */
+/** The identity in a verified client certificate. */
 export type PeerCertificate = {
   /** Empty if there is none, or more than one. */
   readonly commonName: string
   readonly fingerprint256: string
-  /** Given by the profiles with these names in `@cluster/pki`; a request for a certificate cannot ask for it. */
+  /** The role that `@cluster/pki` adds with the profile of the same name. A certificate request cannot ask for it. */
   readonly role?: { readonly role: 'member' | 'agent' | 'operator'; readonly holder: string } | undefined
-  /** The IP addresses that it was issued for. */
+  /** The IP addresses in the certificate's subjectAltName. */
   readonly addresses?: readonly string[] | undefined
 }
 
@@ -35,25 +35,28 @@ export type HttpRequest = {
   readonly method: string
   /** The request target as sent, query included. */
   readonly target: string
-  /** The path as sent, percent escapes and all, which are known to be valid. Whoever routes decodes part by part. */
+  /**
+   * The path as sent. Its percent escapes are valid but not decoded, so that a router can decode each segment
+   * separately.
+   */
   readonly path: string
   readonly query: URLSearchParams
   readonly headers: HttpHeaders
   /** Yields at most the listener's limit, then throws `http/body-too-large`. Can be read once. */
   readonly body: AsyncIterable<Uint8Array>
   readonly peer: HttpPeer
-  /** Fires when the client goes away or the listener is closed by force. */
+  /** Fires when the client disconnects or the listener is force-closed. */
   readonly signal: AbortSignal
 }
 
-/** A body is whole (then its length is sent) or a stream (then it is sent as it comes). */
+/** A complete body is sent with Content-Length. An async iterable is streamed. */
 export type HttpBody = string | Uint8Array | AsyncIterable<string | Uint8Array>
 
 export type HttpResponse = { readonly status: number; readonly headers?: HttpHeaders; readonly body?: HttpBody }
 
 /**
- * Answers one request. May throw: `http/bad-request` becomes 400, `http/body-too-large` 413, everything else 500
- * without a word to the client about why.
+ * Handles one request. If it throws, `http/bad-request` becomes 400, `http/body-too-large` 413, and any other error a
+ * 500 without details.
  */
 export type Handler = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>
 
@@ -63,7 +66,7 @@ export function headerOf(headers: HttpHeaders, name: string): string | undefined
   return headers.find(([candidate]) => candidate.toLowerCase() === wanted)?.[1]
 }
 
-/** Some bytes and how much of them is wanted at most. */
+/** The size limit for reading a body. */
 export type ReadOptions = { readonly sizeBytesMax?: number }
 
 /**
@@ -105,7 +108,7 @@ export async function readText(body: AsyncIterable<Uint8Array>, options?: ReadOp
   }
 }
 
-/** A whole body as the value its JSON stands for. Errors as `readText`; `http/bad-request` when it is not JSON. */
+/** Reads a body and parses it as JSON. Throws as `readText` does, and `http/bad-request` for invalid JSON. */
 export async function readJson(body: AsyncIterable<Uint8Array>, options?: ReadOptions): Promise<unknown> {
   const text = await readText(body, options)
   try {
@@ -115,7 +118,7 @@ export async function readJson(body: AsyncIterable<Uint8Array>, options?: ReadOp
   }
 }
 
-/** What is thrown for a body beyond its limit. */
+/** The error for a body that exceeds its size limit. */
 export const bodyTooLarge = (sizeBytesMax: number): HttpError =>
   new HttpError('http/body-too-large', `the body is longer than ${sizeBytesMax} bytes`, {
     hint: 'send less, or raise the limit where it is set',

@@ -1,4 +1,7 @@
-/** Connections of a client over TLS. When its certificates change, new requests go over new connections. */
+/**
+ * The HTTPS connection pool of a client. When the TLS files change, the pool is replaced, so that new requests use the
+ * new credentials.
+ */
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
@@ -19,15 +22,15 @@ class HardenedAgent extends Agent {
   }
 }
 
-/** @throws HttpError `http/tls-file` when something in the options cannot be used */
+/** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function openHttpsAgents(options: ClientTls, log: Logger | undefined): HttpsAgents {
   const tls = new TlsContext(options, log)
-  // A session that is taken up again is not checked again.
+  // No TLS session reuse: a resumed session would skip certificate verification.
   const openAgent = (): Agent =>
     new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls, options) })
   let used = tls.context()
   let agent = openAgent()
-  /** What is under way there goes on to its end, unless the server is revoked. */
+  /** Replaced pools that still have requests in flight. These finish, unless the server's certificate is revoked. */
   let retired: readonly Agent[] = []
   const isRevoked = (socket: TLSSocket): boolean => {
     if (!socket.authorized || socket.destroyed) return false

@@ -1,7 +1,7 @@
 /**
- * HTTP as values. `serve` puts a handler (a function from request to response) on an address, a unix socket or a
- * socket from systemd; `createHttpClient` asks, with every wait bounded and every failure named. `serveExchanges` is
- * for servers that count microseconds: requests that are not parsed before they are asked, answers written in one go.
+ * HTTP as values. `serve` runs a handler (a function from request to response) on a TCP port, a unix socket or a socket
+ * from systemd. `createHttpClient` is a client with timeouts and coded errors. `serveExchanges` is a faster listener
+ * with a lower-level interface.
  * @packageDocumentation
  */
 export {
@@ -62,7 +62,7 @@ export {
 } from './tls.ts'
 export { throughWebProxy } from './web-proxy.ts'
 
-// For sibling packages: streams between servers, figures and limits of the process, errors of sockets, the log of who was turned away.
+// For other @cluster packages: frame streams, process limits, socket errors, and the log of refused clients.
 
 export { hostOf } from './address.ts'
 export { fileDescriptorsMax } from './capacity.ts'

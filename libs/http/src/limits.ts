@@ -1,27 +1,29 @@
 /**
- * How many, how large and how long: what every listener allows when it is told nothing else, and what all listeners of a
- * process share. docs/operating.md shows these numbers to operators, and a test holds the two together. Sizes in bytes,
- * times in milliseconds.
+ * The default limits of each listener, and the limits that all listeners of a process share. docs/operating.md lists
+ * these numbers, and a test keeps the two equal.
  */
 const mebibyte = 1024 * 1024
 
-/** Of one listener for exchanges: the store's API. */
+/** The defaults of `serveExchanges`, which serves the store's API. */
 export const exchangeLimits = {
   headSizeBytesMax: mebibyte,
   bodySizeBytesMax: 10 * mebibyte + 64 * 1024,
   headTimeoutMs: 10_000,
   bodyTimeoutMs: 60_000,
   stallTimeoutMs: 120_000,
-  /** Longer than balancers and address translators keep a silent connection, so that clients are used to it. */
+  /** Longer than the idle timeouts of load balancers and NAT gateways, which clients already have to handle. */
   idleTimeoutMs: 600_000,
-  /** How much is read behind a request that is being answered. More of it hides whether the client is still there. */
+  /**
+   * The most pipelined input that is buffered during a response. Above it reading pauses, and a disconnect goes
+   * unnoticed.
+   */
   aheadSizeBytesMax: 64 * 1024,
   aheadTimeoutMs: 10_000,
   connectionsMax: 16_384,
   writeHighWaterBytes: 64 * 1024,
 } as const
 
-/** Of one listener over node:http: fleetd's API. */
+/** The defaults of `serve`, which serves fleetd's API. */
 export const serveLimits = {
   headerSizeBytesMax: 16 * 1024,
   bodySizeBytesMax: 16 * mebibyte,
@@ -32,14 +34,17 @@ export const serveLimits = {
   connectionsMax: 4096,
 } as const
 
-/** Of all listeners together. */
+/** The limits of all listeners of a process together. */
 export const processLimits = {
-  /** Open files that are left to the log, to snapshots and to everything else, of those that the process may have. */
+  /** The file descriptors that are reserved for the log, snapshots and other files. */
   descriptorsKept: 150,
-  /** Connections that TLS has not let in yet; one more ends the oldest. */
+  /** The maximum number of concurrent TLS handshakes. A further one aborts the oldest. */
   handshakesMax: 256,
-  /** Requests that are not whole yet, and long heads of those whose answers are streamed; beyond it the slowest end. */
+  /**
+   * The memory for incomplete requests, and for long heads of streamed responses. Above it, the slowest clients are
+   * disconnected.
+   */
   incomingBytesMax: 64 * mebibyte,
-  /** Answers that clients have not read yet; beyond it the slowest are cut off. */
+  /** The memory for responses that clients have not read yet. Above it, the slowest clients are disconnected. */
   outgoingBytesMax: 64 * mebibyte,
 } as const

@@ -1,4 +1,4 @@
-/** Putting a server of any kind on an address, a unix socket or a socket from systemd. */
+/** Binds a server to a TCP port, a unix socket or a socket from systemd. */
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
@@ -6,7 +6,7 @@ import { type ListenAddress, renderListenAddress } from './address.ts'
 import { errnoOf, HttpError, toHttpError } from './errors.ts'
 
 /**
- * Starts to listen. A unix socket left by a process that is gone is replaced.
+ * Starts listening. A stale unix socket file is replaced.
  *
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
@@ -25,8 +25,8 @@ export async function listenOn(server: Server, listen: ListenAddress): Promise<v
 }
 
 /**
- * How many connections may wait to be taken; the system has 4096 at most by default. With Node's 511, clients that come by
- * the thousand, as after a restart, are dropped by the system and try again after 1, 3, 7, 15 s.
+ * The accept backlog; 4096 is the kernel's default maximum. With Node's 511, the kernel drops connections when
+ * thousands of clients reconnect after a restart, and they retry only after 1, 3, 7 and 15 s.
  */
 const backlog = 4096
 
@@ -43,12 +43,12 @@ function tryListen(server: Server, listen: ListenAddress): Promise<void> {
   })
 }
 
-/** A socket that only its owner may use until it has its mode, whatever the umask is. */
+/** Creates the unix socket with mode 0600, so that other users cannot connect before its final mode is set. */
 function listenClosed(server: Server, path: string): void {
-  // Threads share the umask of the main one, and may not set it.
+  // Worker threads share the process's umask, and cannot change it.
   const mask = isMainThread ? process.umask(0o177) : undefined
   try {
-    // Bound before this returns.
+    // `listen` binds a unix socket synchronously, so the umask can be restored right after it.
     server.listen({ path, backlog })
   } finally {
     if (mask !== undefined) process.umask(mask)
@@ -77,11 +77,12 @@ const somebodyAnswers = (path: string): Promise<boolean> =>
       socket.destroy()
       resolve(true)
     })
-    // Only a refusal proves that nobody is there; with any other error (a full queue, no rights) somebody may be.
+    // Only ECONNREFUSED proves that the socket is stale. With another error (a full backlog, no permission), a server
+    // may be running.
     socket.once('error', (error) => resolve(errnoOf(error) !== 'ECONNREFUSED'))
   })
 
-/** Where a listening server can be reached: as asked for, with the port that was found. */
+/** The address that a server is bound to, with the actual port if port 0 was requested. */
 export function boundAddress(server: Server, listen: ListenAddress): ListenAddress {
   const bound = server.address()
   if (bound === null) return listen
@@ -89,7 +90,7 @@ export function boundAddress(server: Server, listen: ListenAddress): ListenAddre
   return { kind: 'tcp', host: bound.address, port: bound.port }
 }
 
-/** The base of URLs for clients on this machine; for a unix socket its path. */
+/** The base URL for clients on this machine, or `unix://PATH` for a unix socket. */
 export function urlOf(address: ListenAddress, isTls: boolean): string {
   if (address.kind !== 'tcp') return renderListenAddress(address)
   const host = address.host === '0.0.0.0' ? '127.0.0.1' : address.host === '::' ? '::1' : address.host

@@ -1,21 +1,21 @@
-/** Memory that many clients make a process hold, bounded for all of them together. */
+/** A limit on the total memory that a process holds for its clients. */
 
-/** Somebody who holds memory on behalf of a client. */
+/** A connection or request that holds memory for a client. */
 export type MemoryHolder = {
-  /** Lets go of it, and of the client if need be. Called once the budget has forgotten the holder. */
+  /** Releases the memory, and disconnects the client if necessary. The budget has already removed the holder. */
   giveWay(): void
 }
 
 type Held = { readonly ownBytes: number; readonly shared: ArrayBufferLike | undefined }
 
 /**
- * Counts what everybody holds. When it is too much, whoever has held something for the longest time gives way: that is
- * who sends or reads slowest.
+ * Tracks the memory of all holders. Above the limit it evicts the holder that has held memory longest, which is the
+ * slowest client.
  */
 export class MemoryBudget {
   readonly #sizeBytesMax: number
   readonly #held = new Map<MemoryHolder, Held>()
-  /** How many hold each piece of memory: it counts once. */
+  /** Reference counts of shared buffers, each of which is counted once. */
   readonly #holders = new Map<ArrayBufferLike, number>()
   #sizeBytes = 0
 
@@ -28,10 +28,10 @@ export class MemoryBudget {
   }
 
   /**
-   * Says what a holder holds from now on, in place of what it said before.
+   * Sets how much memory a holder has, replacing its previous amount.
    *
-   * @param ownBytes what nobody else holds
-   * @param shared bytes that others may hold, too
+   * @param ownBytes memory that only this holder has
+   * @param shared a buffer that other holders may have too
    */
   hold(holder: MemoryHolder, ownBytes: number, shared?: Uint8Array): void {
     const before = this.#held.get(holder)
@@ -50,7 +50,7 @@ export class MemoryBudget {
     }
   }
 
-  /** The holder has nothing any more; when it holds something again, that is new. */
+  /** Removes a holder. If it holds memory again later, it counts as the newest. */
   leave(holder: MemoryHolder): void {
     const before = this.#held.get(holder)
     if (before === undefined) return

@@ -1,35 +1,38 @@
 /**
- * The head of a request, HTTP/1.0 and 1.1, from text in which every character is one byte (latin1). Strict where
- * others guess (RFC 9112): what could be read in two ways is refused. Wider than node's parser where etcd is: any
- * token is a method, a target may hold raw bytes from 0x80 on. Refusals are worded as Go's net/http words them.
+ * Parses the head of an HTTP/1.0 or 1.1 request from Latin-1 text. Ambiguous input is rejected (RFC 9112). Like etcd
+ * and unlike Node's parser, it accepts any token as a method, and raw bytes from 0x80 in the target. Error responses
+ * are worded as in Go's net/http.
  */
 
-/** A request that is not answered by the handler; the connection closes after it. */
+/** An error response that the listener sends without calling the handler. The connection closes after it. */
 export type Refusal = {
   readonly kind: 'refusal'
   readonly status: number
-  /** What follows the status in the status line, and the body: `Bad Request: malformed Host header`. */
+  /** The reason phrase, which is also the body: `Bad Request: malformed Host header`. */
   readonly reason: string
-  /** What the client can do about it; a second line of the body. */
+  /** A hint for the client, sent as the second line of the body. */
   readonly remedy?: string
 }
 
 export type RequestLine = {
   readonly kind: 'line'
   readonly method: string
-  /** Path and query, absolute form reduced; the percent escapes of the path are known to be valid. */
+  /**
+   * The path and query, without the scheme and host of an absolute-form target. The percent escapes of the path are
+   * valid.
+   */
   readonly target: string
   readonly minorVersion: 0 | 1
 }
 
-/** All header lines of a request. Holds nothing of the request line: one may serve many requests. */
+/** The parsed header lines of a request. It excludes the request line, so many requests can share one block. */
 export type HeaderBlock = {
   readonly kind: 'block'
   /** From the byte after the request line to the end of the empty line. */
   readonly text: string
-  /** Four positions a header: name from, to, value from, to. */
+  /** Four offsets into `text` per header: the start and end of the name, and of the value. */
   readonly positions: readonly number[]
-  /** -1: none. */
+  /** -1 if there is no Content-Length header. */
   readonly contentLengthBytes: number
   readonly isChunked: boolean
   readonly hostCount: number
@@ -41,7 +44,7 @@ export type HeaderBlock = {
 export const refusal = (status: number, reason: string, remedy?: string): Refusal =>
   remedy === undefined ? { kind: 'refusal', status, reason } : { kind: 'refusal', status, reason, remedy }
 
-/** What cannot be read at all. */
+/** The response to input that cannot be parsed. */
 export const badRequest = refusal(400, 'Bad Request')
 export const headTooLong = refusal(431, 'Request Header Fields Too Large')
 export const requestTooSlow = refusal(408, 'Request Timeout')
@@ -64,7 +67,7 @@ const hostCharacter = 4
 const hexDigit = 8
 const targetCharacter = 16
 
-/** What each byte may be part of. @see RFC 9110 §5.6.2, RFC 9112 §5; hosts as Go's httpguts.ValidHostHeader */
+/** The character classes of each byte. @see RFC 9110 §5.6.2, RFC 9112 §5; hosts as in Go's httpguts.ValidHostHeader */
 const kinds: Uint8Array = (() => {
   const table = new Uint8Array(256)
   const mark = (characters: string, kind: number): void => {
@@ -89,14 +92,16 @@ const isAll = (text: string, from: number, to: number, kind: number): boolean =>
   return true
 }
 
-/** Whether a byte can begin a request: told before the line is whole, of TLS spoken to a plain port for example. */
+/**
+ * Whether a byte can start a request. This rejects a TLS handshake on a plain port without waiting for a complete line.
+ */
 export const isTokenByte = (byte: number): boolean => ((kinds[byte] ?? 0) & tokenCharacter) !== 0
 
 /**
- * Reads a request line, `text` from `from` up to its CRLF at `to`.
+ * Parses the request line in `text` from `from` up to its CRLF at `to`.
  *
- * @returns a refusal for what is no request line, for a target that is no path, for a bad percent escape in the path
- *   and for a version other than 1.0 and 1.1
+ * @returns an error response for a malformed line, a target that is not a path, a bad percent escape in the path, or a
+ *   version other than 1.0 and 1.1
  */
 export function parseRequestLine(text: string, from: number, to: number): RequestLine | Refusal {
   const methodEnd = text.indexOf(' ', from)
@@ -119,7 +124,7 @@ function minorVersionOf(text: string, from: number, to: number): 0 | 1 | Refusal
   return /^HTTP\/\d\.\d$/.test(text.slice(from, to)) ? unsupportedVersion : badRequest
 }
 
-/** The usual ones as constants, so that comparing them later is comparing pointers. */
+/** Returns common methods as string literals, so that later comparisons are pointer comparisons. */
 function methodOf(text: string, from: number, to: number): string | undefined {
   const size = to - from
   if (size === 3) {
@@ -132,7 +137,7 @@ function methodOf(text: string, from: number, to: number): string | undefined {
   return isAll(text, from, to, tokenCharacter) ? text.slice(from, to) : undefined
 }
 
-/** Path and query of a request target, absolute form reduced; undefined for no path and for a bad percent escape. */
+/** The path and query of a request target. Undefined if it has no path, or a bad percent escape. */
 export function targetOf(sent: string): string | undefined {
   const target = sent.charCodeAt(0) === 0x2f ? sent : pathOfAbsolute(sent)
   return target === undefined || (target.includes('%') && !hasValidEscapes(target)) ? undefined : target
@@ -144,7 +149,7 @@ function pathOfAbsolute(target: string): string | undefined {
   return rest.startsWith('/') ? rest : `/${rest}`
 }
 
-/** Only the path's: what stands in the query is for the handler to judge, as in Go. */
+/** Checks only the path. As in Go, the query is left to the handler. */
 function hasValidEscapes(target: string): boolean {
   const query = target.indexOf('?')
   const end = query === -1 ? target.length : query
@@ -167,7 +172,8 @@ export function parseHeaderBlock(text: string): HeaderBlock | Refusal {
   for (let from = 0; from < text.length - 2; ) {
     const to = text.indexOf('\r\n', from)
     const colon = text.indexOf(':', from)
-    // A line that begins with a space or tab (folded), or has one before the colon, has a name that is no token.
+    // A folded line (leading space or tab), or whitespace before the colon, fails below because the name is not a
+    // token.
     if (colon === -1 || colon > to) return badRequest
     if (colon === from || !isAll(text, from, colon, tokenCharacter)) return invalidName
     let valueFrom = colon + 1
@@ -201,7 +207,7 @@ export function parseHeaderBlock(text: string): HeaderBlock | Refusal {
       case 14: {
         if (!isNamed(text, from, 'content-length')) break
         const length = text.slice(valueFrom, valueTo)
-        // A second one is refused even where it says the same, as node does. 15 digits are exact as a number.
+        // As in Node, a second Content-Length is rejected even if it is equal. Up to 15 digits are exact in a double.
         if (contentLengthBytes !== -1 || !/^\d{1,15}$/.test(length)) return badLength
         contentLengthBytes = Number(length)
         break
@@ -230,7 +236,7 @@ export function parseHeaderBlock(text: string): HeaderBlock | Refusal {
   }
 }
 
-/** What is wrong with line and headers together, if anything. */
+/** The checks that need both the request line and the headers. Returns the error response, if any. */
 export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): Refusal | undefined {
   if (minorVersion === 1) {
     if (block.hostCount === 0) return missingHost
@@ -239,7 +245,7 @@ export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): Re
   return block.isChunked ? chunkedBefore11 : undefined
 }
 
-/** The first value of a header by its lower-case name, without the blanks around it. */
+/** The first value of a header by its lower-case name, without surrounding whitespace. */
 export function fieldOf({ text, positions }: HeaderBlock, name: string): string | undefined {
   for (let at = 0; at < positions.length; at += 4) {
     const from = positions[at] ?? 0
@@ -252,7 +258,7 @@ export function fieldOf({ text, positions }: HeaderBlock, name: string): string 
 
 const isBlank = (code: number): boolean => code === 0x20 || code === 9
 
-/** Whether `text` has `name`, which is lower case, at `from`, in any case. */
+/** Case-insensitive comparison of the text at `from` with the lower-case `name`. */
 function isNamed(text: string, from: number, name: string): boolean {
   for (let at = 0; at < name.length; at++) {
     const code = text.charCodeAt(from + at)

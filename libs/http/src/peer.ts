@@ -1,8 +1,8 @@
-/** Who is at the other end of a socket. */
+/** The identity of the client of a socket. */
 import type { Socket } from 'node:net'
 import type { HttpPeer, PeerCertificate } from './handler.ts'
 
-/** Whose certificates were accepted. There is no other way to become somebody. */
+/** The verified certificate of each socket. This is the only source of a peer's certificate identity. */
 const accepted = new WeakMap<Socket, PeerCertificate>()
 
 export const rememberPeer = (socket: Socket, certificate: PeerCertificate): void => {
@@ -10,10 +10,10 @@ export const rememberPeer = (socket: Socket, certificate: PeerCertificate): void
 }
 
 /**
- * The peer of a connected socket, with its certificate if that was checked.
+ * The peer of a connected socket, with its certificate if that was verified.
  *
- * @param isUnix whether the listener is a unix socket. The socket itself cannot tell: one that its client has reset has no
- *   address either, and its request is still answered
+ * @param isUnix whether the listener is a unix socket. The socket cannot tell, because a TCP socket that was reset has
+ *   no address either, and its request is still handled
  */
 export function peerOf(socket: Socket, isUnix: boolean): HttpPeer {
   if (isUnix) return { kind: 'unix' }

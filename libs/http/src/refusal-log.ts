@@ -1,18 +1,21 @@
-/** Refusals as lines of a log: the first of a kind at once, those after it counted, one line a minute. */
+/**
+ * A rate-limited log of refused clients. The first refusal for each reason is logged at once, and later ones as a count
+ * once a minute.
+ */
 import type { LogFields, Logger } from '@cluster/prelude'
 
 const lineEveryMs = 60_000
 
 export type RefusalLog = {
   /**
-   * @param reason one of few: it is what is counted
-   * @param details of this client; a line has those of the last one
+   * @param reason the key by which refusals are counted; it must have few distinct values
+   * @param details fields about this client; a summary line shows those of the last one
    */
   readonly add: (reason: string, client?: string, details?: LogFields) => void
   readonly stop: () => void
 }
 
-/** @param setTimer as `setTimeout`; the timer must keep no process alive */
+/** @param setTimer like `setTimeout`, but the timer must not keep the process alive */
 export function createRefusalLog(
   log: Logger,
   listener: () => string,

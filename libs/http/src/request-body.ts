@@ -1,21 +1,24 @@
-/** The bytes of a request as they come in: gathered up to a limit, with the chunked coding taken off. */
+/** Buffers a request body up to a size limit, and decodes chunked encoding. */
 import { badRequest, parseHeaderBlock, type Refusal } from './parse-head.ts'
 
-/** A size and its extensions, `;name`, `;name=value` or `;name="value"`, without the blanks that RFC 9112 calls bad. */
+/**
+ * A chunk size with its extensions (`;name`, `;name=value` or `;name="value"`). RFC 9112's "bad whitespace" is not
+ * accepted.
+ */
 const chunkLine =
   /^([0-9a-f]{1,12})((?:;[\w!#$%&'*+.^`|~-]+(?:=(?:[\w!#$%&'*+.^`|~-]+|"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"))?)*)$/i
 
-/** No bytes. */
+/** The empty body. */
 export const noBytes: Uint8Array = new Uint8Array(0)
 
-/** The longest line before a chunk, extensions included. */
+/** The maximum length of a chunk-size line, including extensions. */
 const chunkLineBytesMax = 4096
-/** All extensions of a body, and all its trailers, each. */
+/** The limit for all chunk extensions of a body together, and separately for its trailers. */
 const chunkExtrasBytesMax = 16 * 1024
 
 /**
- * Gathers a body. Grows by doubling with what has come, whatever was announced: a client must send what it makes the
- * server hold.
+ * A body buffer that doubles as data arrives. It ignores Content-Length, so a client cannot make the server allocate
+ * much more than it has sent.
  */
 export class BodyBytes {
   readonly #sizeBytesMax: number
@@ -31,12 +34,12 @@ export class BodyBytes {
     return this.#sizeBytes
   }
 
-  /** What it takes in memory. */
+  /** The allocated size of the buffer. */
   get heldBytes(): number {
     return this.#bytes.length
   }
 
-  /** More came than the limit; the rest is forgotten. */
+  /** The body exceeded the limit, and the excess was dropped. */
   get isCut(): boolean {
     return this.#isCut
   }
@@ -54,21 +57,24 @@ export class BodyBytes {
     this.#sizeBytes = wanted
   }
 
-  /** What has been gathered; not a copy. */
+  /** The bytes received so far, as a view and not a copy. */
   whole(): Uint8Array {
     return this.#bytes.subarray(0, this.#sizeBytes)
   }
 }
 
-/** How far a piece of input was read, and what that led to. `more`: the rest is kept and shown again with what follows. */
+/**
+ * The result of decoding some input. With `more`, the caller must pass the bytes after `readTo` again, together with
+ * new input.
+ */
 export type ChunkedProgress =
   | { readonly kind: 'more'; readonly readTo: number }
   | { readonly kind: 'done'; readonly readTo: number }
   | Refusal
 
 /**
- * Takes the chunked coding off a body. Strict: lines end in CRLF, sizes are bare hexadecimal digits, and lines,
- * extensions and trailers are bounded.
+ * Decodes chunked transfer encoding strictly: lines must end in CRLF, sizes are plain hexadecimal digits, and lines,
+ * extensions and trailers have size limits.
  *
  * @see RFC 9112 §7.1
  */
@@ -99,7 +105,7 @@ export class ChunkedReader {
           if (taken === 0) return { kind: 'more', readTo: at }
           body.append(input, at, at + taken)
           at += taken
-          // What follows is never looked at, however much of it is here already.
+          // The body is over the limit, so the remaining input is never parsed.
           if (body.isCut) return { kind: 'more', readTo: at }
           this.#leftBytes -= taken
           if (this.#leftBytes === 0) this.#awaits = 'data-end'
@@ -119,7 +125,7 @@ export class ChunkedReader {
           this.#trailers += `${line}\r\n`
           if (this.#trailers.length > chunkExtrasBytesMax) return badRequest
           if (line !== '') break
-          // Nobody reads trailers, but what is no header line may be a request in disguise.
+          // Trailers are not used, but they are validated: a line that is not a header could be a smuggled request.
           const read = parseHeaderBlock(this.#trailers)
           return read.kind === 'block' ? { kind: 'done', readTo: at } : badRequest
         }
@@ -130,7 +136,7 @@ export class ChunkedReader {
   }
 }
 
-/** A line without its CRLF; undefined if it is not whole yet. */
+/** The next line without its CRLF, or undefined if it is incomplete. */
 function lineAt(input: Buffer, from: number, to: number): string | Refusal | undefined {
   const feed = input.indexOf(0x0a, from)
   if (feed === -1 || feed >= to) return to - from > chunkLineBytesMax ? badRequest : undefined

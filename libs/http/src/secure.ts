@@ -1,6 +1,6 @@
 /**
- * What is read only where TLS is spoken: with all that reads certificates, it would cost every program some milliseconds.
- * One file, so that programs can be built with it apart.
+ * The TLS code, which is imported lazily because it adds some milliseconds to start-up. It has a single entry point, so
+ * that programs can bundle it as a separate file.
  */
 
 export { createClientAuth } from './client-auth.ts'

@@ -1,4 +1,4 @@
-/** The listener for servers that count microseconds: HTTP/1.1 over plain and TLS sockets, without node's own server. */
+/** The fast listener: HTTP/1.1 directly on TCP and TLS sockets, without Node's HTTP server. */
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { silentLogger } from '@cluster/prelude'
@@ -14,15 +14,17 @@ import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 
-/** So many clients beyond the limit are told so at once, an eighth of it at most; the rest is dropped. */
+/**
+ * Up to this many connections above the limit get a 503, but no more than an eighth of the limit. Further ones are
+ * dropped.
+ */
 const turnedAwayMax = 64
 const tcpKeepAliveMs = 30_000
-/** How often silent connections are looked for within their time. */
+/** The number of idle checks per idle timeout. */
 const looksPerSilence = 4
 
 /**
- * Starts to listen and answers with `handler`, one exchange at a time on each connection. A unix socket left by a process
- * that is gone is replaced.
+ * Starts a fast listener. `handler` gets one request at a time per connection. A stale unix socket file is replaced.
  *
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
@@ -54,7 +56,7 @@ export async function serveExchanges(
     isClosing: false,
   }
   const onConnection = (socket: Socket): void => {
-    // Refused for its certificate.
+    // The client's certificate was refused.
     if (socket.destroyed) return
     const beyondOwn = context.open.size + 1 - limits.connectionsMax
     const beyond = Math.max(beyondOwn, capacity.connectionCount + 1 - capacity.connectionsMax)
@@ -67,7 +69,7 @@ export async function serveExchanges(
     else new Connection(socket, context).turnAway(tooManyConnections)
   }
   const socketOptions = {
-    // A client may close its side and still wait for the answer.
+    // A client may half-close the connection and still wait for the response.
     allowHalfOpen: true,
     noDelay: true,
     keepAlive: true,
@@ -85,7 +87,7 @@ export async function serveExchanges(
         )
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
   await listenOn(server, listen)
-  // A listening server that fails later (out of descriptors) goes on; what it could not take is lost, not the daemon.
+  // An accept error, such as running out of file descriptors, loses that connection but must not crash the daemon.
   server.on('error', (error) =>
     log.error('listener failed', { address: renderListenAddress(listen), reason: error.message }),
   )

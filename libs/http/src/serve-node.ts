@@ -1,4 +1,4 @@
-/** A handler behind node's own HTTP server: on an address, a unix socket or a socket from systemd. */
+/** Runs a `Handler` on Node's HTTP server. */
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
@@ -28,50 +28,53 @@ import type { ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
 import { refusalBody, refusalText } from './write-answer.ts'
 
-/** What a listener allows; what is not given is as in `serveLimits`. Sizes in bytes, times in milliseconds. */
+/** The limits of a listener. The defaults are in `serveLimits`. */
 export type ServeLimits = {
-  /** The request line and all headers; beyond: 431. */
+  /** The maximum size of the request line and headers. A larger head gets 431. */
   readonly headerSizeBytesMax?: number
-  /** Beyond: 413, and the connection is closed. */
+  /** The maximum size of a body. A larger one gets 413, and the connection is closed. */
   readonly bodySizeBytesMax?: number
-  /** For a whole head; beyond: 408. */
+  /** The time allowed for the head of a request. A slower request gets 408. */
   readonly headTimeoutMs?: number
-  /** For head and body; beyond: 408. */
+  /** The time allowed for the head and body. A slower request gets 408. */
   readonly requestTimeoutMs?: number
-  /** In which a client that has a whole answer to read reads some of it; beyond: cut off. */
+  /** The connection is closed if the client reads nothing of a buffered response for this long. */
   readonly stallTimeoutMs?: number
-  /** Silence between two requests. */
+  /** The idle time between two requests after which the connection is closed. */
   readonly keepAliveTimeoutMs?: number
-  /** At once; further ones are dropped. */
+  /** The maximum number of concurrent connections. Further ones are dropped. */
   readonly connectionsMax?: number
 }
 
 export type ServeOptions = {
   readonly listen: ListenAddress
-  /** Serves HTTPS. With `ca`, clients must show a certificate signed by it. */
+  /** Serves HTTPS. With `ca`, clients must by default present a certificate from that CA. */
   readonly tls?: ServerTls | undefined
-  /** What web pages may ask; by default nothing, and on this machine's own addresses only under names that are known. */
+  /**
+   * The allowed `Origin` and `Host` headers. By default web pages are refused, and local listeners accept only known
+   * host names.
+   */
   readonly access?: BrowserAccess
   readonly limits?: ServeLimits
-  /** What it shares with other listeners; default: with all of the process. */
+  /** The limits that are shared with other listeners. Default: the process-wide ones. */
   readonly capacity?: Capacity
   readonly log?: Logger
-  /** Makes the answer when the handler throws; default: 400, 413 or 500 as plain text. */
+  /** Builds the response when the handler throws. Default: 400, 413 or 500 as plain text. */
   readonly onError?: (error: unknown, request: HttpRequest) => HttpResponse
 }
 
-/** A listener at work. Disposing of it is `close` with one second of grace. */
+/** A running listener. Disposing of it calls `close` with a grace period of one second. */
 export type HttpListener = AsyncDisposable & {
-  /** As asked for, with the port that was found. */
+  /** The bound address, with the actual port if port 0 was requested. */
   readonly address: ListenAddress
-  /** The base of URLs for clients on this machine: `http://127.0.0.1:4711`; for a unix socket its path. */
+  /** The base URL for clients on this machine, such as `http://127.0.0.1:4711`, or `unix://PATH`. */
   readonly url: string
-  /** Takes no more requests, lets those at work finish for `graceMs`, then cuts them off. */
+  /** Stops accepting requests, waits up to `graceMs` for those in flight, and then closes their connections. */
   readonly close: (graceMs: number) => Promise<void>
 }
 
 /**
- * Starts to listen and answers with `handler`. A unix socket left by a process that is gone is replaced.
+ * Starts a listener that passes requests to `handler`. A stale unix socket file is replaced.
  *
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
@@ -96,7 +99,7 @@ export async function serve(
     headersTimeout: limits.headTimeoutMs,
     requestTimeout: limits.requestTimeoutMs,
     keepAliveTimeout: limits.keepAliveTimeoutMs,
-    // A client that is gone without a word is noticed.
+    // TCP keep-alive detects clients that disappeared without closing the connection.
     keepAlive: true,
     keepAliveInitialDelay: 30_000,
     connectionsCheckingInterval: 1000,
@@ -106,10 +109,10 @@ export async function serve(
     const guard = createBrowserGuard(listen, address, tls !== undefined, access)
     return { guard, isUnix: address.kind === 'unix', limits, capacity, refusals, forced: forced.signal, log, onError }
   }
-  // A request may come before we are told that the server listens.
+  // Set before listening, because a request can arrive before `listenOn` resolves.
   let context = contextAt(listen)
   const onRequest = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
-    // A kept connection would hold up the close until its idle limit.
+    // During shutdown, a keep-alive connection would otherwise delay `close` until its idle timeout.
     outgoing.on('close', () => {
       if (isClosing) setImmediate(() => server.closeIdleConnections())
     })
@@ -136,7 +139,7 @@ export async function serve(
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
   server.on('clientError', (error, socket) => refuse(error, socket))
   await listenOn(server, listen)
-  // A listening server that fails later (out of descriptors) goes on; what it could not take is lost, not the daemon.
+  // An accept error, such as running out of file descriptors, loses that connection but must not crash the daemon.
   server.on('error', (error) =>
     log.error('listener failed', { address: renderListenAddress(listen), reason: error.message }),
   )
@@ -194,7 +197,7 @@ async function answer(
     },
   }
   const unread: MemoryHolder = { giveWay: () => outgoing.destroy() }
-  // A client that goes away in the middle is no failure of ours.
+  // A client that disconnects during a request is not a server error.
   incoming.on('error', () => undefined)
   outgoing.on('error', () => undefined)
 
@@ -219,13 +222,15 @@ async function answer(
   }
   try {
     await respond(response, incoming, outgoing)
-    // A stream is sent no faster than it is read; what was whole waits here.
+    // A streamed response has backpressure. A complete one stays buffered, so it counts against the budget and gets a
+    // stall timeout.
     if (!outgoing.writableEnded || outgoing.writableFinished) return
     capacity.outgoing.hold(unread, outgoing.writableLength)
     incoming.socket.setTimeout(limits.stallTimeoutMs)
   } catch (error) {
     if (gone.signal.aborted) return
-    // The head may be out: all that is left is to cut the connection, so that nobody takes a part for the whole.
+    // The head may already be sent. Closing the connection is the only way to tell the client that the response is
+    // incomplete.
     log.error('answer broke off', { target: incoming.url, ...errorFields(error) })
     outgoing.destroy()
   }
@@ -233,16 +238,16 @@ async function answer(
 
 async function respond(response: HttpResponse, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
   const { status, headers = [], body } = response
-  // Names in a list, so that duplicates and the spelling stay.
+  // Node's flat header list preserves duplicates and the case of names.
   const flat = headers.flat()
   const isWhole = body === undefined || typeof body === 'string' || body instanceof Uint8Array
-  // A stream may be made of the request's own body: it reads what it needs.
+  // Do not drain for a streamed response, which may still be reading the request body.
   if (isWhole && !incoming.complete) await drain(incoming)
   const mayHaveBody = status >= 200 && status !== 204 && status !== 304
   if (isWhole && mayHaveBody && headerOf(headers, 'content-length') === undefined) {
     flat.push('Content-Length', String(body === undefined ? 0 : Buffer.byteLength(body)))
   }
-  // What is still left of the request would be taken for the next one.
+  // Close the connection, because the unread rest of the request would be parsed as the next request.
   if (!incoming.complete) flat.push('Connection', 'close')
   outgoing.writeHead(status, flat)
   if (incoming.method === 'HEAD' || body === undefined || !mayHaveBody) {
@@ -255,12 +260,12 @@ async function respond(response: HttpResponse, incoming: IncomingMessage, outgoi
   }
 }
 
-/** How much of a body that nobody wants is read all the same. */
+/** The most bytes of an unread request body that are drained. */
 const drainSizeBytesMax = 64 * 1024 * 1024
 
 /**
- * Reads what the handler left of the body: closing on unread data resets the connection, and the client would never
- * see the answer that says why. Bounded by size here and by the request timeout.
+ * Reads and discards the rest of the request body. Closing with unread data would reset the connection, and the client
+ * could lose the error response. The size limit and the request timeout bound this.
  */
 function drain(incoming: IncomingMessage): Promise<void> {
   return new Promise((resolve) => {
@@ -285,7 +290,7 @@ type ReadRequest =
   | { readonly kind: 'valid'; readonly value: HttpRequest }
   | { readonly kind: 'refused'; readonly answer: HttpResponse }
 
-/** @param held told how much of the body has been read */
+/** @param held called with the number of body bytes read so far */
 function requestOf(
   incoming: IncomingMessage,
   peer: HttpPeer,
@@ -326,7 +331,7 @@ async function* limited(
   held: (sizeBytes: number) => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let sizeBytes = 0
-  // Leaving the loop must not destroy the socket: the answer that says why still has to go out.
+  // Leaving the loop must not destroy the socket, because the error response still has to be sent.
   for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
     if (!(chunk instanceof Uint8Array)) continue
     sizeBytes += chunk.length
@@ -355,7 +360,7 @@ const errorFields = (error: unknown): Readonly<Record<string, unknown>> => ({
   reason: error instanceof Error ? error.message : String(error),
 })
 
-/** What node's parser could not read. The socket may be half dead; one answer is tried. */
+/** Responds to input that Node's parser rejected, if the socket is still writable. */
 function refuse(
   error: Error,
   socket: { writable: boolean; end: (text: string) => unknown; destroy: () => unknown },

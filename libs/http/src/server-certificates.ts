@@ -1,4 +1,4 @@
-/** What a TLS server shows to everybody who connects, trusted or not: for tools that explain why a connection fails. */
+/** Reads the certificate chain that a TLS peer presents, without verifying it. */
 import { once } from 'node:events'
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -8,16 +8,16 @@ import { HttpError, toHttpError } from './errors.ts'
 import type { ClientTls } from './tls.ts'
 
 export type ServerCertificatesOptions = {
-  /** Shown to servers that want to know their clients. */
+  /** The client certificate, for servers that require one. */
   readonly tls?: ClientTls | undefined
   readonly timeoutMs?: number | undefined
 }
 
 /**
- * The certificates of the server at an `https://` address, as DER: its own first, then its issuers as far as it sends them.
- * Nothing else is sent, and nothing of it is checked.
+ * Fetches the certificate chain of an `https://` server as DER, with the server's own certificate first. No request is
+ * sent, and nothing is verified.
  *
- * @throws HttpError if nobody speaks TLS there
+ * @throws HttpError if the TLS handshake fails
  */
 export async function fetchServerCertificates(
   url: string,
@@ -31,7 +31,8 @@ export async function fetchServerCertificates(
   const socket = connect({ host, port: Number(port || 443), ...named, ...own, rejectUnauthorized: false })
   try {
     await once(socket, 'secureConnect', { signal: timeout })
-    // A server that wants a client certificate says so after the handshake; by then all is known.
+    // With TLS 1.3, a server rejects a missing client certificate only after the handshake, when its chain is already
+    // known.
     socket.on('error', () => undefined)
     return chainFrom(socket)
   } catch (error) {
@@ -47,7 +48,10 @@ export async function fetchServerCertificates(
 /** Longer chains are refused anyway. */
 const chainLengthMax = 16
 
-/** What the other side has sent, as DER, its own certificate first. In a client, Node 20 gives it only once. */
+/**
+ * The chain that the peer sent, as DER, with its own certificate first. On a client socket, Node 20 returns it only
+ * once.
+ */
 export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one = socket.getPeerX509Certificate()
@@ -59,9 +63,10 @@ export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
 }
 
 /**
- * For the socket of a client, before its handshake. When the server's certificate is good, Node describes all issuers that
- * came with it, also those that nobody has signed, and Node 20 crashes at some: a purpose with a very long number is enough.
- * From now on it describes only the server's own certificate, and issuers have nothing but `raw`.
+ * Works around a crash of Node 20. After a successful handshake, Node converts every certificate that the server sent
+ * to an object, even unrelated ones, and aborts on some, such as one with a very long OID in extKeyUsage. Call this on
+ * a client socket before the handshake: `getPeerCertificate` then converts only the server's own certificate, and
+ * issuers have only `raw`.
  */
 export function skipIssuerDetails(socket: Duplex): void {
   if (!(socket instanceof TLSSocket)) return
@@ -76,7 +81,7 @@ export function skipIssuerDetails(socket: Duplex): void {
   Object.assign(socket, { getPeerCertificate: () => (shown ??= read()) })
 }
 
-/** DER of a certificate and of its issuers, as far as they are there. */
+/** The DER of a peer certificate and of its issuers. */
 export function chainOf(first: PeerCertificate | DetailedPeerCertificate): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one: PeerCertificate | DetailedPeerCertificate | undefined = first

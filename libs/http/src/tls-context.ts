@@ -1,7 +1,7 @@
 /**
- * TLS as a listener or a client uses it: keys and certificates that follow their files, and the decision on the
- * certificate of the other side. Node's own check comes first, but lets pass weak keys, certificates without a purpose,
- * names in the common name, and what was revoked (docs/security.md).
+ * The TLS state of a listener or a client: credentials that are reloaded when their files change, and the verdict on a
+ * peer. OpenSSL validates the chain first. Our policy then also refuses revoked certificates, weak keys, a missing
+ * extKeyUsage, and names that are only in the common name (docs/security.md).
  */
 import { constants } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -24,29 +24,32 @@ import { HttpError } from './errors.ts'
 import { chainOf } from './server-certificates.ts'
 import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles } from './tls.ts'
 
-/** Why the other side is refused. */
+/** The reason why a peer's certificate is refused. */
 export type PeerRefusal = {
   readonly kind: FindingKind | 'missing' | 'malformed'
-  /** Whose certificate it is and what is wrong with it. */
+  /** Names the certificate and its problem. */
   readonly message: string
   readonly hint: string
   readonly certificate?: Certificate | undefined
 }
 
-/** Whose certificate it is, or why it is refused. */
+/** The peer's verified certificate, or the reason for refusing it. */
 export type PeerVerdict =
   | { readonly kind: 'accepted'; readonly certificate: Certificate }
   | { readonly kind: 'refused'; readonly refusal: PeerRefusal }
 
 export type VerifyPeerOptions = {
   readonly purpose: Purpose
-  /** What was dialled. */
+  /** The host name or IP address that the client connected to. */
   readonly name?: string | undefined
   /** OpenSSL's reason if it refused the chain. The verdict is then a refusal, and the checks here only explain it. */
   readonly opensslError?: string | undefined
 }
 
-/** How often files are looked at. Less than a second, so that whoever asks each second never gets the old answer. */
+/**
+ * The minimum interval between checks of the files. It is below one second, so that a caller that polls every second
+ * always triggers a check.
+ */
 const reloadIntervalMs = 900
 
 export class TlsContext {
@@ -59,14 +62,14 @@ export class TlsContext {
   #lookedMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
 
-  /** @throws HttpError `http/tls-file` when something in the options cannot be used */
+  /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
   constructor(options: TlsCredentials, log: Logger = silentLogger) {
     this.#options = options
     this.#log = log
     this.#take(options)
   }
 
-  /** What holds now, for Node. The same object until a file has changed. */
+  /** The current options for `node:tls`. The same object is returned until a file changes. */
   context(): SecureContextOptions {
     const { files } = this.#options
     const nowMs = performance.now()
@@ -77,15 +80,15 @@ export class TlsContext {
     return this.#context
   }
 
-  /** Whether the other side has to show a certificate that we check. */
+  /** Whether `ca` is set, so that peers are verified against our own CAs. */
   get hasAuthorities(): boolean {
     return this.#options.ca !== undefined
   }
 
   /**
-   * Decides on what the other side has shown.
+   * Applies our policy to a peer's chain, and explains a refusal by OpenSSL.
    *
-   * @param chain DER: its own certificate, then issuers as far as it sent them
+   * @param chain DER: the peer's certificate, then the issuers that it sent
    */
   verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerVerdict {
     let shown: readonly Certificate[]
@@ -104,7 +107,7 @@ export class TlsContext {
       name,
       revocationLists: this.#revocationLists,
     })
-    // Who trusts a certificate by itself, and not for its issuer, has decided what it is good for.
+    // A pinned certificate, which is itself in the CA file, is accepted for any purpose.
     const isPinned = this.#authorities.some(({ fingerprint }) => fingerprint === certificate.fingerprint)
     const [worst] = findings
       .filter(({ severity, kind }) => severity === 'error' && !(isPinned && kind === 'wrong-purpose'))
@@ -128,14 +131,14 @@ export class TlsContext {
       this.#seen = seen
       this.#failure = undefined
     } catch (error) {
-      // Half of the files may be there already. What was good goes on until all of them are.
+      // The files may be only partly replaced. Keep the previous credentials until they are consistent again.
       const reason = describeError(error).join('; ')
       if (reason !== this.#failure) this.#log.warn('changed certificates not used, the old ones stay', { reason })
       this.#failure = reason
     }
   }
 
-  /** All of it, or nothing. */
+  /** Validates new credentials and switches to them. If it throws, nothing has changed. */
   #take(options: TlsCredentials): void {
     const { key, cert, ca, crl, files } = options
     const authorities = ca === undefined ? [] : readFrom(files?.caFile ?? 'ca', () => readCertificates(ca))
@@ -145,7 +148,7 @@ export class TlsContext {
       ...(cert === undefined ? {} : { cert }),
       ...(ca === undefined ? {} : { ca: renderTrustStore(authorities) }),
       ciphers,
-      // A session that is taken up again brings its old certificate along, although it may have expired or been revoked.
+      // No session tickets: a resumed session would keep its old certificate, which may have expired or been revoked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     }
     readFrom(files?.certFile ?? 'cert', () => createSecureContext(context))
@@ -165,7 +168,7 @@ export const refused = (
   certificate?: Certificate,
 ): PeerVerdict => ({ kind: 'refused', refusal: { kind, message, hint, certificate } })
 
-/** Those of TLS 1.3, and of TLS 1.2 what has forward secrecy and no known weakness. */
+/** The TLS 1.3 ciphers, and those of TLS 1.2 that have forward secrecy and no known weakness. */
 const ciphers = [
   'TLS_AES_128_GCM_SHA256',
   'TLS_AES_256_GCM_SHA384',
@@ -178,7 +181,7 @@ const ciphers = [
   'ECDHE-RSA-CHACHA20-POLY1305',
 ].join(':')
 
-/** What explains the others comes first: a stranger's certificate may lack a purpose, and nobody has a list for it. */
+/** The root cause is reported first. For example, a certificate from an unknown CA also has no CRL. */
 const importance: readonly FindingKind[] = ['revoked', 'unknown-authority', 'expired', 'not-yet-valid', 'weak-key']
 const rankOf = ({ kind }: Finding): number => {
   const rank = importance.indexOf(kind)
@@ -209,14 +212,14 @@ function readFrom<Value>(place: string, read: () => Value): Value {
   }
 }
 
-/** For messages: whose certificate, by whom, and its number. */
+/** The fields that identify a certificate in a log line. */
 export const describeCertificate = ({ subject, issuer, serial }: Certificate) => ({
   subject: renderName(subject),
   issuer: renderName(issuer),
   serial,
 })
 
-/** What a client tells Node for its next connection. Who has no authorities of their own believes those of Node. */
+/** The `tls.connect` options for a client's next connection. Without `ca`, Node's root certificates apply. */
 export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false }: ClientTls): ConnectionOptions {
   const context = tls.context()
   if (insecureSkipVerify) return { ...context, rejectUnauthorized: false }
@@ -227,7 +230,7 @@ export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false 
       const verdict = tls.verifyPeer(chainOf(shown), { purpose: 'server', name })
       if (verdict.kind === 'accepted') return undefined
       const { message, hint } = verdict.refusal
-      // As Node's own: `toHttpError` makes one error of both.
+      // Shaped like Node's own verification errors, so that `toHttpError` maps both to `http/tls`.
       return Object.assign(new Error(message), { code: 'CERT_REFUSED', hint })
     },
   }

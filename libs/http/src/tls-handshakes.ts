@@ -1,6 +1,6 @@
 /**
- * Connections that TLS has not let in yet. Each holds some ten kilobytes of OpenSSL's memory, which the allocator gives
- * back late, so only a few may be there at once: a client that means it is done within two round trips.
+ * Limits concurrent TLS handshakes. Each holds tens of kilobytes of OpenSSL memory, which the allocator releases late.
+ * A legitimate client finishes within two round trips, so a low limit is enough.
  */
 import type { Server, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
@@ -8,9 +8,14 @@ import type { Capacity, Guest } from './capacity.ts'
 import { errnoOf } from './errors.ts'
 import type { RefusalLog } from './refusal-log.ts'
 
-/** Limits the handshakes of a TLS server and says why clients are refused. The result ends those that are under way. */
+/**
+ * Limits the concurrent handshakes of a TLS server, and logs why handshakes fail. Returns a function that aborts the
+ * pending ones.
+ */
 export function watchHandshakes(server: Server, capacity: Capacity, refusals: RefusalLog): () => void {
-  /** By the client's address: the socket that comes out of a handshake is another one than went in. */
+  /**
+   * Keyed by the client's address and port, because `connection` and `secureConnection` get different socket objects.
+   */
   const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
 
   server.on('connection', (socket: Socket) => {
@@ -49,7 +54,10 @@ export const clientOf = ({ remoteAddress, remotePort }: Socket): string =>
 
 type Reason = { readonly reason: string | undefined; readonly hint: string }
 
-/** In words for an operator; no reason: the client went away by itself, as probes of a port do. */
+/**
+ * Explains a handshake error to the operator. There is no reason to log if the client just disconnected, as port probes
+ * do.
+ */
 function reasonOf(code: string): Reason {
   const reason = code === 'ECONNRESET' ? undefined : `no TLS: ${code}`
   return reasons[code] ?? { reason, hint: 'check what the client speaks' }

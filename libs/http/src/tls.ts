@@ -1,4 +1,4 @@
-/** Keys and certificates from files, checked before they are used: what is wrong is said with the file's name. */
+/** TLS options, and reading them from files. Files are validated before use, and errors name the file. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
@@ -47,18 +47,18 @@ export type TlsFiles = {
 }
 
 /**
- * Reads and checks TLS files: each is PEM of its kind, the key fits the (first) certificate.
+ * Reads TLS files once. It checks that they are valid PEM, and that the key matches the first certificate.
  *
- * @throws HttpError `http/tls-file` naming the file and what is wrong with it
+ * @throws HttpError `http/tls-file`, which names the file and its problem
  */
 export const readTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => loadTlsFiles(files)
 
-/** The same for daemons: listeners and clients with these options use what the files hold later. Errors as `readTlsFiles`. */
+/** Like `readTlsFiles`, but listeners and clients that get the result reload the files when they change. */
 export const followTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => ({ ...loadTlsFiles(files), files })
 
 /**
- * For clients that were given no revocation list: the one beside `ca.crt` in the folder of a cluster's machine, which fleetd
- * keeps current. Not one that lies beside other authorities: that may be left over, and has expired after a week.
+ * The default CRL for a client: `ca.crl` next to `ca.crt` in a machine's trust directory, which fleetd keeps current. A
+ * CRL in any other directory is ignored, because it may be a leftover that has expired.
  */
 export function machineCrlFile(caFile: string | undefined): string | undefined {
   if (caFile === undefined || basename(caFile) !== 'ca.crt') return undefined
@@ -66,7 +66,7 @@ export function machineCrlFile(caFile: string | undefined): string | undefined {
   return existsSync(beside('machine.crt')) && existsSync(beside('ca.crl')) ? beside('ca.crl') : undefined
 }
 
-/** All files at one moment, so that they belong together. Errors as `readTlsFiles`. */
+/** Reads all files synchronously, to minimize the chance of mixing old and new ones. Throws as `readTlsFiles` does. */
 export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): TlsCredentials {
   if ((keyFile === undefined) !== (certFile === undefined)) {
     const given = keyFile ?? certFile
@@ -94,10 +94,10 @@ export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): 
 }
 
 /**
- * What an operator should know of a server's certificate and key before clients find out: one line each, with what to do.
- * Files that cannot be read are not told of here: `readTlsFiles` refuses them.
+ * Problems of a server's certificate and key that the operator should fix, one line each with a remedy. Unreadable
+ * files are reported by `readTlsFiles` instead.
  *
- * @param names by which clients ask: host names and addresses
+ * @param names the host names and IP addresses that clients connect to
  */
 export async function tlsWarnings(
   { keyFile, certFile }: TlsFiles,

@@ -1,11 +1,12 @@
-/** Requests by way of a web proxy, for networks that have no other way out (RFC 9112 §3.2.2, §3.2.3). */
+/** Sends requests through an HTTP proxy (RFC 9112 §3.2.2, §3.2.3). */
 import { request as httpRequest } from 'node:http'
 import type { Socket } from 'node:net'
 import { HttpError, toHttpError } from './errors.ts'
 import type { FetchRequest, HttpClient } from './fetch.ts'
 
 /**
- * The client behind a web proxy. https goes through a tunnel, so the client checks the server's certificate as always.
+ * Wraps a client so that it uses an HTTP proxy. https goes through a CONNECT tunnel, so the server's certificate is
+ * verified as usual.
  *
  * @param proxyUrl `http://HOST:PORT`
  */

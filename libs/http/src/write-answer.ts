@@ -1,11 +1,10 @@
-/** Answers as text in which every character is one byte (latin1). */
-
+/** Formats the parts of a response as Latin-1 text. */
 import type { Refusal } from './parse-head.ts'
 import { statusText } from './status-text.ts'
 
 const statusLines = new Map<number, string>()
 
-/** `HTTP/1.1 200 OK` with its CRLF; HTTP/1.0 clients get their own version back, as from Go. */
+/** The status line with its CRLF. As in Go, an HTTP/1.0 request gets an HTTP/1.0 response. */
 export function statusLine(status: number, minorVersion: 0 | 1): string {
   let line = statusLines.get(status)
   if (line === undefined) {
@@ -19,10 +18,10 @@ let dateFromMs = 0
 let dateToMs = 0
 let dateLine = ''
 
-/** The `Date` header with its CRLF, made once a second. */
+/** The `Date` header with its CRLF, cached for the current second. */
 export function dateHeader(): string {
   const nowMs = Date.now()
-  // Also when the clock has been put back.
+  // The second condition handles a clock that was set back.
   if (nowMs >= dateToMs || nowMs < dateFromMs) {
     dateFromMs = nowMs - (nowMs % 1000)
     dateToMs = dateFromMs + 1000
@@ -31,10 +30,10 @@ export function dateHeader(): string {
   return dateLine
 }
 
-/** Whether an answer with this status has a body (RFC 9110 §6.4.1). */
+/** Whether a response with this status has a body (RFC 9110 §6.4.1). */
 export const mayHaveBody = (status: number): boolean => status >= 200 && status !== 204 && status !== 304
 
-/** A whole refusal, in Go's words: the body repeats the status line, and its end is the connection's. */
+/** A complete error response as Go writes it: the body repeats the status, and closing the connection ends it. */
 export const refusalText = (refused: Refusal): string =>
   `HTTP/1.1 ${refused.status} ${refused.reason}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${refusalBody(refused)}`
 

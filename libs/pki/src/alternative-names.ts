@@ -1,13 +1,13 @@
 /**
- * What a certificate is valid for: DNS names, addresses, URIs (subject alternative names, RFC 5280 §4.2.1.6). Clients
- * compare these with the name that they dialled, and look at nothing else.
+ * Subject alternative names: the DNS names, IP addresses and URIs that a certificate is valid for (RFC 5280 §4.2.1.6).
+ * TLS clients compare the host that they connect to only with these.
  */
 import { excerpt } from '@cluster/prelude'
 import { type Asn1, bytesOf, childrenOf, encodeDer, implicitTag, tagOf } from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 export type AlternativeName = {
-  /** `other` is a form that TLS does not use. */
+  /** `other` stands for the GeneralName types that TLS does not use. */
   readonly kind: 'dns' | 'ip' | 'email' | 'uri' | 'other'
   readonly value: string
 }
@@ -16,7 +16,7 @@ export type AlternativeName = {
 export const generalNameTags = { email: implicitTag(1), dns: implicitTag(2), uri: implicitTag(6), ip: implicitTag(7) }
 
 /**
- * A name by its form, as cfssl does it: an address, something with `@`, a URI, else a DNS name.
+ * Classifies a name by its syntax, as cfssl does: an IP address, a URI, an e-mail address, or else a DNS name.
  *
  * @throws `pki/invalid-name`
  */
@@ -44,8 +44,8 @@ export const decodeAlternativeNames = (value: Asn1): readonly AlternativeName[] 
   })
 
 /**
- * Whether a server that was dialled by `dialled` may show a certificate with these names. Addresses are compared by their
- * bytes. `*` stands for exactly one label at the left, never for an address.
+ * Hostname verification: whether these names cover the host `dialled`. IP addresses are compared by value. A wildcard
+ * matches exactly one leftmost label, and never an IP address.
  */
 export function coversName(names: readonly AlternativeName[], dialled: string): boolean {
   const address = addressBytes(dialled)
@@ -65,7 +65,7 @@ export function addressBytes(text: string): Buffer | undefined {
     const parts = text.split('.').map(Number)
     return parts.every((part) => part < 256) ? Buffer.from(parts) : undefined
   }
-  // URL knows all spellings of IPv6 and gives one: hexadecimal groups with at most one gap.
+  // The URL parser accepts every IPv6 notation, and normalizes it to hexadecimal groups with at most one `::`.
   if (!/^[0-9a-f:.]*:[0-9a-f:.]*$/i.test(text) || !URL.canParse(`http://[${text}]`)) return undefined
   const [head = '', tail] = new URL(`http://[${text}]`).hostname.slice(1, -1).split('::')
   const groupsOf = (part: string | undefined): readonly string[] => (part ? part.split(':') : [])
@@ -80,7 +80,10 @@ function renderAddress(bytes: Buffer): string {
   return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1)
 }
 
-/** Labels of letters, digits, `-` and `_` (names of containers have it). The last one is no number: that would be an address. */
+/**
+ * Labels consist of letters, digits, `-` and `_` (container names use it). The last label must not be numeric, or the
+ * name could be read as an IP address.
+ */
 function isDnsName(name: string): boolean {
   const labels = name.split('.')
   return (

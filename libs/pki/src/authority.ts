@@ -1,4 +1,4 @@
-/** An authority makes certificates: roots, intermediates, and those of servers and clients (RFC 5280 §4). */
+/** Creates root and intermediate CAs, and issues server and client certificates (RFC 5280 §4). */
 import { type KeyObject, randomBytes } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
@@ -14,7 +14,7 @@ import type { CertificateTemplate } from './x509-generators.ts'
 export type Authority = {
   readonly certificate: Certificate
   readonly key: KeyObject
-  /** What a server sends after its own certificate: the intermediates up to the root, without the root. */
+  /** The intermediates that a server sends after its own certificate. The root is not included. */
   readonly chain: readonly Certificate[]
 }
 
@@ -24,12 +24,12 @@ export type Subject = string | readonly (readonly [kind: NameKind, value: string
 export type AuthorityOptions = {
   readonly subject: Subject
   readonly keyType?: KeyType | undefined
-  /** A key that is there already, instead of a new one. */
+  /** An existing private key to use instead of generating one. */
   readonly key?: KeyObject | undefined
   readonly lifetimeMs?: number | undefined
-  /** How many authorities may follow below this one. */
+  /** The maximum number of intermediate CAs below this one (pathLenConstraint). */
   readonly pathLength?: number | undefined
-  /** The only names that it may issue certificates for. */
+  /** Restricts the names that this CA may issue certificates for. */
   readonly nameConstraints?: NameConstraints | undefined
   readonly now?: Date | undefined
 }
@@ -37,23 +37,23 @@ export type AuthorityOptions = {
 export type CertificateOptions = {
   readonly profile: ProfileName | Profile
   readonly subject: Subject
-  /** The key of the holder; of a private key only the public half is used. */
+  /** The subject's key. If it is a private key, only its public part is used. */
   readonly key: KeyObject
-  /** DNS names and addresses under which a server is reached. */
+  /** The DNS names and IP addresses for subjectAltName. */
   readonly names?: readonly string[] | undefined
   readonly lifetimeMs?: number | undefined
   readonly now?: Date | undefined
 }
 
-/** Clocks of machines differ: a new certificate is valid a little earlier. */
+/** New certificates are backdated by this much, to tolerate clock skew between machines. */
 const backdateMs = 5 * 60 * 1000
 const namesMax = 100
 
 /**
- * An authority from a certificate and a key that are there already.
+ * Builds an `Authority` from an existing CA certificate and its private key.
  *
- * @param chain the intermediates from this one up to the root, without the root
- * @throws `pki/not-allowed` if they do not belong together
+ * @param chain the intermediates from this CA up to the root, without the root
+ * @throws `pki/not-allowed` if the key does not match the certificate
  */
 export function authorityOf(certificate: Certificate, key: KeyObject, chain: readonly Certificate[] = []): Authority {
   if (!publicKeyDer(key).equals(publicKeyDer(certificate.publicKey)))
@@ -63,7 +63,7 @@ export function authorityOf(certificate: Certificate, key: KeyObject, chain: rea
   return { certificate, key, chain }
 }
 
-/** A root: an authority that nobody stands above. For ten years, with one level of intermediates, unless told otherwise. */
+/** Creates a self-signed root CA. By default it is valid for ten years and allows one level of intermediates. */
 export async function createAuthority(options: AuthorityOptions): Promise<Authority> {
   const { subject, keyType, lifetimeMs = 3650 * dayMs, pathLength = 1, nameConstraints, now = new Date() } = options
   const key = options.key ?? (await createKey(keyType))
@@ -75,9 +75,9 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
 }
 
 /**
- * An authority below another one, for three years unless told otherwise. The root's key can then be kept off the network.
+ * Creates an intermediate CA, by default valid for three years. With it, the root's key can be kept offline.
  *
- * @throws `pki/not-allowed` if `parent` may not have any below it
+ * @throws `pki/not-allowed` if the path length of `parent` does not allow it
  */
 export async function createIntermediate(parent: Authority, options: AuthorityOptions): Promise<Authority> {
   const { subject, keyType, lifetimeMs = 3 * 365 * dayMs, pathLength = 0, nameConstraints, now = new Date() } = options
@@ -97,7 +97,7 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
 }
 
 /**
- * A certificate for a server, a client or both. It never outlives its authority.
+ * Issues a certificate for a server, a client or both. It expires no later than its CA.
  *
  * @throws `pki/invalid-name`, `pki/weak-key`, `pki/not-allowed`
  */
@@ -114,11 +114,11 @@ export async function issueCertificate(authority: Authority, options: Certificat
 }
 
 /**
- * A certificate for the same holder, key, names and purposes, for as long as the old one was unless told otherwise. Whether the old one was
- * revoked is for the caller to know.
+ * Issues a new certificate with the same subject, key, names and extended key usage, and by default the same lifetime.
+ * The caller must check that the old one is not revoked.
  *
- * @param issuer who issued the old one, if that was another authority
- * @throws `pki/not-allowed` if `issuer` did not
+ * @param issuer the CA that issued the old certificate, if it is not `authority`
+ * @throws `pki/not-allowed` if `issuer` did not issue it
  */
 export async function renewCertificate(
   authority: Authority,
@@ -195,7 +195,10 @@ function uniqueNames(names: readonly AlternativeName[]): readonly AlternativeNam
 const caExtensions = (pathLength: number, nameConstraints: NameConstraints | undefined) =>
   ({ basicConstraints: { pathLength }, keyUsage: ['certSign', 'crlSign'], nameConstraints }) as const
 
-/** The name of an authority's key in what it issues: other programs may have chosen another one than ours. */
+/**
+ * The authority key identifier for what this CA signs. The CA's own subject key identifier is preferred, because other
+ * tools may compute it differently.
+ */
 export const authorityIdOf = ({ certificate, key }: Authority): string =>
   certificate.extensions.subjectKeyId ?? keyIdOf(key)
 
@@ -234,7 +237,9 @@ async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
   return decodeCertificate(await generateCertificate(template, newSerial(), issuerKey))
 }
 
-/** 126 random bits: a restored depot does not repeat them, and nobody guesses the next one. */
+/**
+ * A serial number of 126 random bits. It is unpredictable, and does not repeat after a depot is restored from a backup.
+ */
 function newSerial(): string {
   const bytes = randomBytes(16)
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40

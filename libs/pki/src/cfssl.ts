@@ -1,4 +1,7 @@
-/** The JSON of cfssl: requests, signing profiles, and what its commands print. Its users keep such files in their repositories. */
+/**
+ * Reads and writes cfssl's JSON formats (CSR files, signing profiles and command output), so that its users can keep
+ * their files.
+ */
 import { parseGoDuration } from '@cluster/go-text'
 import * as v from 'valibot'
 import type { Subject } from './authority.ts'
@@ -17,12 +20,12 @@ const requestSchema = v.object({
   ca: v.optional(v.object({ expiry: text })),
 })
 
-/** What a `csr.json` asks for; it fits `createRequest`, `issueCertificate` and `createAuthority`. */
+/** The content of a cfssl `csr.json`. It can be passed to `createRequest`, `issueCertificate` and `createAuthority`. */
 export type CfsslRequest = {
   readonly subject: Subject
   readonly names: readonly string[]
   readonly keyType: KeyType
-  /** Of an authority, where the file says it. */
+  /** The lifetime of a CA, from `ca.expiry`. */
   readonly lifetimeMs?: number | undefined
 }
 
@@ -75,7 +78,7 @@ export function readCfsslProfile(json: string, name?: string | undefined): Profi
 
 const answerSchema = v.object({ cert: text, key: text, csr: text })
 
-/** What `cfssl gencert` and `cfssl genkey` print: PEM texts. What is missing is empty. */
+/** The output of `cfssl gencert` and `cfssl genkey`, as PEM texts. A missing field is an empty string. */
 export type CfsslAnswer = { readonly cert: string; readonly key: string; readonly csr: string }
 
 /** @throws `pki/malformed` */
@@ -85,7 +88,7 @@ export function readCfsslAnswer(json: string): CfsslAnswer {
   return answer
 }
 
-/** For `cfssljson -bare NAME`, which makes files of it. */
+/** Renders JSON that `cfssljson -bare NAME` can split into files. */
 export const renderCfsslAnswer = ({ cert, csr, key }: CfsslAnswer): string => `${JSON.stringify({ cert, csr, key })}\n`
 
 function read<Schema extends v.GenericSchema>(schema: Schema, json: string, what: string): v.InferOutput<Schema> {
@@ -93,10 +96,10 @@ function read<Schema extends v.GenericSchema>(schema: Schema, json: string, what
   try {
     value = JSON.parse(json)
   } catch (cause) {
-    // The parser quotes the text, and there may be a private key in it.
+    // Drop the SyntaxError: its message quotes the input, which may contain a private key.
     throw malformed(`this is no JSON, but should be ${what}`, cause instanceof SyntaxError ? undefined : cause)
   }
-  // valibot takes a list for an object without fields.
+  // valibot would accept an array as an object whose optional fields are all missing.
   const result = v.safeParse(schema, Array.isArray(value) ? undefined : value)
   if (result.success) return result.output
   const places = result.issues.map((issue) => `${v.getDotPath(issue) ?? 'the whole'} should be ${issue.expected}`)

@@ -1,6 +1,6 @@
 /**
- * Is a certificate good for what it is meant for? Every reason against it, in words, with a remedy. Stricter than TLS itself: weak
- * keys, missing purposes and names that stand only in the subject are refused, too.
+ * Lists every reason to refuse a certificate, each with a remedy. The policy is stricter than OpenSSL's: it also
+ * refuses weak keys, a missing extended key usage, and host names that are only in the common name.
  */
 import { excerpt } from '@cluster/prelude'
 import { coversName } from './alternative-names.ts'
@@ -30,30 +30,30 @@ export type FindingKind =
 
 export type Finding = {
   readonly kind: FindingKind
-  /** An error refuses the certificate. A warning will be an error soon. */
+  /** With an error the certificate must be refused. A warning will soon become an error. */
   readonly severity: 'error' | 'warning'
   readonly message: string
   readonly hint: string
 }
 
 export type CheckOptions = {
-  /** The roots that are trusted. */
+  /** The trusted CAs. Each is a trust anchor unless its issuer is also in this list. */
   readonly authorities: readonly Certificate[]
-  /** Others that may be needed on the chain to a root. They are not trusted by themselves. */
+  /** Untrusted certificates that may be used to build a chain. */
   readonly intermediates?: readonly Certificate[] | undefined
   readonly purpose?: Purpose | undefined
-  /** The DNS name or address that was dialled. */
+  /** The host name or IP address that the certificate must be valid for. */
   readonly name?: string | undefined
-  /** If given, there must be a current list of every authority on the chain. */
+  /** If given, every CA in the chain must have a current CRL among these. */
   readonly revocationLists?: readonly RevocationList[] | undefined
   readonly now?: Date | undefined
 }
 
-/** Longer chains are made to keep others busy. */
+/** Limits on chain building, so that a peer cannot cause unbounded work. */
 const chainLengthMax = 8
 const signaturesMax = 64
 
-/** What speaks against a certificate, errors first. Empty: nothing. */
+/** Validates a certificate, and returns the findings with errors first. An empty list means that it is valid. */
 export function check(certificate: Certificate, options: CheckOptions): readonly Finding[] {
   const own = checkLeaf(certificate, options)
   const chains = [...buildChains(certificate, options)].map((chain) => checkChain(chain, options))
@@ -63,7 +63,7 @@ export function check(certificate: Certificate, options: CheckOptions): readonly
   return [...own, ...best].toSorted((one, other) => one.severity.localeCompare(other.severity))
 }
 
-/** The chains from a certificate to a trusted root; several if authorities have signed each other. */
+/** Yields the chains from a certificate to a trust anchor. Cross-signed CAs can produce more than one. */
 function* buildChains(
   certificate: Certificate,
   { authorities, intermediates = [] }: CheckOptions,
@@ -80,7 +80,8 @@ function* buildChains(
       if (!hasIssuerName(last, candidate)) continue
       if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
       if (signaturesLeft-- <= 0) return
-      // An algorithm that is refused gets a finding of its own, which says more than "unknown authority".
+      // A link with a refused algorithm is followed unverified, so that `checkChain` reports the algorithm instead of
+      // "unknown authority".
       if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
       yield* extend([...chain, candidate], candidate)
     }
@@ -127,7 +128,7 @@ function checkLeaf(certificate: Certificate, options: CheckOptions): readonly Fi
   return findings
 }
 
-/** `chain`: the certificate, its issuer, and so on to the root. */
+/** @param chain the certificate, then its issuers up to the trust anchor */
 function checkChain(chain: readonly Certificate[], options: CheckOptions): readonly Finding[] {
   const { purpose, revocationLists, now = new Date() } = options
   return chain.slice(1).flatMap((issuer, index) => {
@@ -136,7 +137,7 @@ function checkChain(chain: readonly Certificate[], options: CheckOptions): reado
     const { basicConstraints, keyUsage, extKeyUsage, nameConstraints } = issuer.extensions
     const subject = subjectOf(issuer)
     const findings = [...checkValidityAndKey(issuer, now)]
-    // The chain here was found by names alone: without this, anybody could have made the certificate.
+    // This finding must be an error: `buildChains` did not verify the signature of such a link.
     if (issued.signatureAlgorithm.scheme === undefined)
       findings.push(
         error(
@@ -218,7 +219,7 @@ function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Fi
     )
 }
 
-/** A list that is late by a day is still believed, so that a night without the authority shuts nobody out. */
+/** An expired CRL is still accepted for a day, so that a short outage of the CA does not lock out all clients. */
 const graceMs = dayMs
 
 function* checkRevocation(

@@ -1,13 +1,15 @@
-/** The folder of a depot: files are made whole and never over others, and what strangers could have changed or read is not used. */
+/** The directory of a depot. Files are written atomically, and a file with unsafe permissions is not read. */
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { PkiError } from './errors.ts'
 import { createFile, overwriteFile } from './place-file.ts'
 
-/** The modes of etcd-ca: its users' scripts rely on them. `secret`: the authority's; `key`: a holder's. */
+/**
+ * The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, and `key` for a host's key.
+ */
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
 
-/** Who may read a file. */
+/** Selects the mode of a file. */
 export type Privacy = keyof typeof modes
 
 export class DepotFiles {
@@ -41,7 +43,7 @@ export class DepotFiles {
     }
   }
 
-  /** Not those above it: a mistyped path must not become a second authority. */
+  /** Parent directories are not created, so that a mistyped path does not silently become a second CA. */
   async #makeFolder(): Promise<void> {
     try {
       await mkdir(this.#folder, { mode: 0o700 })
@@ -71,7 +73,7 @@ export class DepotFiles {
     })
     try {
       const mode = (await handle.stat()).mode & 0o777
-      // Their owner may have made them writable for himself.
+      // Only the bits for group and others are checked: the owner may have made the file writable.
       const surplus = mode & ~modes[privacy] & 0o077
       if (surplus === 0) return await handle.readFile('utf8')
       const what = surplus & 0o022 ? 'change' : 'read'

@@ -1,7 +1,7 @@
 /**
- * An authority on disk, in the files of etcd-ca: `ca.crt`, `ca.key`, and for each holder `NAME.host.key`, `.csr` and `.crt`. Beside
- * them `ca.journal`, which knows all certificates that were ever issued, and `ca.crl`, which is made from it. While the authority is replaced
- * by a new one there are also `ca.next` and `ca.old`.
+ * A CA on disk, in etcd-ca's layout (its "depot"): `ca.crt`, `ca.key`, and for each host `NAME.host.key`, `.csr` and
+ * `.crt`. We add `ca.journal`, which records every issued certificate, and `ca.crl`, which is built from it. During a
+ * CA rotation there are also `ca.next.*` and `ca.old.*`.
  */
 import type { KeyObject } from 'node:crypto'
 import { type Authority, authorityOf, renewCertificate } from './authority.ts'
@@ -22,10 +22,10 @@ import {
   readRevocationLists,
 } from './revocation.ts'
 
-/** Of a private key. Empty or absent: the key is not encrypted. */
+/** The passphrase of a private key. If it is empty or absent, the key is not encrypted. */
 export type Passphrase = string | Buffer
 
-/** What a depot has of a holder. */
+/** One host in a depot. `certificate` is absent while its request is unsigned. */
 export type DepotEntry = {
   readonly name: string
   readonly certificate?: Certificate | undefined
@@ -33,15 +33,15 @@ export type DepotEntry = {
 }
 
 /**
- * How far the authority is replaced by a new one. `prepared`: there is a new one, which should be trusted everywhere before it signs anything.
- * `signing`: it has signed everything anew, and the old one is trusted until that has arrived everywhere.
+ * The state of a CA rotation. `prepared`: the new CA exists, and must be trusted everywhere before it signs. `signing`:
+ * it has reissued all certificates, and the old CA stays trusted until they are deployed.
  */
 export type Rotation = 'none' | 'prepared' | 'signing'
 
 export class Depot {
   readonly #files: DepotFiles
 
-  /** @param folder made with the first file; only its owner gets in */
+  /** @param folder created with mode 0700 when the first file is written */
   constructor(folder: string) {
     this.#files = new DepotFiles(folder)
   }
@@ -49,11 +49,11 @@ export class Depot {
   /** @throws `pki/exists` */
   async createAuthority(authority: Authority, passphrase?: Passphrase | undefined): Promise<void> {
     await this.#saveAuthority('ca', authority, passphrase)
-    // The next serial number of etcd-ca. Ours are random and need none, but it would refuse the depot.
+    // etcd-ca keeps its next serial number here, and refuses a depot without the file. Our serial numbers are random.
     await this.#files.create('ca.crt.info', '1', 'secret')
   }
 
-  /** Whether there is an authority, or a part of one: `createAuthority` would be refused. */
+  /** Whether the CA's key or certificate exists, in which case `createAuthority` fails. */
   async hasAuthority(): Promise<boolean> {
     return (await this.#files.list()).some((file) => file === 'ca.key' || file === 'ca.crt')
   }
@@ -69,8 +69,8 @@ export class Depot {
   }
 
   /**
-   * The roots that machines should trust: more than one only while one takes the place of another. An authority below a root
-   * stands in for it if `ca.crt` does not hold the root as well.
+   * The CA certificates that machines should trust: one, or two during a rotation. If `ca.crt` holds an intermediate
+   * without its root, the intermediate is returned.
    */
   async readTrusted(): Promise<readonly Certificate[]> {
     const files = await this.#files.list()
@@ -85,18 +85,19 @@ export class Depot {
     return [...new Map(read.flat().map((certificate) => [certificate.fingerprint, certificate])).values()]
   }
 
-  /** What a server sends after its own certificate: nothing if the authority is a root. */
+  /** The intermediates that a server sends after its own certificate. Empty if the CA is a root. */
   async readIntermediates(): Promise<readonly Certificate[]> {
     return readCertificates(await this.#files.read('ca.crt')).filter((certificate) => !isSelfIssued(certificate))
   }
 
-  /** The authority's key as it stands in its file, encrypted or not: for `readKey`. */
+  /** The CA's key file as PEM, possibly encrypted. `readKey` parses it. */
   readAuthorityKeyFile(): Promise<string> {
     return this.#files.read('ca.key', 'secret')
   }
 
   /**
-   * A holder's request, and its key if that was made here. What a revoked holder of that name had is removed.
+   * Stores a host's certificate request, and its key if that was generated here. The files of a revoked host with the
+   * same name are removed first.
    *
    * @throws `pki/exists`
    */
@@ -117,7 +118,7 @@ export class Depot {
     return readRequest(await this.#files.read(filesOf(name).request))
   }
 
-  /** A holder's key as it stands in its file, encrypted or not. */
+  /** A host's key file as PEM, possibly encrypted. */
   async readKeyFile(name: string): Promise<string> {
     return await this.#files.read(filesOf(name).key, 'key')
   }
@@ -125,22 +126,23 @@ export class Depot {
   /** @throws `pki/exists` */
   async createCertificate(name: string, certificate: Certificate): Promise<void> {
     const file = filesOf(name).certificate
-    // Written down before anybody can have it: what was handed out can always be revoked.
+    // The journal is written first, so that every certificate that was handed out can be revoked.
     await this.#record([issued(name, certificate)])
     await this.#files.create(file, certificate.pem)
   }
 
   /**
-   * A new certificate in the place of the old one, which stays valid until it expires or is revoked.
+   * Replaces a host's certificate. The old one stays valid until it expires or is revoked.
    *
-   * @throws `pki/not-allowed` if the holder was revoked
+   * @throws `pki/not-allowed` if the host was revoked
    */
   async replaceCertificate(name: string, certificate: Certificate): Promise<void> {
     const old = await this.readCertificate(name)
     const journal = await this.#journal()
     if (revokedIn(journal).has(old.serial))
       throw new PkiError('pki/not-allowed', `${name} was revoked`, { hint: 'make a new key and request for it' })
-    // etcd-ca kept no journal: from now on nothing else knows of its certificate.
+    // A certificate from etcd-ca is not in the journal. Record it before its file is overwritten, so that it can still
+    // be revoked.
     const isKnown = journal.some(({ kind, serial }) => kind === 'issued' && serial === old.serial)
     await this.#record([...(isKnown ? [] : [issued(name, old)]), issued(name, certificate)])
     await this.#files.overwrite(filesOf(name).certificate, certificate.pem)
@@ -150,7 +152,7 @@ export class Depot {
     return readCertificate(await this.#files.read(filesOf(name).certificate))
   }
 
-  /** All holders by name, also those whose request is not signed yet. */
+  /** All hosts, sorted by name, including those whose request is not signed yet. */
   async list(): Promise<readonly DepotEntry[]> {
     const files = await this.#files.list()
     const names = new Set(files.flatMap((file) => /^([^.].*)\.host\.(?:csr|crt)$/.exec(file)?.[1] ?? []))
@@ -165,16 +167,16 @@ export class Depot {
   }
 
   /**
-   * Revokes all certificates that a holder ever got, the renewed ones too: whoever stole a machine may have an old one.
-   * It counts once the next revocation list is published.
+   * Revokes every certificate that a host was ever issued, because an attacker may hold an older one. This takes effect
+   * when the next CRL is published.
    *
-   * @returns the serial numbers that are revoked now and were not before
+   * @returns the serial numbers that were not revoked before
    */
   async revoke(name: string, reason: RevocationReason, now: Date = new Date()): Promise<readonly string[]> {
     const journal = await this.#journal()
     const known = journal.flatMap((entry) => (entry.kind === 'issued' && entry.holder === name ? [entry.serial] : []))
     const before = revokedIn(journal)
-    // Depots of etcd-ca have no journal: then the certificate in the depot is all that is known.
+    // A depot from etcd-ca has no journal, so only the host's current certificate is known.
     const serials = new Set(known.length > 0 ? known : [(await this.readCertificate(name)).serial])
     const added = [...serials].filter((serial) => !before.has(serial))
     if (added.length > 0)
@@ -182,13 +184,13 @@ export class Depot {
     return added
   }
 
-  /** What `ca.crl` holds; undefined if no list was ever made. */
+  /** The CRLs in `ca.crl`, or undefined if none was ever published. */
   async readRevocationLists(): Promise<readonly RevocationList[] | undefined> {
     const files = await this.#files.list()
     return files.includes('ca.crl') ? readRevocationLists(await this.#files.read('ca.crl')) : undefined
   }
 
-  /** Makes `ca.crl` anew from all that was revoked: one list for each authority that has signed what is in use. */
+  /** Rebuilds `ca.crl` from the journal. During a rotation it holds one CRL for each of the two CAs. */
   async publishRevocationLists(
     passphrase?: Passphrase | undefined,
     now: Date = new Date(),
@@ -196,7 +198,7 @@ export class Depot {
     const signers = [await this.readAuthority(passphrase)]
     if ((await this.readRotation()) === 'signing') {
       const old = await this.#openAuthority('ca.old', passphrase)
-      // Those of etcd-ca may not; that is a reason to replace them.
+      // A CA that etcd-ca created lacks the cRLSign key usage.
       if (maySignLists(old.certificate)) signers.push(old)
     }
     for (;;) {
@@ -204,7 +206,8 @@ export class Depot {
       const revoked = revokedIn(journal, now)
       const lists = await Promise.all(signers.map((authority) => createRevocationList(authority, { revoked, now })))
       await this.#files.overwrite('ca.crl', lists.map(({ pem }) => pem).join(''))
-      // Somebody else may have revoked one meanwhile and published before us: his would be missing.
+      // Repeat if the journal has grown: another process may have published a revocation that this write has just
+      // overwritten.
       if ((await this.#journal()).length === journal.length) return lists
     }
   }
@@ -215,19 +218,19 @@ export class Depot {
     return files.includes('ca.old.crt') ? 'signing' : 'none'
   }
 
-  /** Begins to replace the authority. @param passphrase the one of the authority that is there */
+  /** Begins a CA rotation. @param passphrase the passphrase of the current CA's key */
   async prepareRotation(next: Authority, passphrase?: Passphrase | undefined): Promise<void> {
     if ((await this.readRotation()) !== 'none') throw outOfTurn()
-    // Both are opened together until the end, so they need one passphrase.
+    // Verify the passphrase. Both keys are opened together until the rotation ends, so they must share it.
     await this.readAuthority(passphrase)
     await this.#files.remove('ca.next.key')
     await this.#saveAuthority('ca.next', next, passphrase)
   }
 
   /**
-   * Lets the new authority sign, and all certificates of the old one anew. If that is interrupted, call it again.
+   * Makes the new CA the signer, and reissues all certificates of the old CA. If it is interrupted, call it again.
    *
-   * @returns the names of the holders that need their new certificate
+   * @returns the names of the hosts whose new certificate must be deployed
    */
   async signByNext(passphrase?: Passphrase | undefined, now: Date = new Date()): Promise<readonly string[]> {
     if ((await this.readRotation()) === 'none') throw outOfTurn()
@@ -244,14 +247,14 @@ export class Depot {
     return signed
   }
 
-  /** Forgets the old authority: what it has signed is refused where the trusted authorities are copied to. */
+  /** Removes the old CA. Its certificates are refused wherever the new list of trusted CAs is deployed. */
   async endRotation(): Promise<void> {
     if ((await this.readRotation()) !== 'signing') throw outOfTurn()
     await this.#files.remove('ca.old.crt')
     await this.#files.remove('ca.old.key')
   }
 
-  /** Each step may be the last one before a crash; called again, it goes on from there. */
+  /** The steps are idempotent, so a call after a crash continues where the last one stopped. */
   async #putNextInPlace(passphrase: Passphrase | undefined): Promise<void> {
     await this.#openAuthority('ca.next', passphrase)
     const files = await this.#files.list()
@@ -265,7 +268,7 @@ export class Depot {
   }
 
   async #saveAuthority(file: string, { certificate, key, chain }: Authority, passphrase?: Passphrase): Promise<void> {
-    // The key first: no certificate may go round whose key was never saved.
+    // The key is written first, so that a crash cannot leave a CA certificate without its key.
     await this.#files.create(`${file}.key`, renderKey(key, passphrase), 'secret')
     await this.#files.create(`${file}.crt`, [certificate, ...chain.slice(1)].map(({ pem }) => pem).join(''))
   }
@@ -304,7 +307,10 @@ const issued = (holder: string, { serial, subject, notBefore, notAfter }: Certif
   until: notAfter.toISOString(),
 })
 
-/** A revoked certificate stays in the lists for a week after it has expired, so that no list ever comes too late. */
+/**
+ * The revocations in the journal. With `now`, certificates that expired more than a week ago are left out; a week is
+ * the lifetime of a CRL.
+ */
 function revokedIn(journal: readonly JournalEntry[], now?: Date): ReadonlyMap<string, Revocation> {
   const ends = new Map(
     journal.flatMap((entry) => (entry.kind === 'issued' ? [[entry.serial, Date.parse(entry.until)]] : [])),
@@ -319,7 +325,7 @@ function revokedIn(journal: readonly JournalEntry[], now?: Date): ReadonlyMap<st
   return new Map(entries)
 }
 
-/** A name becomes part of a file's name. @throws `pki/invalid-name` */
+/** The file names of a host. The name is validated, because it becomes part of a path. @throws `pki/invalid-name` */
 function filesOf(name: string): { readonly key: string; readonly request: string; readonly certificate: string } {
   if (/^[\w][\w.@:+-]{0,199}$/.test(name))
     return { key: `${name}.host.key`, request: `${name}.host.csr`, certificate: `${name}.host.crt` }

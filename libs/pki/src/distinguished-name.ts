@@ -1,4 +1,4 @@
-/** Whom a certificate names: `O=example, CN=core-01` (RFC 5280 §4.1.2.4). */
+/** Distinguished names such as `O=example, CN=core-01` (RFC 5280 §4.1.2.4). */
 import { excerpt } from '@cluster/prelude'
 import {
   type Asn1,
@@ -27,19 +27,24 @@ const identifiers = {
 
 const kindOf = new Map<string, string>(Object.entries(identifiers).map(([kind, identifier]) => [identifier, kind]))
 
-/** A part of a name: common name, country, locality, state, organization, unit. */
+/** The attribute types that can be issued, by their usual abbreviations. */
 export type NameKind = keyof typeof identifiers
 
 export const isNameKind = (kind: string): kind is NameKind => Object.hasOwn(identifiers, kind)
 
-/** The parts in their order, e.g. `[['O', 'example'], ['CN', 'core-01']]`. When reading, unknown kinds are dotted numbers. */
+/**
+ * The attributes in order, e.g. `[['O', 'example'], ['CN', 'core-01']]`. An unknown attribute type is given as its
+ * dotted OID.
+ */
 export type DistinguishedName = readonly (readonly [kind: string, value: string])[]
 
-/** The most characters that a part may have (RFC 5280, appendix A.1). */
+/** The maximum length of an attribute value (RFC 5280, appendix A.1). */
 const lengthMax = 64
 
 /**
- * @param name the parts in their order; a plain text is the common name, an empty one gives an empty name
+ * Encodes a name as DER.
+ *
+ * @param name the attributes in order, or a common name; an empty string gives an empty name
  * @throws `pki/invalid-name`
  */
 export function encodeName(name: string | readonly (readonly [kind: NameKind, value: string])[]): Buffer {
@@ -59,7 +64,7 @@ export const decodeName = (value: Asn1 | undefined): DistinguishedName =>
     }),
   )
 
-/** For people. Control characters are made visible, so that no name can forge a line in a log. */
+/** Formats a name for display. Control characters are escaped, so that a name cannot forge a log line. */
 export const renderName = (name: DistinguishedName): string =>
   name.length === 0 ? '(no name)' : name.map(([kind, value]) => `${kind}=${excerpt(value)}`).join(', ')
 
@@ -74,7 +79,7 @@ function textOf(kind: NameKind, value: string): Asn1 {
     throw new PkiError('pki/invalid-name', `${kind}=${excerpt(value)} cannot stand in a certificate`, {
       hint: `use 1 to ${lengthMax} characters, none of them a control character`,
     })
-  // A country is two letters in the standard; etcd-ca wrote "USA", and programs read it.
+  // The standard wants a two-letter country code, but etcd-ca wrote "USA", and TLS libraries accept that.
   return kind === 'C' && /^[A-Za-z ]+$/.test(value)
     ? primitive(tags.printableString, Buffer.from(value))
     : primitive(tags.utf8String, Buffer.from(value))

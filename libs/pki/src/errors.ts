@@ -1,16 +1,16 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** What can go wrong with certificates, keys and depots. */
+/** The codes of `PkiError`. */
 export type PkiErrorCode =
-  /** A certificate, request, list or key cannot be read. Nothing of it was used. */
+  /** A certificate, request, CRL or key cannot be parsed. */
   | 'pki/malformed'
-  /** A name cannot stand in a certificate. */
+  /** A subject or an alternative name is not valid in a certificate. */
   | 'pki/invalid-name'
   /** A key is too short, or of a kind that TLS programs refuse. */
   | 'pki/weak-key'
   /** The signature of a request or of a revocation list does not match. */
   | 'pki/bad-signature'
-  /** The authority may not issue what is asked for. */
+  /** The CA may not issue the requested certificate or CRL. */
   | 'pki/not-allowed'
   /** A private key is encrypted, and the passphrase is missing or wrong. */
   | 'pki/wrong-passphrase'
@@ -18,7 +18,7 @@ export type PkiErrorCode =
   | 'pki/exists'
   /** The depot has no such file. */
   | 'pki/not-found'
-  /** Others than the owner may read or change a private key. It was not used. */
+  /** A file was not used, because its permissions let other users change it or read a private key. */
   | 'pki/unsafe-mode'
 
 /** A failure with certificates, keys or depots. Recognise it by its code. */

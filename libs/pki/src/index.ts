@@ -1,6 +1,6 @@
 /**
- * A certificate authority of your own. `createAuthority` makes a root, `issueCertificate` certificates for servers and clients,
- * `check` says what is wrong with one. What they write, OpenSSL, Go and browsers read.
+ * A certificate authority of your own. `createAuthority` creates a root CA, `issueCertificate` issues server and client
+ * certificates, and `check` explains why a certificate is refused. OpenSSL, Go and browsers read the results.
  * @packageDocumentation
  */
 export {
@@ -44,7 +44,7 @@ export {
 export { isMachineRole, type MachineRole, type Role, roleOf } from './role.ts'
 export { renderTrustStore } from './trust-anchors.ts'
 
-// For programs of ours that show certificates to people, or log who came.
+// For displaying and logging certificates.
 
 export { commonNameOf, renderName } from './distinguished-name.ts'
 export { describeKey } from './key.ts'

@@ -1,6 +1,6 @@
 /**
- * What an authority has done, one line of JSON each: certificates that it issued, and serial numbers that it revoked. Without it, a
- * certificate that was renewed since could never be revoked.
+ * The CA's journal: one JSON line for each issued certificate and each revocation. It is the only record of
+ * certificates that were replaced by a renewal, which must remain revocable.
  */
 import { open, readFile } from 'node:fs/promises'
 import * as v from 'valibot'
@@ -13,7 +13,7 @@ const entrySchema = v.variant('kind', [
     kind: v.literal('issued'),
     at: v.string(),
     serial,
-    /** Whose files in the depot it belongs to. */
+    /** The name of the host in the depot. */
     holder: v.string(),
     subject: v.string(),
     until: v.string(),
@@ -28,11 +28,11 @@ const entrySchema = v.variant('kind', [
 
 export type JournalEntry = Readonly<v.InferOutput<typeof entrySchema>>
 
-/** Adds entries, and returns when they are on the disk. */
+/** Appends entries, and returns after fsync. */
 export async function appendToJournal(path: string, entries: readonly JournalEntry[]): Promise<void> {
   const file = await open(path, 'a', 0o600)
   try {
-    // The line break comes first: if the line before was cut off by a crash, only that one is lost.
+    // Each entry starts with a line break, so that a line truncated by a crash does not corrupt the next one.
     await file.writeFile(entries.map((entry) => `\n${JSON.stringify(entry)}`).join(''))
     await file.sync()
   } finally {
@@ -46,7 +46,7 @@ export async function readJournal(path: string): Promise<readonly JournalEntry[]
     if (error.code === 'ENOENT') return ''
     throw error
   })
-  // A line without its end was cut off by a crash. What it speaks of was never handed out.
+  // A line without its closing brace was truncated by a crash. That operation never completed, so the line is skipped.
   return text
     .split('\n')
     .filter((line) => line.endsWith('}'))

@@ -1,4 +1,4 @@
-/** Private keys: made, read and written; which ones are strong enough; how they sign. All of it is done by OpenSSL in Node. */
+/** Generates, reads and writes private keys, and decides which keys are strong enough. */
 import {
   type AsymmetricKeyDetails,
   createCipheriv,
@@ -26,7 +26,7 @@ import {
 import { PkiError } from './errors.ts'
 import { renderPem } from './pem.ts'
 
-/** P-256 is fast and everybody reads it. RSA is for clients of before 2014. */
+/** P-256 is fast and supported everywhere. RSA is for clients from before 2014. */
 export type KeyType = 'ecdsa-p256' | 'ecdsa-p384' | 'ed25519' | 'rsa-2048' | 'rsa-3072' | 'rsa-4096'
 
 const generate = promisify(generateKeyPair)
@@ -49,7 +49,8 @@ export async function createKey(type: KeyType = 'ecdsa-p256'): Promise<KeyObject
 }
 
 /**
- * A private key from PEM: PKCS#8, PKCS#1 or SEC 1, also encrypted, also in the old way with `DEK-Info`.
+ * Reads a private key from PEM: PKCS#8, PKCS#1 or SEC 1, plain or encrypted, including the legacy encryption with
+ * `DEK-Info`.
  *
  * @throws `pki/wrong-passphrase`, `pki/malformed`
  */
@@ -59,7 +60,8 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
   const isEncrypted = legacy !== undefined || /^-----BEGIN ENCRYPTED/m.test(text)
   const isEmpty = passphrase.length === 0
   try {
-    // etcd-ca also encrypts with an empty passphrase. In the new form nobody does, and trying it takes long.
+    // etcd-ca writes legacy PEM encrypted with an empty passphrase, so that is tried. For PKCS#8 it is not: the attempt
+    // is slow, and no tool writes it.
     if (!isEmpty || !text.includes('BEGIN ENCRYPTED'))
       return createPrivateKey({ key: legacy?.decryptLegacyPem(text, passphrase) ?? pem, passphrase })
   } catch (cause) {
@@ -69,15 +71,18 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
         cause,
       })
   }
-  // OpenSSL's reason for a wrong passphrase is whatever the garbage looked like: it helps nobody.
+  // OpenSSL's error is dropped: with a wrong passphrase it only describes the garbage that was decrypted.
   const why = isEmpty ? 'no passphrase was given' : 'the passphrase does not fit'
   throw new PkiError('pki/wrong-passphrase', `the private key is encrypted, and ${why}`)
 }
 
-/** OWASP's number for PBKDF2 with SHA-256: a guess costs a processor about a tenth of a second. Node itself takes 2,048. */
+/**
+ * OWASP's recommendation for PBKDF2 with SHA-256: one guess takes about 0.1 s of CPU time. Node's own export uses only
+ * 2,048.
+ */
 const iterations = 600_000
 
-/** PKCS#8 in PEM. With a passphrase it is encrypted so that OpenSSL can read it. */
+/** Renders a private key as PKCS#8 in PEM, encrypted with PBES2 if a passphrase is given. */
 export function renderKey(key: KeyObject, passphrase?: string | Buffer | undefined): string {
   if (passphrase !== undefined && passphrase.length > 0)
     return renderPem('ENCRYPTED PRIVATE KEY', encodeDer(encryptKey(key, passphrase)))
@@ -92,7 +97,9 @@ export function encryptKey(key: KeyObject, passphrase: string | Buffer): Asn1 {
   return sequence(scheme, octetString(encrypted))
 }
 
-/** PBES2 of RFC 8018: AES-256 with a key from the passphrase. `scheme` says how, for whoever decrypts it. */
+/**
+ * Encrypts with PBES2 (RFC 8018): PBKDF2 and AES-256-CBC. `scheme` is the AlgorithmIdentifier with the salt and the IV.
+ */
 export function encryptPbes2(
   passphrase: string | Buffer,
   plain: Buffer,
@@ -108,11 +115,14 @@ export function encryptPbes2(
   return { scheme: sequence(objectId('1.2.840.113549.1.5.13'), sequence(derivation, encryption)), encrypted }
 }
 
-/** Only of the kinds that TLS uses: Node 20 aborts the process when asked about a DSA key that is a negative number. */
+/**
+ * `asymmetricKeyDetails` of EC and RSA keys only. Node 20 aborts the process when it reads them from a DSA key that is
+ * a negative number.
+ */
 export const keyDetailsOf = (key: KeyObject): AsymmetricKeyDetails =>
   (['ec', 'rsa', 'rsa-pss'].includes(key.asymmetricKeyType ?? '') && key.asymmetricKeyDetails) || {}
 
-/** The kind of a key for people: `ECDSA prime256v1`, `RSA 2048`. */
+/** The type and size of a key for display: `ECDSA prime256v1`, `RSA 2048`. */
 export function describeKey(key: KeyObject): string {
   const { asymmetricKeyType } = key
   const { namedCurve, modulusLength } = keyDetailsOf(key)
@@ -120,7 +130,7 @@ export function describeKey(key: KeyObject): string {
   return `${asymmetricKeyType === 'ec' ? 'ECDSA' : asymmetricKeyType?.toUpperCase()} ${size}`.trim()
 }
 
-/** Why a key is not to be trusted, undefined if it is. */
+/** The reason why a key is too weak, or undefined if it is acceptable. */
 export function weaknessOf(key: KeyObject): string | undefined {
   const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = keyDetailsOf(key)
   switch (key.asymmetricKeyType) {
@@ -139,11 +149,11 @@ export function weaknessOf(key: KeyObject): string | undefined {
   }
 }
 
-/** The key as it stands in certificates: SubjectPublicKeyInfo. */
+/** The public key as a DER SubjectPublicKeyInfo. */
 export const publicKeyDer = (key: KeyObject): Buffer =>
   (key.type === 'private' ? createPublicKey(key) : key).export({ type: 'spki', format: 'der' })
 
-/** RFC 5280 §4.2.1.2 (1). SHA-1 only names the key here; nothing relies on its strength. */
+/** The key identifier of RFC 5280 §4.2.1.2 (1), in hexadecimal. SHA-1 only names the key here. */
 export function keyIdOf(key: KeyObject): string {
   const [, subjectPublicKey] = childrenOf(decodeDer(publicKeyDer(key)))
   return createHash('sha1').update(bitStringOf(subjectPublicKey)).digest('hex')

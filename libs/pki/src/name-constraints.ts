@@ -1,6 +1,6 @@
 /**
- * For which names an authority may issue certificates at all (RFC 5280 §4.2.1.10). An authority that is limited to
- * `example.org` and `10.0.0.0/8` cannot make a certificate for a bank, whoever steals its key.
+ * Name constraints (RFC 5280 §4.2.1.10). A CA that is limited to `example.org` and `10.0.0.0/8` cannot issue a valid
+ * certificate for other hosts, even if its key is stolen.
  */
 import { type AlternativeName, addressBytes, generalNameTags } from './alternative-names.ts'
 import {
@@ -16,9 +16,9 @@ import {
 } from './asn1.ts'
 import { PkiError } from './errors.ts'
 
-/** DNS names, each with everything below it, and ranges of addresses: `example.org`, `10.0.0.0/8`, `fd00::/8`. */
+/** Domains, which include their subdomains, and CIDR ranges: `example.org`, `10.0.0.0/8`, `fd00::/8`. */
 export type NameConstraints = {
-  /** If a kind of name is in here, only these of it are allowed. */
+  /** If this lists a domain, other domains are forbidden. The same holds separately for address ranges. */
   readonly permitted: readonly string[]
   readonly excluded: readonly string[]
 }
@@ -43,7 +43,7 @@ function encodeSubtree(name: string): Asn1 {
   return primitive(generalNameTags.ip, Buffer.concat([address.map((byte, index) => byte & (mask[index] ?? 0)), mask]))
 }
 
-/** Undefined if there are limits of a kind that TLS does not use: then nobody here can say what they allow. */
+/** Returns undefined if a constraint is on another name type than DNS or IP, which this file cannot evaluate. */
 export function decodeNameConstraints(value: Asn1): NameConstraints | undefined {
   const subtrees = (number: number): readonly (string | undefined)[] => {
     const list = findTag(childrenOf(value), explicitTag(number))
@@ -64,14 +64,17 @@ function decodeSubtree(value: Asn1): string | undefined {
   const half = content.length / 2
   if (tag !== generalNameTags.ip || ![4, 16].includes(half)) return undefined
   const bits = [...content.subarray(half)].map((byte) => byte.toString(2).padStart(8, '0')).join('')
-  // A mask with gaps.
+  // A non-contiguous mask cannot be written as a CIDR range.
   if (!/^1*0*$/.test(bits)) return undefined
   const groups = content.toString('hex', 0, half).match(/.{4}/g) ?? []
   const address = half === 4 ? content.subarray(0, half).join('.') : groups.join(':')
   return `${address}/${bits.replaceAll('0', '').length}`
 }
 
-/** Whether an authority with these limits may issue this name. Kinds without a limit are free. */
+/**
+ * Whether a CA with these constraints may issue a certificate for this name. A name type without constraints is
+ * unrestricted.
+ */
 export function allowsName({ permitted, excluded }: NameConstraints, { kind, value }: AlternativeName): boolean {
   if (kind !== 'dns' && kind !== 'ip') return true
   const ofKind = (limits: readonly string[]): readonly string[] =>
@@ -84,13 +87,13 @@ export function allowsName({ permitted, excluded }: NameConstraints, { kind, val
   )
 }
 
-/** A dot in front means: only what is below. */
+/** A constraint with a leading dot matches only subdomains, and not the domain itself. */
 function isBelow(name: string, domain: string): boolean {
   const [own, limit] = [name.toLowerCase(), domain.toLowerCase()]
   return limit === '' || own === limit || own.endsWith(limit.startsWith('.') ? limit : `.${limit}`)
 }
 
-/** `*.example.org` is also for `secret.example.org`. */
+/** Whether a wildcard name covers an excluded domain: `*.example.org` covers `secret.example.org`. */
 const standsFor = (name: string, domain: string): boolean =>
   name.startsWith('*.') && domain.toLowerCase().replace(/^[^.]+/, '') === name.toLowerCase().slice(1)
 

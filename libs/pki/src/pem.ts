@@ -1,7 +1,7 @@
-/** PEM: DER as text between two lines that say what it is (RFC 7468). */
+/** PEM: DER in base64 between a BEGIN and an END line (RFC 7468). */
 import { malformed } from './errors.ts'
 
-/** More than any chain or list of a cluster needs. */
+/** Size limit of a PEM file, far above any chain or CRL of a cluster. */
 const sizeBytesMax = 16 * 1024 * 1024
 
 export function renderPem(label: string, der: Uint8Array): string {
@@ -18,7 +18,7 @@ export const joinPem = (all: readonly { readonly pem: string }[]): string => all
 /** The contents of all blocks with one of these labels. Text around them and other blocks are skipped. */
 function parsePem(text: string, ...labels: readonly string[]): readonly Buffer[] {
   if (text.length > sizeBytesMax) throw malformed(`the text is larger than ${sizeBytesMax} bytes`)
-  // Not \s after BEGIN: a file of line breaks would be tried in every way.
+  // `[ \t]` and not `\s` after BEGIN: with `\s`, a file of line breaks causes quadratic backtracking.
   const blocks = text.matchAll(/^-----BEGIN ([A-Z0-9 ]+)-----[ \t]*$([^-]*)^-----END \1-----\s*$/gm)
   const found = [...blocks].filter(([, label = '']) => labels.includes(label))
   return found.map(([, label = '', body = '']) => {
@@ -28,9 +28,9 @@ function parsePem(text: string, ...labels: readonly string[]): readonly Buffer[]
   })
 }
 
-/** What a file holds that may be PEM or plain DER. */
+/** The DER values in a file that is either PEM or DER. @throws `pki/malformed` */
 export function derBlocksOf(data: string | Uint8Array, ...labels: readonly string[]): readonly Buffer[] {
-  // Every DER value that X.509 puts into a file is a sequence.
+  // Certificates, requests and CRLs in DER all begin with the SEQUENCE tag.
   if (typeof data !== 'string' && data[0] === 0x30) return [Buffer.from(data)]
   const blocks = parsePem(Buffer.from(data).toString('latin1'), ...labels)
   if (blocks.length === 0) throw malformed(`there is no BEGIN ${labels[0]} in it`)

@@ -25,20 +25,23 @@ import { encryptKey, encryptPbes2 } from './key.ts'
 const data = '1.2.840.113549.1.7.1'
 const encryptedData = '1.2.840.113549.1.7.6'
 
-/** For the sum over the file. The key in it is guarded by a slower derivation of its own. */
+/** Iterations for the file's MAC key. The private key is encrypted with a separate, slower derivation. */
 const macIterations = 10_000
 
 export type Pkcs12Options = {
   readonly key: KeyObject
-  /** The holder's certificate, then its issuers. */
+  /** The certificate of `key`, then its issuers. */
   readonly certificates: readonly Certificate[]
-  /** What the browser lists it as. */
+  /** The friendlyName, which browsers show in their list of certificates. */
   readonly name: string
-  /** Whoever imports the file types it. */
+  /** The passphrase that protects the file. */
   readonly passphrase: string
 }
 
-/** @throws `pki/wrong-passphrase` if it is empty: programs do not agree on what that means */
+/**
+ * Encodes a key and its certificates as a `.p12` file. @throws `pki/wrong-passphrase` if the passphrase is empty,
+ * because programs interpret that differently
+ */
 export async function encodePkcs12({ key, certificates, name, passphrase }: Pkcs12Options): Promise<Buffer> {
   if (passphrase === '')
     throw new PkiError('pki/wrong-passphrase', 'a PKCS#12 file needs a passphrase', {
@@ -48,7 +51,7 @@ export async function encodePkcs12({ key, certificates, name, passphrase }: Pkcs
   const attributes = constructed(
     tags.set,
     attribute('1.2.840.113549.1.9.20', bmpString(name)),
-    // By this the reader finds the certificate that belongs to the key.
+    // localKeyId, by which an importer matches the certificate to the key.
     attribute('1.2.840.113549.1.9.21', octetString(Buffer.from(holder?.fingerprint ?? '', 'hex'))),
   )
   const certificateBags = certificates.map((certificate) => {

@@ -1,12 +1,12 @@
-/** Files that must be there after a power failure, whole or not at all: a lost key cannot be made again. */
+/** Atomic writes that are durable after a power failure, because a lost private key cannot be recreated. */
 import { randomBytes } from 'node:crypto'
 import { link, open, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 
-/** Writes a new file. @throws the system's `EEXIST` if there is one already; it stays as it is */
+/** Creates a file. @throws `EEXIST` if it exists; the existing file is unchanged */
 export const createFile = (path: string, text: string, mode: number): Promise<void> => place(path, text, mode, link)
 
-/** Writes a file in the place of the one that is there. */
+/** Creates or replaces a file. */
 export const overwriteFile = (path: string, text: string, mode: number): Promise<void> =>
   place(path, text, mode, rename)
 
@@ -16,7 +16,7 @@ async function place(path: string, text: string, mode: number, into: typeof link
   try {
     const file = await open(temporary, 'wx', mode)
     try {
-      // Whatever the umask is.
+      // `open` applies the umask to the mode, so set it again.
       await file.chmod(mode)
       await file.writeFile(text)
       await file.sync()

@@ -1,4 +1,4 @@
-/** What certificates are made for: one line decides purpose, life and whether names are needed. */
+/** Certificate profiles: the extended key usage and the default lifetime for each kind of certificate. */
 import type { Purpose } from './extensions.ts'
 
 export const dayMs = 24 * 60 * 60 * 1000
@@ -9,9 +9,9 @@ export type Profile = {
 }
 
 /**
- * `server` for what listens and `client` for who connects. `peer` is both, for members of a store. The others carry a role that the
- * authority confirms: `member` is a peer with a machine ID, `agent` a machine that only runs units, and `operator` a person.
- * An agent is no server, so nobody can be made to take it for the store.
+ * The built-in profiles. `peer` is both `server` and `client`, for members of a store. The other three add a role to
+ * the certificate: `member` is a peer with a machine ID, `agent` a machine that only runs units, and `operator` a
+ * person. An agent is not valid as a server, so it cannot impersonate the store.
  */
 export const profiles = {
   server: { purposes: ['server'], lifetimeMs: 90 * dayMs },

@@ -1,6 +1,6 @@
 /**
- * Requests for certificates (PKCS#10, RFC 2986): the holder keeps the private key and sends only this. A request proves that its
- * sender has the key, and nothing else; what is in the certificate is the authority's decision.
+ * Certificate signing requests (PKCS#10, RFC 2986). A request proves only that its sender has the private key. The CA
+ * decides what goes into the certificate.
  */
 import type { KeyObject } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
@@ -19,13 +19,13 @@ export type CertificateRequest = {
   readonly subject: DistinguishedName
   readonly publicKey: KeyObject
   readonly names: readonly AlternativeName[]
-  /** Whether it asks for an authority's certificate. */
+  /** Whether the request asks for CA:TRUE. */
   readonly wantsAuthority: boolean
 }
 
 const extensionRequest = '1.2.840.113549.1.9.14'
 
-/** @throws `pki/invalid-name` */
+/** Creates a request that is signed with the private key `key`. @throws `pki/invalid-name` */
 export async function createRequest({
   subject,
   key,
@@ -39,7 +39,7 @@ export async function createRequest({
   return decodeRequest(await generateRequest(encodeName(subject), key, names.map(parseAlternativeName)))
 }
 
-/** @throws `pki/malformed`; `pki/bad-signature` if the sender has not the private key */
+/** Parses a request and verifies its signature. @throws `pki/malformed`, `pki/bad-signature` */
 export function readRequest(data: string | Uint8Array): CertificateRequest {
   const [first] = derBlocksOf(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
   if (first === undefined) throw malformed('there is no certificate request in it')
@@ -47,8 +47,8 @@ export function readRequest(data: string | Uint8Array): CertificateRequest {
 }
 
 /**
- * The certificate that a request asks for. Only the key is taken from it, and, unless given, the subject and for servers the DNS
- * names and addresses. It never makes an authority.
+ * Issues a certificate for a request. It uses the request's key, its subject unless one is given, and for servers its
+ * DNS names and IP addresses unless names are given. It never issues a CA certificate.
  */
 export async function signRequest(
   authority: Authority,

@@ -1,4 +1,4 @@
-/** Revocation lists: which certificates are no longer valid although they have not expired (RFC 5280 §5). */
+/** Certificate revocation lists, or CRLs (RFC 5280 §5). */
 
 import {
   type Asn1,
@@ -33,7 +33,7 @@ const reasonCodes = {
   privilegeWithdrawn: 9,
 } as const
 
-/** Why a certificate is revoked, in OpenSSL's words. */
+/** The reason code of a CRL entry, spelled as in OpenSSL. */
 export type RevocationReason = keyof typeof reasonCodes
 
 export type Revocation = { readonly at: Date; readonly reason: RevocationReason }
@@ -41,10 +41,10 @@ export type Revocation = { readonly at: Date; readonly reason: RevocationReason 
 export type RevocationList = {
   readonly pem: string
   readonly issuer: DistinguishedName
-  /** Each list of an authority has a higher one. */
+  /** The CRL number, which increases with each CRL of a CA. */
   readonly number: bigint
   readonly thisUpdate: Date
-  /** From then on it says nothing any more. */
+  /** The time at which this CRL expires. */
   readonly nextUpdate: Date
   /** By serial number, hexadecimal. */
   readonly revoked: ReadonlyMap<string, Revocation>
@@ -53,8 +53,8 @@ export type RevocationList = {
 
 export type RevocationListOptions = {
   /**
-   * By serial number. A list replaces the one before it, so begin with that:
-   * `[...previous.revoked, [certificate.serial, { reason: 'keyCompromise' }]]`.
+   * The entries, by serial number. A CRL replaces the previous one, so include its entries: `[...previous.revoked,
+   * [certificate.serial, { reason: 'keyCompromise' }]]`.
    */
   readonly revoked?: Iterable<readonly [serial: string, revocation: Partial<Revocation>]> | undefined
   readonly lifetimeMs?: number | undefined
@@ -62,9 +62,9 @@ export type RevocationListOptions = {
 }
 
 /**
- * A new list, valid for a week. Make one each day, also if nothing changed.
+ * Issues a CRL, by default valid for a week. Issue one every day, even if nothing has changed.
  *
- * @throws `pki/not-allowed` if the authority may not sign lists
+ * @throws `pki/not-allowed` if the CA lacks the cRLSign key usage
  */
 export async function createRevocationList(
   authority: Authority,
@@ -96,14 +96,14 @@ export async function createRevocationList(
   return decodeList(await generateCrl(template, authority.key))
 }
 
-/** All lists in PEM or DER. Their signatures are not checked yet: `check` does it. @throws `pki/malformed` */
+/** Parses all CRLs in PEM or DER. Signatures are verified later, by `check`. @throws `pki/malformed` */
 export const readRevocationLists = (data: string | Uint8Array): readonly RevocationList[] =>
   derBlocksOf(data, 'X509 CRL').map(decodeList)
 
-/** Authorities that do not say what their key is for may do everything. */
+/** Whether a CA may sign CRLs. A certificate without a keyUsage extension is unrestricted. */
 export const maySignLists = ({ extensions }: Certificate): boolean => extensions.keyUsage?.includes('crlSign') !== false
 
-/** Whether a list speaks for the certificates of this issuer. */
+/** Whether this CA issued the CRL: the name matches, the CA may sign CRLs, and the signature is valid. */
 export const isListOf = ({ encoded }: RevocationList, issuer: Certificate): boolean =>
   encoded.issuer.equals(issuer.encoded.subject) && maySignLists(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
 
@@ -115,7 +115,7 @@ function decodeList(bytes: Buffer): RevocationList {
   if (nextUpdate === undefined) throw malformed('the list does not say until when it is valid')
   const [entries, extensions] = [findTag(optional, tags.sequence), findTag(optional, explicitTag(0))]
   const { crlNumber = 0n, unknownCritical } = decodeExtensions(extensions && childrenOf(extensions, explicitTag(0))[0])
-  // Lists that hold only changes, or only some kinds of certificates, say so in such an extension.
+  // Delta CRLs and partitioned CRLs are marked by a critical extension. They must not be mistaken for complete ones.
   if (unknownCritical.length > 0) throw malformed('it is not a complete list')
   return {
     pem: renderPem('X509 CRL', bytes),

@@ -1,6 +1,6 @@
 /**
- * The role that an authority confirms in a certificate, as a URI beside the names: `cluster:agent:MACHINE`. Requests cannot ask for
- * it; only the profile gives it. Certificates of other tools have no such URI, whatever their subject says.
+ * The role in a certificate: a URI in subjectAltName, such as `cluster:agent:MACHINE`. Only a profile adds it, and a
+ * request cannot ask for it. Certificates from other tools therefore have no role, whatever their subject is.
  */
 import type { AlternativeName } from './alternative-names.ts'
 import type { Certificate } from './certificate.ts'
@@ -9,7 +9,7 @@ const roles = ['member', 'agent', 'operator'] as const
 
 export type Role = (typeof roles)[number]
 
-/** A `member` may keep the store. An `agent` only runs units. */
+/** A `member` may be a member of the store. An `agent` only runs units. */
 export type MachineRole = Exclude<Role, 'operator'>
 
 export const isMachineRole = (role: Role | undefined): role is MachineRole => role === 'member' || role === 'agent'
@@ -21,14 +21,17 @@ export const roleName = (role: Role, holder: string): AlternativeName => ({
   value: `cluster:${role}:${encodeURIComponent(holder)}`,
 })
 
-/** Whether a name claims a role. */
+/** Whether an alternative name is a role URI. */
 export const claimsRole = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
 
-/** The role in a certificate and who has it. Check the certificate before you believe it. */
+/**
+ * The role in a certificate, and the machine ID or user name that holds it. Validate the certificate before you rely on
+ * this.
+ */
 export function roleOf({ extensions }: Certificate): { readonly role: Role; readonly holder: string } | undefined {
   const [claim, ...others] = extensions.subjectAltName.filter(claimsRole)
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
-  // Two roles in one certificate: nothing of ours issues that.
+  // This library never issues two roles in one certificate, so such a certificate gets none.
   if (others.length > 0 || !isRole(role)) return undefined
   try {
     return { role, holder: decodeURIComponent(holder) }

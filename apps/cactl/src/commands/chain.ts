@@ -4,7 +4,7 @@ import type { RunCommand } from '../context.ts'
 export const chain: RunCommand = async ({ io, depot }, { args: [name] }) => {
   const trusted = await depot.readTrusted()
   const certificate = name === undefined ? undefined : await depot.readCertificate(name)
-  // For a person who redirects the answer; scripts take every word on stderr for a failure.
+  // Printed only on a terminal, because some scripts treat any output on stderr as a failure.
   if (io.stderr.isTerminal)
     io.stderr.write(`Outputting ${name === undefined ? 'CA' : 'CA and Host'} certificate body:\n`)
   io.stdout.write([...trusted, ...(certificate === undefined ? [] : [certificate])].map(({ pem }) => pem).join(''))

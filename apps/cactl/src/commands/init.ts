@@ -45,7 +45,10 @@ async function takeOver({ passphrases }: Context, cert: string, key: string): Pr
   return authorityOf(certificate, opened, [certificate, ...above])
 }
 
-/** Without a limit for a kind of name, all of that kind would be allowed. */
+/**
+ * Name constraints that permit only these names. A name type without a permitted entry is unrestricted, so it is
+ * excluded completely.
+ */
 function onlyFor(permitted: readonly string[]): NameConstraints {
   const ranges = permitted.filter((limit) => limit.includes('/'))
   const allAddresses = ['0.0.0.0/0', '::/0']

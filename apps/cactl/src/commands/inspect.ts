@@ -31,7 +31,7 @@ const factsOf = (certificate: Certificate) => {
 }
 
 function rowOf(fact: string, value: string | readonly string[] | undefined): readonly (readonly string[])[] {
-  // A stranger may have written it: it must not control the terminal.
+  // The certificate is untrusted input, so escape control characters before printing.
   const text = visibleText(typeof value === 'string' ? value : (value?.join(', ') ?? ''))
   return text === '' ? [] : [[fact, text]]
 }

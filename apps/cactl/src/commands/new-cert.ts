@@ -5,7 +5,7 @@ import type { RunCommand } from '../context.ts'
 
 export const newCert: RunCommand = async ({ io, depot, passphrases }, { flags, args }) => {
   const name = nameIn(args)
-  // Whoever was revoked may ask again.
+  // The name of a revoked host can be used again.
   if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
     throw hasExisted('Certificate request')
   const file = flags.text('csr-json')

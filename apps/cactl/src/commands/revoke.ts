@@ -6,7 +6,7 @@ export const revoke: RunCommand = async ({ io, depot, passphrases, now }, { flag
   const name = nameIn(args)
   const reason = flags.text('reason')
   await passphrases.open('CA key', async (passphrase) => {
-    // First, so that nothing is written down that a wrong passphrase would keep from being published.
+    // Verify the passphrase first. Otherwise the journal could record a revocation that cannot be published.
     await depot.readAuthority(passphrase)
     const { length } = await depot.revoke(name, isRevocationReason(reason) ? reason : 'unspecified', now())
     io.stdout.write(`Revoked ${length === 1 ? '1 certificate' : `${length} certificates`} of ${name}\n`)

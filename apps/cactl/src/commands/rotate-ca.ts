@@ -2,7 +2,7 @@ import { createAuthority } from '@cluster/pki'
 import { authorityName } from '../arguments.ts'
 import type { Context, RunCommand } from '../context.ts'
 
-/** What to do before the next step. The order is what keeps machines connected. */
+/** The instructions for the operator in each state. Following them in order keeps all machines connected. */
 const next = {
   none: 'Begin with: cactl rotate-ca --step prepare\n',
   prepared:

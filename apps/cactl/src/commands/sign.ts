@@ -12,7 +12,9 @@ import {
 import { dayMs, hasExisted, lifetimeIn, nameIn } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
 
-/** Longer than the profile's, because here nothing renews a certificate by itself. */
+/**
+ * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
+ */
 const yearMs = 365 * dayMs
 
 export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags, args }) => {
@@ -21,7 +23,7 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
     throw hasExisted('Certificate')
   const file = flags.text('csr')
   const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
-  // Whoever sent a file may have written any name into it.
+  // The subject of an external request is untrusted, so NAME replaces it.
   const subject = file === '' ? undefined : name
   const { profile, lifetimeMs } = await profileIn(flags)
   const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
@@ -33,7 +35,7 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
   })
   await depot.createCertificate(name, certificate)
   io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
-  // Whoever sent the file has chosen them: with one too many he could pretend to be another server.
+  // Show the names from an external request: with an extra name, its sender could impersonate another server.
   const names = certificate.extensions.subjectAltName.map(({ value }) => value)
   if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
   return 0
