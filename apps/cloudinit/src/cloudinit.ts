@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
-import { type Addresses, type AddressName, type Finding, planCloudConfig } from '@cluster/cloud-config'
+import { type Addresses, type AddressName, type CloudConfigFinding, planCloudConfig } from '@cluster/cloud-config'
 import { backoffMs, type Clock } from '@cluster/prelude'
 import { allSteps } from './all-steps.ts'
 import { carryOut } from './carry-out.ts'
@@ -88,7 +88,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     gunzip: (bytes) => gunzipSync(bytes),
   })
   // Without one of its values, the document would be half-applied.
-  const findings = plan.findings.map((found): Finding => (found.losesValue ? { ...found, severity: 'error' } : found))
+  const findings = plan.findings.map((found): CloudConfigFinding => (found.losesValue ? { ...found, severity: 'error' } : found))
   if (mode === 'validate') {
     for (const finding of findings) io.stdout.write(`${findingText(finding)}\n`)
     return findings.length === 0 ? 0 : 1
@@ -121,7 +121,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
 }
 
 /** In the form of coreos-cloudinit, with what to do below it. */
-const findingText = ({ line, severity, message, remedy }: Finding): string =>
+const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): string =>
   `line ${line}: ${severity}: ${message}\n  ${remedy}`
 
 /** A platform may answer only a while after the machine has booted; a file that is not there will not come. */

@@ -1,11 +1,11 @@
 /** Validates the values of a document and reports each problem at its line. docs/rules/cloud-config.md §11.2, §13. */
 import { cleanGoPath, goQuote } from '@cluster/go-text'
 import { lintUnit, parseUnitName } from '@cluster/unit-file'
-import { type CloudConfig, type DropIn, documentFields, type Fields, type UnitToSet } from './fields.ts'
-import type { Finding, Report } from './finding.ts'
-import type { ConfigReading, Places } from './read-config.ts'
+import { type CloudConfig, type DropIn, documentFields, type Fields, type UnitEntry } from './fields.ts'
+import type { CloudConfigFinding, Report } from './finding.ts'
+import type { ParsedConfig, Places } from './read-config.ts'
 
-export function checkConfig({ config, places }: ConfigReading, report: Report): void {
+export function checkConfig({ config, places }: ParsedConfig, report: Report): void {
   checkAllowed(documentFields, config, places, report)
   checkFiles(config, places, report)
   checkUsers(config, places, report)
@@ -14,9 +14,9 @@ export function checkConfig({ config, places }: ConfigReading, report: Report): 
   checkHosts(config, places, report)
 }
 
-type Problem = Omit<Finding, 'line'>
+type Problem = Omit<CloudConfigFinding, 'line'>
 
-const error = (kind: Finding['kind'], message: string, remedy: string): Problem => ({
+const error = (kind: CloudConfigFinding['kind'], message: string, remedy: string): Problem => ({
   severity: 'error',
   kind,
   message,
@@ -80,7 +80,7 @@ function checkUsers({ users = [] }: CloudConfig, places: Places, report: Report)
 /** Units of systemd-networkd and udev, which systemd itself does not know. */
 export const isNetworkUnit = (name: string): boolean => /\.(network|netdev|link)$/.test(name)
 
-function checkUnit(unit: UnitToSet, places: Places, report: Report): void {
+function checkUnit(unit: UnitEntry, places: Places, report: Report): void {
   const { name } = unit
   if (name === undefined) {
     report({ line: places.lineOf(unit), ...error('missing-name', 'this unit has no name', 'add “name: …”') })
@@ -123,7 +123,7 @@ function checkDropIn(dropIn: DropIn, unit: string, places: Places, report: Repor
 }
 
 /** Lints the text of a unit and reports lint's errors as warnings. */
-function lintText(section: UnitToSet | DropIn, path: string, places: Places, report: Report): void {
+function lintText(section: UnitEntry | DropIn, path: string, places: Places, report: Report): void {
   if (section.content === undefined) return
   const { line, textLine } = places.of(section, 'content')
   for (const { severity, range, message, remedy } of lintUnit({ path, text: section.content }))

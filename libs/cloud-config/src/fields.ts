@@ -252,6 +252,6 @@ export type CloudConfig = ValuesOf<typeof documentFields>
 
 type CoreosSection = NonNullable<CloudConfig['coreos']>
 export type User = NonNullable<CloudConfig['users']>[number]
-export type FileToWrite = NonNullable<CloudConfig['write_files']>[number]
-export type UnitToSet = NonNullable<CoreosSection['units']>[number]
-export type DropIn = NonNullable<UnitToSet['drop_ins']>[number]
+export type FileEntry = NonNullable<CloudConfig['write_files']>[number]
+export type UnitEntry = NonNullable<CoreosSection['units']>[number]
+export type DropIn = NonNullable<UnitEntry['drop_ins']>[number]

@@ -2,9 +2,9 @@
 import { goQuote } from '@cluster/go-text'
 import { decodeBytes, encodeText } from '@cluster/unit-file'
 import { decodeBase64 } from './base64.ts'
-import type { CloudConfig, FileToWrite } from './fields.ts'
+import type { CloudConfig, FileEntry } from './fields.ts'
 import type { Report } from './finding.ts'
-import type { ConfigReading } from './read-config.ts'
+import type { ParsedConfig } from './read-config.ts'
 
 /** Decompresses gzip and throws on invalid data, like `gunzipSync` of node:zlib. */
 export type Gunzip = (packed: Uint8Array) => Uint8Array
@@ -13,7 +13,7 @@ export type Gunzip = (packed: Uint8Array) => Uint8Array
  * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
  */
 export function decodeFiles(
-  { config, places }: ConfigReading,
+  { config, places }: ParsedConfig,
   gunzip: Gunzip | undefined,
   report: Report,
 ): CloudConfig {
@@ -34,7 +34,7 @@ export function decodeFiles(
 }
 
 /** Returns `undefined` if the content does not match its encoding, or needs a `gunzip` that was not given. */
-function decodeContent({ content = '', encoding = '' }: FileToWrite, gunzip?: Gunzip): string | undefined {
+function decodeContent({ content = '', encoding = '' }: FileEntry, gunzip?: Gunzip): string | undefined {
   const parts = encoding.split('+')
   const isPacked = /^gz(ip)?$/.test(parts[0] ?? '')
   const isBase64 = /^b(ase)?64$/.test(parts.at(-1) ?? '')

@@ -31,7 +31,7 @@ export type FindingKind =
   | 'unit'
 
 /** One thing that is wrong with a document. */
-export type Finding = {
+export type CloudConfigFinding = {
   /** 1-based. */
   readonly line: number
   /** With an `error`, nothing of the document is applied. */
@@ -48,4 +48,4 @@ export type Finding = {
   readonly losesValue?: true
 }
 
-export type Report = (finding: Finding) => void
+export type Report = (finding: CloudConfigFinding) => void

@@ -7,7 +7,7 @@
  */
 export type { Addresses, AddressName } from './addresses.ts'
 export type { CloudConfig, UnitCommand } from './fields.ts'
-export type { Finding, FindingKind } from './finding.ts'
+export type { CloudConfigFinding, FindingKind } from './finding.ts'
 export { type Machine, type Plan, planCloudConfig } from './plan-cloud-config.ts'
 export { describeStep, type Step, type WriteFile } from './step.ts'
 export type { UserDataKind } from './user-data.ts'

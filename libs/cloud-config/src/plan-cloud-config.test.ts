@@ -1,8 +1,8 @@
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { describeStep, type Finding, planCloudConfig } from './index.ts'
+import { describeStep, type CloudConfigFinding, planCloudConfig } from './index.ts'
 
-const findingsOf = (lines: string): readonly Pick<Finding, 'line' | 'severity' | 'kind'>[] =>
+const findingsOf = (lines: string): readonly Pick<CloudConfigFinding, 'line' | 'severity' | 'kind'>[] =>
   planCloudConfig(`#cloud-config\n${lines}`).findings.map(({ line, severity, kind }) => ({ line, severity, kind }))
 
 const unit = 'coreos:\n  units:\n    - '

@@ -6,9 +6,9 @@ import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'
 import { type Addresses, addressVariable, substituteAddresses } from './addresses.ts'
 import { checkConfig } from './check-config.ts'
-import type { CloudConfig, UnitToSet } from './fields.ts'
+import type { CloudConfig, UnitEntry } from './fields.ts'
 import { decodeFiles, type Gunzip } from './file-content.ts'
-import type { Finding, Report } from './finding.ts'
+import type { CloudConfigFinding, Report } from './finding.ts'
 import { environmentFile, flannelOptions, oemRelease, serviceDropIns, updateConfiguration } from './generated-files.ts'
 import { planUnits } from './plan-units.ts'
 import { planUsers } from './plan-users.ts'
@@ -39,7 +39,7 @@ export type Plan = {
   /** What the document sets, as far as it could be read. */
   readonly config: CloudConfig
   /** Sorted by line. */
-  readonly findings: readonly Finding[]
+  readonly findings: readonly CloudConfigFinding[]
   /** The steps in execution order. Empty if a finding is an error. */
   readonly steps: readonly Step[]
 }
@@ -51,7 +51,7 @@ export type Plan = {
  */
 export function planCloudConfig(userData: string | Uint8Array, machine: Machine = {}): Plan {
   const { addresses = {} } = machine
-  const findings: Finding[] = []
+  const findings: CloudConfigFinding[] = []
   const report: Report = ({ line, severity, kind, message, remedy, losesValue }) =>
     findings.push({ line, severity, kind, message, remedy, ...(losesValue && { losesValue }) })
   const source = typeof userData === 'string' ? userData : decodeBytes(userData)
@@ -171,7 +171,7 @@ function planFiles(config: CloudConfig, machine: Machine): readonly WriteFile[] 
 const generated = (path: string, text: string): WriteFile => ({ kind: 'write-file', path, text, mode: 0o644 })
 
 /** Restarts or stops the services that read the `update` settings. */
-function updateUnits(update: NonNullable<CloudConfig['coreos']>['update'] = {}): readonly UnitToSet[] {
+function updateUnits(update: NonNullable<CloudConfig['coreos']>['update'] = {}): readonly UnitEntry[] {
   const { reboot_strategy: strategy, group, server } = update
   const locksmith = { name: 'locksmithd.service', runtime: true }
   return [

@@ -1,7 +1,7 @@
 /** Plans the files, masks and commands of `coreos.units`. docs/rules/cloud-config.md §6. */
 import { cleanGoPath } from '@cluster/go-text'
 import { isNetworkUnit } from './check-config.ts'
-import { isUnitCommand, type UnitToSet } from './fields.ts'
+import { isUnitCommand, type UnitEntry } from './fields.ts'
 import type { Step, WriteFile } from './step.ts'
 
 /**
@@ -9,7 +9,7 @@ import type { Step, WriteFile } from './step.ts'
  *
  * @param written the document's other files, which are written before these steps
  */
-export function planUnits(units: readonly UnitToSet[], written: readonly WriteFile[]): readonly Step[] {
+export function planUnits(units: readonly UnitEntry[], written: readonly WriteFile[]): readonly Step[] {
   const named = units.flatMap((unit) => (unit.name === undefined ? [] : [{ ...unit, name: unit.name }]))
   const masked = new Set(named.filter(({ mask }) => mask === true).map(({ name }) => name))
   const files = named.flatMap((unit) => unitFiles(unit, masked))
@@ -30,7 +30,7 @@ export function planUnits(units: readonly UnitToSet[], written: readonly WriteFi
 /** Whether systemd needs a reload to see a change to this path. */
 const isUnitFile = (path: string): boolean => /^\/(etc|run|lib|usr\/lib)\/systemd\/(system|network)\//.test(path)
 
-type NamedUnit = UnitToSet & { readonly name: string }
+type NamedUnit = UnitEntry & { readonly name: string }
 
 function unitFiles(unit: NamedUnit, masked: ReadonlySet<string>): readonly Step[] {
   const { name, runtime: isRuntime = false } = unit

@@ -21,13 +21,13 @@ export type Places = {
   readonly of: (section: object, key: string) => Place
 }
 
-export type ConfigReading = { readonly config: CloudConfig; readonly places: Places }
+export type ParsedConfig = { readonly config: CloudConfig; readonly places: Places }
 
 /** Limits the expansion of YAML aliases, which can grow exponentially. */
 const valuesMax = 200_000
 
 /** Reads a document, and reports each key or value that is ignored or does not mean what it appears to. */
-export function readConfig(root: YamlMap, report: Report): ConfigReading {
+export function readConfig(root: YamlMap, report: Report): ParsedConfig {
   const reader = new Reader(report)
   const config: Section = {}
   reader.readSection(documentFields, root, config)

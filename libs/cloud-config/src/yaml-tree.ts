@@ -44,7 +44,7 @@ export type YamlEntry = {
   readonly isMerged: boolean
 }
 
-export type YamlFault = {
+export type YamlError = {
   readonly line: number
   readonly kind: 'yaml' | 'unreadable-key' | 'too-large'
   readonly message: string
@@ -64,9 +64,9 @@ const notCharacters = /[^\t\n\x20-\x7e\xa0-\ud7ff\ue000-\ufffd\u{10000}-\u{10fff
  *
  * @param source bytes that are not UTF-8 are U+DC80…U+DCFF
  */
-export function readYaml(source: string): Result<YamlNode | undefined, readonly YamlFault[]> {
+export function readYaml(source: string): Result<YamlNode | undefined, readonly YamlError[]> {
   const text = source.replace(/\r\n?|\x85/g, '\n')
-  const fault = (offset: number, message: string, remedy: string, kind: YamlFault['kind'] = 'yaml') =>
+  const fault = (offset: number, message: string, remedy: string, kind: YamlError['kind'] = 'yaml') =>
     err([{ line: text.slice(0, offset).split('\n').length, kind, message, remedy }])
   if (text.length > sizeMax)
     return fault(0, 'the document is too large', `keep it below ${sizeMax} characters`, 'too-large')
@@ -136,7 +136,7 @@ class TreeBuilder {
   readonly #built = new Map<unknown, YamlNode>()
   /** Nodes whose content is being built. */
   readonly #open = new Set<unknown>()
-  readonly #faults: YamlFault[] = []
+  readonly #faults: YamlError[] = []
   #mergedEntries = 0
 
   constructor(document: Document.Parsed, text: string, lines: LineCounter) {
@@ -145,7 +145,7 @@ class TreeBuilder {
     this.#lines = lines
   }
 
-  build(): Result<YamlNode | undefined, readonly YamlFault[]> {
+  build(): Result<YamlNode | undefined, readonly YamlError[]> {
     // The last anchor of a name counts, also for an alias in front of it.
     visit(this.#document, {
       Node: (_, node) => {
@@ -156,7 +156,7 @@ class TreeBuilder {
     return this.#faults.length > 0 ? err(this.#faults) : ok(root)
   }
 
-  #fault(line: number, message: string, remedy: string, kind: YamlFault['kind'] = 'yaml'): void {
+  #fault(line: number, message: string, remedy: string, kind: YamlError['kind'] = 'yaml'): void {
     this.#faults.push({ line, kind, message, remedy })
   }
 

@@ -12,12 +12,12 @@ export {
   type GoJson,
   goString,
   goStrings,
-  type Misfit,
+  type UnmarshalTypeError,
   parseFirstGoJson,
   parseGoJson,
   plainValue,
   readGoFields,
-  renderMisfit,
+  renderUnmarshalTypeError,
 } from './parse-json.ts'
 export { cleanGoPath, renderGoRedirect } from './path.ts'
 export { goQuote, goQuoteBytes, goQuoteRune } from './quote.ts'

@@ -16,11 +16,11 @@ export type GoJson =
   | { readonly kind: 'object'; readonly fields: readonly (readonly [name: ByteString, value: GoJson])[] }
 
 /** Go's limit on nesting depth. */
-const deepest = 10_000
+const goDepthMax = 10_000
 
 /** Parses a whole text as one value, like json.Unmarshal. The error is Go's message. */
 export function parseGoJson(text: ByteString): Result<GoJson, ByteString> {
-  const scanner = new Scanner(text, deepest)
+  const scanner = new Scanner(text, goDepthMax)
   const value = scanner.value()
   if (!value.ok) return value
   scanner.skipSpace()
@@ -28,7 +28,7 @@ export function parseGoJson(text: ByteString): Result<GoJson, ByteString> {
 }
 
 /** The first value of a text (json.Decoder): what follows it is not looked at. */
-export function parseFirstGoJson(text: ByteString, depthMax: number = deepest): Result<GoJson, ByteString> {
+export function parseFirstGoJson(text: ByteString, depthMax: number = goDepthMax): Result<GoJson, ByteString> {
   const scanner = new Scanner(text, depthMax)
   const value = scanner.value()
   if (value.ok || !scanner.isAtEnd) return value
@@ -291,10 +291,10 @@ function quoteCharacter(character: string): ByteString {
 }
 
 /** Go's `UnmarshalTypeError`: the JSON type found, the field (empty for the top level) and the Go type wanted. */
-export type Misfit = { readonly found: string; readonly field: string; readonly wanted: string }
+export type UnmarshalTypeError = { readonly found: string; readonly field: string; readonly wanted: string }
 
 /** Decodes one field. A type mismatch does not stop the decoding of other fields; the first one is reported. */
-export type FieldReader = (value: GoJson) => Misfit | undefined
+export type FieldReader = (value: GoJson) => UnmarshalTypeError | undefined
 
 /**
  * Decodes an object field by field, like json.Unmarshal into a struct.
@@ -306,16 +306,16 @@ export function readGoFields(
   value: GoJson,
   fields: Readonly<Record<string, FieldReader>>,
   wanted: string,
-): Misfit | undefined {
+): UnmarshalTypeError | undefined {
   if (value.kind === 'null') return undefined
   if (value.kind !== 'object') return { found: value.kind, field: '', wanted }
   const readers = new Map(Object.entries(fields).map(([name, read]) => [foldGoName(name), { name, read }]))
-  let first: Misfit | undefined
+  let first: UnmarshalTypeError | undefined
   for (const [name, field] of value.fields) {
     const reader = readers.get(foldGoName(textOf(name)))
-    const misfit = reader?.read(field)
-    if (reader === undefined || misfit === undefined) continue
-    first ??= { ...misfit, field: misfit.field === '' ? reader.name : `${reader.name}.${misfit.field}` }
+    const typeError = reader?.read(field)
+    if (reader === undefined || typeError === undefined) continue
+    first ??= { ...typeError, field: typeError.field === '' ? reader.name : `${reader.name}.${typeError.field}` }
   }
   return first
 }
@@ -338,13 +338,13 @@ export const goStrings =
       return undefined
     }
     if (value.kind !== 'array') return { found: value.kind, field: '', wanted: '[]string' }
-    const misfit = value.items.find((item) => item.kind !== 'string' && item.kind !== 'null')
+    const typeError = value.items.find((item) => item.kind !== 'string' && item.kind !== 'null')
     take(value.items.map((item) => (item.kind === 'string' ? item.value : '')))
-    return misfit === undefined ? undefined : { found: misfit.kind, field: '', wanted: 'string' }
+    return typeError === undefined ? undefined : { found: typeError.kind, field: '', wanted: 'string' }
   }
 
 /** Go's error message for a type mismatch in an anonymous struct. */
-export const renderMisfit = ({ found, field, wanted }: Misfit): ByteString =>
+export const renderUnmarshalTypeError = ({ found, field, wanted }: UnmarshalTypeError): ByteString =>
   field === ''
     ? `json: cannot unmarshal ${found} into Go value of type ${wanted}`
     : `json: cannot unmarshal ${found} into Go struct field .${field} of type ${wanted}`

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { draftQuadlet, finishQuadlet, type QuadletSet } from './cluster-units.ts'
-import type { FileBeside } from './files-unit.ts'
+import type { LocalFile } from './files-unit.ts'
 
 const shop = {
   'web.container':
@@ -16,7 +16,7 @@ const setOf = (files: Readonly<Record<string, string>>, only?: string): QuadletS
   only,
 })
 
-const beside = new Map<string, FileBeside>([
+const beside = new Map<string, LocalFile>([
   ['pages', { kind: 'folder' }],
   ['pages/index.html', { kind: 'text', text: 'hello\n' }],
   ['web.env', { kind: 'text', text: 'A=1\n' }],

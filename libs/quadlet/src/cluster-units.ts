@@ -3,7 +3,7 @@
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
 import { hasFleetUnitType, hashOptions, matchGlob, type UnitOption } from '@cluster/unit-file'
-import { type FileBeside, filesService } from './files-unit.ts'
+import { type LocalFile, filesService } from './files-unit.ts'
 import { type ClusterUnits, folderKey, optionsOf, problemsInCluster, settingOf } from './in-cluster.ts'
 import type { QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
@@ -44,7 +44,7 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
     ...translated.services.map((service) => ({ ...service, path: fromFolder(service.path) })),
     ...units.map(({ path, text }) => ({ name: path.slice(path.lastIndexOf('/') + 1), text, path, needs: [] })),
   ]
-  const services = neededFirst(all, set.only)
+  const services = inDependencyOrder(all, set.only)
   const twice = units.filter((unit) => translated.services.some(({ name }) => unit.path === name))
   const paths = new Set([...services.map(({ path }) => path), ...(set.only === undefined ? [] : [set.only])])
   const isMeant = (path: string): boolean =>
@@ -62,12 +62,12 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
       ),
       ...set.files.flatMap(outsideOf),
     ].filter(({ path }) => isMeant(path)),
-    beside: [...new Set(services.flatMap((service) => besideOf(service, place)))].sort(),
+    beside: [...new Set(services.flatMap((service) => localPathsOf(service, place)))].sort(),
   }
 }
 
 /** All services, or `only` with its dependencies, each ordered after its volumes, networks, images and pod. */
-function neededFirst(all: readonly QuadletService[], only: string | undefined): readonly QuadletService[] {
+function inDependencyOrder(all: readonly QuadletService[], only: string | undefined): readonly QuadletService[] {
   const byName = new Map(all.map((service) => [service.name, service]))
   const ordered = new Set<QuadletService>()
   const entered = new Set<string>()
@@ -88,7 +88,7 @@ function neededFirst(all: readonly QuadletService[], only: string | undefined): 
 }
 
 /** The relative paths below `place` that a service references. Spaces in them are escaped as `\x20`. */
-const besideOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
+const localPathsOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
     .split(place)
     .slice(1)
@@ -116,7 +116,7 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
  */
 export function finishQuadlet(
   { set, services, problems, beside }: QuadletDraft,
-  found: ReadonlyMap<string, FileBeside>,
+  found: ReadonlyMap<string, LocalFile>,
   cluster: ClusterUnits = new Map(),
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
   const all = [
@@ -135,7 +135,7 @@ export function finishQuadlet(
   ]
   if (all.some(isError)) return { units: [], problems: all }
   const units = withFiles(set, services, found)
-  return { units: together(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
+  return { units: colocate(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
 }
 
 const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
@@ -146,7 +146,7 @@ const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
 function withFiles(
   set: QuadletSet,
   services: readonly QuadletService[],
-  found: ReadonlyMap<string, FileBeside>,
+  found: ReadonlyMap<string, LocalFile>,
 ): readonly QuadletUnit[] {
   if (set.only !== undefined && found.size === 0) return services
   // Each instance of a template has its own, so that they can run on different machines.
@@ -157,7 +157,7 @@ function withFiles(
   const users = new Set<string>()
   const units = services.map((service) => {
     // A container also restarts when the files that its image is built from change.
-    if (besideOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need))) return service
+    if (localPathsOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need))) return service
     users.add(service.name)
     return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
   })
@@ -166,7 +166,7 @@ function withFiles(
 }
 
 /** Co-locates the units: one leader gets the requirements of all, and the others follow it with `MachineOf=`. */
-function together(
+function colocate(
   units: readonly QuadletUnit[],
   only: string | undefined,
   cluster: ClusterUnits,

@@ -1,17 +1,17 @@
 /** `.container` → `podman run`. Rules: docs/rules/quadlet.md §2, §4. */
 import { containerName } from './names.ts'
 import { absolutePath, image, mount, networks, reference, volumes } from './references.ts'
-import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, wordsOf } from './rows.ts'
+import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, argumentsOf } from './rows.ts'
 import {
   add,
   addDefault,
   args,
   has,
-  isYes,
+  isTrue,
   lastArgs,
   lines,
-  ofService,
-  one,
+  serviceValue,
+  lastValue,
   podman,
   refuse,
   set,
@@ -25,7 +25,7 @@ const table: readonly Row[] = [
   ...logOptions,
   {
     keys: ['CgroupsMode'],
-    words: (unit) => (one(unit, 'CgroupsMode') === '' ? ['--cgroups=split'] : ['--cgroups', one(unit, 'CgroupsMode')]),
+    words: (unit) => (lastValue(unit, 'CgroupsMode') === '' ? ['--cgroups=split'] : ['--cgroups', lastValue(unit, 'CgroupsMode')]),
   },
   row('text', 'Entrypoint', '--entrypoint='),
   ...rows(
@@ -52,7 +52,7 @@ const table: readonly Row[] = [
   {
     keys: ['VolatileTmp'],
     words: (unit) =>
-      isYes(unit, 'VolatileTmp') && !isYes(unit, 'ReadOnly') ? ['--tmpfs', '/tmp:rw,size=512M,mode=1777'] : [],
+      isTrue(unit, 'VolatileTmp') && !isTrue(unit, 'ReadOnly') ? ['--tmpfs', '/tmp:rw,size=512M,mode=1777'] : [],
   },
   { keys: ['User', 'Group'], words: user },
   userNamespace,
@@ -99,15 +99,15 @@ function write(unit: Unit): void {
   add(unit, 'Service', 'Delegate', 'yes')
   addNotifyType(unit)
   addDefault(unit, 'SyslogIdentifier', '%N')
-  const options = wordsOf(unit, table)
+  const options = argumentsOf(unit, table)
   const command = ['run', '--name', name, '--replace', '--rm', ...options, ...source, ...lastArgs(unit, 'Exec')]
   add(unit, 'Service', 'ExecStart', podman(unit, command))
 }
 
 function imageOrRootfs(unit: Unit): readonly string[] {
-  const rootfs = one(unit, 'Rootfs')
+  const rootfs = lastValue(unit, 'Rootfs')
   const name = image(unit)
-  if (one(unit, 'Image') === '' && rootfs === '')
+  if (lastValue(unit, 'Image') === '' && rootfs === '')
     refuse(
       unit,
       'missing-key',
@@ -115,14 +115,14 @@ function imageOrRootfs(unit: Unit): readonly string[] {
       '[Container] has no Image=',
       'add the image, such as Image=docker.io/library/nginx',
     )
-  if (one(unit, 'Image') !== '' && rootfs !== '')
+  if (lastValue(unit, 'Image') !== '' && rootfs !== '')
     refuse(unit, 'conflicting-keys', 'Rootfs', 'Image= and Rootfs= exclude each other', 'keep one of them')
   return rootfs === '' ? [name] : ['--rootfs', rootfs]
 }
 
 /** Refuses a `KillMode=` that would leave the container's processes behind. */
 export function checkKillMode(unit: Unit): void {
-  const mode = ofService(unit, 'KillMode')
+  const mode = serviceValue(unit, 'KillMode')
   if (!['', 'mixed', 'control-group'].includes(mode))
     refuse(
       unit,
@@ -134,7 +134,7 @@ export function checkKillMode(unit: Unit): void {
 }
 
 export function addNotifyType(unit: Unit): void {
-  const type = ofService(unit, 'Type')
+  const type = serviceValue(unit, 'Type')
   if (type === 'oneshot') return
   if (type !== '' && type !== 'notify')
     refuse(unit, 'bad-value', 'Type', `podman cannot run as Type=${type}`, 'remove the line, or write Type=oneshot')
@@ -144,7 +144,7 @@ export function addNotifyType(unit: Unit): void {
 
 function addReload(unit: Unit, name: string): void {
   const command = lastArgs(unit, 'ReloadCmd')
-  const signal = one(unit, 'ReloadSignal')
+  const signal = lastValue(unit, 'ReloadSignal')
   if (command.length > 0 && signal !== '')
     refuse(
       unit,
@@ -158,15 +158,15 @@ function addReload(unit: Unit, name: string): void {
 }
 
 function notify(unit: Unit): readonly string[] {
-  if (ofService(unit, 'Type') === 'oneshot') return []
-  if (one(unit, 'Notify') === 'healthy' && unit.options.oldestPodman === '4.3') {
+  if (serviceValue(unit, 'Type') === 'oneshot') return []
+  if (lastValue(unit, 'Notify') === 'healthy' && unit.options.oldestPodman === '4.3') {
     // podman 4.3 has no `--sdnotify=healthy`, so the service polls the health check itself.
     const check = podman(unit, ['healthcheck', 'run', containerName(unit)])
     const wait = 'until "$$@"; do [ $$? = 1 ] || exit 1; sleep 1; done'
     add(unit, 'Service', 'ExecStartPost', `/bin/sh -c '${wait}' sh ${check}`)
     return ['--sdnotify=conmon', '-d']
   }
-  const by = one(unit, 'Notify') === 'healthy' ? 'healthy' : isYes(unit, 'Notify') ? 'container' : 'conmon'
+  const by = lastValue(unit, 'Notify') === 'healthy' ? 'healthy' : isTrue(unit, 'Notify') ? 'container' : 'conmon'
   return [`--sdnotify=${by}`, '-d']
 }
 
@@ -190,7 +190,7 @@ const capabilities = (unit: Unit, key: string, flag: string): readonly string[] 
   words(unit, key).flatMap((name) => [flag, name.toLowerCase()])
 
 function user(unit: Unit): readonly string[] {
-  const [name, group] = [one(unit, 'User'), one(unit, 'Group')]
+  const [name, group] = [lastValue(unit, 'User'), lastValue(unit, 'Group')]
   if (name !== '') return ['--user', group === '' ? name : `${name}:${group}`]
   if (group !== '') refuse(unit, 'missing-key', 'Group', 'Group= needs User=', 'add User=')
   return []
@@ -206,7 +206,7 @@ function exposedPorts(unit: Unit): readonly string[] {
 }
 
 function pod(unit: Unit): readonly string[] {
-  const name = one(unit, 'Pod')
+  const name = lastValue(unit, 'Pod')
   if (name === '') return []
   if (!name.endsWith('.pod')) {
     refuse(unit, 'bad-value', 'Pod', `${name} is no .pod file`, 'name the file of the pod, such as Pod=web.pod')
@@ -217,4 +217,4 @@ function pod(unit: Unit): readonly string[] {
 }
 
 /** Whether the pod starts the container with it. */
-export const startsWithPod = (unit: Unit): boolean => !has(unit, 'StartWithPod') || isYes(unit, 'StartWithPod')
+export const startsWithPod = (unit: Unit): boolean => !has(unit, 'StartWithPod') || isTrue(unit, 'StartWithPod')

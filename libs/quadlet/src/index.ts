@@ -12,7 +12,7 @@ export {
   type QuadletSet,
   type QuadletUnit,
 } from './cluster-units.ts'
-export type { FileBeside } from './files-unit.ts'
+export type { LocalFile } from './files-unit.ts'
 export { type ClusterUnits, folderOfUnit, unitsOfFolder } from './in-cluster.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
 export {

@@ -1,5 +1,5 @@
 /** The names of services and of podman's resources. Rules: docs/rules/quadlet.md §1. */
-import { one, type Unit } from './unit.ts'
+import { lastValue, type Unit } from './unit.ts'
 
 /** The file name without its extension: `web` for `web.container`. */
 const baseName = (name: string): string => {
@@ -9,7 +9,7 @@ const baseName = (name: string): string => {
 
 /** The name of a file's service. For a template, the type's suffix goes before the `@`. */
 export function serviceName(unit: Unit): string {
-  const own = one(unit, 'ServiceName')
+  const own = lastValue(unit, 'ServiceName')
   if (own !== '') return `${own}.service`
   const base = baseName(unit.name)
   const at = base.lastIndexOf('@')
@@ -21,11 +21,11 @@ export function serviceName(unit: Unit): string {
 /** The value of `key`, or a default such as `systemd-data`, which differs for each instance of a template. */
 export function resourceName(unit: Unit, key: string): string {
   const base = baseName(unit.name)
-  return one(unit, key) || `systemd-${base.endsWith('@') ? `${base.slice(0, -1)}-%i` : base.replace('@', '-')}`
+  return lastValue(unit, key) || `systemd-${base.endsWith('@') ? `${base.slice(0, -1)}-%i` : base.replace('@', '-')}`
 }
 
 /** All instances of a pod template share one name, as in podman. */
-export const podName = (unit: Unit): string => one(unit, 'PodName') || `systemd-${baseName(unit.name)}`
+export const podName = (unit: Unit): string => lastValue(unit, 'PodName') || `systemd-${baseName(unit.name)}`
 
 export const containerName = (unit: Unit): string =>
-  one(unit, 'ContainerName') || (unit.name.includes('@') ? 'systemd-%p_%i' : 'systemd-%N')
+  lastValue(unit, 'ContainerName') || (unit.name.includes('@') ? 'systemd-%p_%i' : 'systemd-%N')

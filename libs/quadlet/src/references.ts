@@ -2,7 +2,7 @@
 import { serviceName } from './names.ts'
 import type { Row } from './rows.ts'
 import type { Line } from './sections.ts'
-import { add, lines, one, quoteWord, refuse, type Unit, warn } from './unit.ts'
+import { add, lines, lastValue, quoteWord, refuse, type Unit, warn } from './unit.ts'
 
 /** Resolves a reference to another Quadlet file and adds a dependency on its service. */
 export function reference(unit: Unit, at: string | Line, name: string, dependency = 'Requires'): Unit | undefined {
@@ -99,7 +99,7 @@ function network(unit: Unit, line: Line): readonly string[] {
 
 /** An image by its name, or by the file that pulls or builds it. */
 export function image(unit: Unit, key = 'Image'): string {
-  const name = one(unit, key)
+  const name = lastValue(unit, key)
   if (/\.(?:image|build)$/.test(name)) {
     const found = reference(unit, key, name)
     return found?.type.resource(found) ?? ''

@@ -1,5 +1,5 @@
 /** Building blocks for the tables that map Quadlet keys to podman arguments. */
-import { args, has, isYes, lines, one, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
+import { args, has, isTrue, lines, lastValue, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
 
 /** One table row: the keys that it handles, and the podman arguments that it produces. */
 export type Row = { readonly keys: readonly string[]; readonly words: (unit: Unit) => readonly string[] }
@@ -8,14 +8,14 @@ export type Row = { readonly keys: readonly string[]; readonly words: (unit: Uni
 type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' | 'if-yes'
 
 const readers: Readonly<Record<ValueKind, (unit: Unit, key: string, flag: string) => readonly string[]>> = {
-  one: (unit, key, flag) => (one(unit, key) === '' ? [] : option(flag, one(unit, key))),
-  text: (unit, key, flag) => (has(unit, key) ? option(flag, one(unit, key)) : []),
+  one: (unit, key, flag) => (lastValue(unit, key) === '' ? [] : option(flag, lastValue(unit, key))),
+  text: (unit, key, flag) => (has(unit, key) ? option(flag, lastValue(unit, key)) : []),
   lines: (unit, key, flag) => lines(unit.own, key).flatMap(({ value }) => option(flag, value)),
   words: (unit, key, flag) => words(unit, key).flatMap((value) => option(flag, value)),
   args: (unit, key, flag) => args(unit, key).flatMap((value) => option(flag, value)),
   pairs: (unit, key, flag) => pairs(unit, key).flatMap((value) => option(flag, value)),
-  yes: (unit, key, flag) => (has(unit, key) ? [isYes(unit, key) ? flag : `${flag}=false`] : []),
-  'if-yes': (unit, key, flag) => (isYes(unit, key) ? flag.split(' ') : []),
+  yes: (unit, key, flag) => (has(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []),
+  'if-yes': (unit, key, flag) => (isTrue(unit, key) ? flag.split(' ') : []),
 }
 
 /** `--security-opt label=type:` takes the value at its end, `--ip` as the next word. */
@@ -39,7 +39,7 @@ export const rows = (kind: ValueKind, table: string): readonly Row[] =>
 
 const dashed = (key: string): string => key.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase()
 
-export const wordsOf = (unit: Unit, table: readonly Row[]): readonly string[] => table.flatMap((one) => one.words(unit))
+export const argumentsOf = (unit: Unit, table: readonly Row[]): readonly string[] => table.flatMap((one) => one.words(unit))
 
 type Definition = Omit<UnitType, 'keys'> & { readonly table: readonly Row[]; readonly further: string }
 
@@ -64,7 +64,7 @@ const remapKeys = ['RemapUsers', 'RemapUid', 'RemapGid', 'RemapUidSize']
 export const userNamespace: Row = {
   keys: [...mappings.flatMap(({ keys }) => keys), ...remapKeys],
   words: (unit) => {
-    const given = wordsOf(unit, mappings)
+    const given = argumentsOf(unit, mappings)
     if (given.length === 0) return remapped(unit)
     const old = remapKeys.slice(0, 3).find((key) => has(unit, key))
     if (old !== undefined)
@@ -74,10 +74,10 @@ export const userNamespace: Row = {
 }
 
 function remapped(unit: Unit): readonly string[] {
-  const mode = one(unit, 'RemapUsers')
+  const mode = lastValue(unit, 'RemapUsers')
   const uids = words(unit, 'RemapUid')
   const gids = words(unit, 'RemapGid')
-  const size = one(unit, 'RemapUidSize')
+  const size = lastValue(unit, 'RemapUidSize')
   const userns = (options: readonly string[]): readonly string[] => [
     '--userns',
     [mode, options.join(',')].filter(Boolean).join(':'),

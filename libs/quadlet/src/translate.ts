@@ -8,7 +8,7 @@ import { unitTypes } from './types.ts'
 import {
   add,
   lines,
-  ofService,
+  serviceValue,
   refuse,
   report,
   type TranslateOptions,
@@ -83,7 +83,7 @@ export function translateQuadlet(files: readonly QuadletFile[], options: Transla
   }
   for (const unit of units.values()) writeService(unit)
   refuseNames([...units.values()])
-  refuseUsers([...units.values()])
+  refuseDependents([...units.values()])
   return {
     services: [...units.values()]
       .filter((unit) => !isRefused(unit))
@@ -156,7 +156,7 @@ function writeService(unit: Unit): void {
   refuseUnknownKeys(unit, findSection(unit.sections, 'Quadlet'), ['DefaultDependencies'])
   for (const name of [unit.type.section, 'Quadlet']) renameSection(unit.sections, name, `X-${name}`)
   for (const key of ['User', 'Group', 'DynamicUser'])
-    if (ofService(unit, key) !== '')
+    if (serviceValue(unit, key) !== '')
       warn(
         unit,
         'unsupported-key',
@@ -234,7 +234,7 @@ function refuseNames(units: readonly Unit[]): void {
 /**
  * Refuses the files that depend on a refused file. A container without its volume would lose its data when it stops.
  */
-function refuseUsers(units: readonly Unit[]): void {
+function refuseDependents(units: readonly Unit[]): void {
   const users = new Map<Unit, Unit[]>()
   for (const unit of units)
     for (const needed of unit.needs.keys()) users.set(needed, [...(users.get(needed) ?? []), unit])

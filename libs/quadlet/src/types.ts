@@ -2,14 +2,14 @@
 import { addNotifyType, checkKillMode, container, startsWithPod } from './container.ts'
 import { podName, resourceName, serviceName } from './names.ts'
 import { absolutePath, folderOf, image, networks, volumes } from './references.ts'
-import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, wordsOf } from './rows.ts'
+import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, argumentsOf } from './rows.ts'
 import {
   add,
   addDefault,
   has,
-  isYes,
-  ofService,
-  one,
+  isTrue,
+  serviceValue,
+  lastValue,
   podman,
   quoteWord,
   refuse,
@@ -21,14 +21,14 @@ import {
 } from './unit.ts'
 
 /** Writes a oneshot service that runs one command. */
-function writeOnce(unit: Unit, start: string): void {
+function writeOneshot(unit: Unit, start: string): void {
   add(unit, 'Service', 'ExecStart', start)
   addDefault(unit, 'SyslogIdentifier', '%N')
   addDefault(unit, 'Type', 'oneshot')
 }
 
-function writeLasting(unit: Unit, start: string): void {
-  writeOnce(unit, start)
+function writeRemainingOneshot(unit: Unit, start: string): void {
+  writeOneshot(unit, start)
   addDefault(unit, 'RemainAfterExit', 'yes')
 }
 
@@ -38,14 +38,14 @@ function writeLasting(unit: Unit, start: string): void {
  */
 function create(unit: Unit, thing: 'volume' | 'network', table: readonly Row[], name: string): void {
   const isOld = unit.options.oldestPodman === '4.3'
-  const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...wordsOf(unit, table), name]
-  writeLasting(unit, `${isOld ? '-' : ''}${podman(unit, command)}`)
+  const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...argumentsOf(unit, table), name]
+  writeRemainingOneshot(unit, `${isOld ? '-' : ''}${podman(unit, command)}`)
   if (isOld) add(unit, 'Service', 'ExecStartPost', podman(unit, [thing, 'exists', name]))
 }
 
 /** The value of a required key. Reports an error if it is missing. */
 function required(unit: Unit, key: string): string {
-  const value = one(unit, key)
+  const value = lastValue(unit, key)
   if (value === '') refuse(unit, 'missing-key', key, `[${unit.type.section}] has no ${key}=`, `add ${key}=`)
   return value
 }
@@ -72,7 +72,7 @@ const pod = unitType({
   write: (unit) => {
     const name = podName(unit)
     for (const member of unit.all.values())
-      if (one(member, 'Pod') === unit.name && startsWithPod(member)) {
+      if (lastValue(member, 'Pod') === unit.name && startsWithPod(member)) {
         add(unit, 'Unit', 'Wants', serviceName(member))
         add(unit, 'Unit', 'Before', serviceName(member))
       }
@@ -80,13 +80,13 @@ const pod = unitType({
       add(unit, 'Service', key, podman(unit, ['pod', ...command]))
     addDefault(unit, 'SyslogIdentifier', '%N')
     service('ExecStart', ['start', name])
-    service('ExecStop', ['stop', '--ignore', `--time=${one(unit, 'StopTimeout') || '10'}`, name])
+    service('ExecStop', ['stop', '--ignore', `--time=${lastValue(unit, 'StopTimeout') || '10'}`, name])
     service('ExecStopPost', ['rm', '--ignore', '--force', name])
     const options = [
-      ...(one(unit, 'ExitPolicy') === '' ? ['--exit-policy', 'stop'] : []),
-      ...wordsOf(unit, podTable),
+      ...(lastValue(unit, 'ExitPolicy') === '' ? ['--exit-policy', 'stop'] : []),
+      ...argumentsOf(unit, podTable),
       ...['--infra-name', `${name}-infra`, '--name', name],
-      ...wordsOf(unit, [podmanArgs]),
+      ...argumentsOf(unit, [podmanArgs]),
     ]
     service('ExecStartPre', ['create', '--infra-conmon-pidfile=%t/%N.pid', '--replace', ...options])
     add(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
@@ -113,20 +113,20 @@ const volume = unitType({
 })
 
 function volumeOptions(unit: Unit): readonly string[] {
-  const [device, type, options] = [one(unit, 'Device'), one(unit, 'Type'), one(unit, 'Options')]
-  if (one(unit, 'Driver') === 'image') {
+  const [device, type, options] = [lastValue(unit, 'Device'), lastValue(unit, 'Type'), lastValue(unit, 'Options')]
+  if (lastValue(unit, 'Driver') === 'image') {
     required(unit, 'Image')
     return ['--opt', `image=${image(unit)}`]
   }
   if (device === '')
     for (const key of ['Type', 'Options'])
-      if (one(unit, key) !== '') refuse(unit, 'missing-key', key, `${key}= needs Device=`, 'add Device=')
+      if (lastValue(unit, key) !== '') refuse(unit, 'missing-key', key, `${key}= needs Device=`, 'add Device=')
   if (type === 'bind') add(unit, 'Unit', 'RequiresMountsFor', quoteWord(device))
   const owner = (key: string, option: string): readonly string[] =>
     has(unit, key) ? [`${option}=${idNumber(unit, key)}`] : []
   const mountOptions = [...owner('User', 'uid'), ...owner('Group', 'gid'), ...(options === '' ? [] : [options])]
   return [
-    ...(has(unit, 'Copy') ? [isYes(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
+    ...(has(unit, 'Copy') ? [isTrue(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
     ...(device === '' ? [] : [`device=${device}`]),
     ...(type === '' ? [] : [`type=${type}`]),
     ...(mountOptions.length === 0 ? [] : [`o=${mountOptions.join(',')}`]),
@@ -135,7 +135,7 @@ function volumeOptions(unit: Unit): readonly string[] {
 
 /** An ID as podman reads it: also hexadecimal or octal. */
 function idNumber(unit: Unit, key: string): number {
-  const text = one(unit, key)
+  const text = lastValue(unit, key)
   const id = /^0\d+$/.test(text) ? Number(`0o${text}`) : Number(text || 'none')
   if (Number.isInteger(id) && id >= 0 && id < 2 ** 32) return id
   warn(unit, 'unread-owner', key, `${key}=${text} is no number: podman takes root`, 'write the numeric ID')
@@ -159,7 +159,7 @@ const network = unitType({
   resource: (unit) => resourceName(unit, 'NetworkName'),
   write: (unit) => {
     const name = resourceName(unit, 'NetworkName')
-    if (isYes(unit, 'NetworkDeleteOnStop')) add(unit, 'Service', 'ExecStopPost', podman(unit, ['network', 'rm', name]))
+    if (isTrue(unit, 'NetworkDeleteOnStop')) add(unit, 'Service', 'ExecStopPost', podman(unit, ['network', 'rm', name]))
     create(unit, 'network', networkTable, name)
   },
 })
@@ -215,11 +215,11 @@ const kube = unitType({
     add(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
     addNotifyType(unit)
     addDefault(unit, 'SyslogIdentifier', '%N')
-    const play = ['play', '--replace', '--service-container=true', ...wordsOf(unit, kubeTable), ...files]
+    const play = ['play', '--replace', '--service-container=true', ...argumentsOf(unit, kubeTable), ...files]
     add(unit, 'Service', 'ExecStart', podman(unit, ['kube', ...play]))
-    const force = wordsOf(unit, rows('yes', 'KubeDownForce:--force'))
+    const force = argumentsOf(unit, rows('yes', 'KubeDownForce:--force'))
     add(unit, 'Service', 'ExecStopPost', podman(unit, ['kube', 'down', ...force, ...files]))
-    const choice = one(unit, 'SetWorkingDirectory').toLowerCase()
+    const choice = lastValue(unit, 'SetWorkingDirectory').toLowerCase()
     if (choice === 'yaml' && files.length > 1)
       refuse(unit, 'bad-value', 'SetWorkingDirectory', 'there is more than one Yaml=', 'write SetWorkingDirectory=unit')
     else if (!['', 'yaml', 'unit'].includes(choice))
@@ -240,10 +240,10 @@ const imageType = unitType({
   suffix: '-image',
   table: imageTable,
   further: 'Image ImageTag',
-  resource: (unit) => one(unit, 'ImageTag') || one(unit, 'Image'),
+  resource: (unit) => lastValue(unit, 'ImageTag') || lastValue(unit, 'Image'),
   write: (unit) => {
     required(unit, 'Image')
-    writeLasting(unit, podman(unit, ['image', 'pull', ...wordsOf(unit, imageTable), image(unit)]))
+    writeRemainingOneshot(unit, podman(unit, ['image', 'pull', ...argumentsOf(unit, imageTable), image(unit)]))
   },
 })
 
@@ -258,10 +258,10 @@ const artifact = unitType({
   suffix: '-artifact',
   table: artifactTable,
   further: 'Artifact',
-  resource: (unit) => one(unit, 'Artifact'),
+  resource: (unit) => lastValue(unit, 'Artifact'),
   write: (unit) => {
     const name = required(unit, 'Artifact')
-    writeLasting(unit, podman(unit, ['artifact', 'pull', ...wordsOf(unit, artifactTable), name]))
+    writeRemainingOneshot(unit, podman(unit, ['artifact', 'pull', ...argumentsOf(unit, artifactTable), name]))
   },
 })
 
@@ -287,21 +287,21 @@ const build = unitType({
   write: (unit) => {
     required(unit, 'ImageTag')
     const context = buildContext(unit)
-    writeOnce(unit, podman(unit, ['build', ...wordsOf(unit, buildTable), ...context]))
+    writeOneshot(unit, podman(unit, ['build', ...argumentsOf(unit, buildTable), ...context]))
   },
 })
 
 /** The folder, address or archive that is built; it may also become the service's working directory. */
 function buildContext(unit: Unit): readonly string[] {
   const isAddress = (text: string): boolean => /^(?:https?:|git:|github\.com\/)/.test(text)
-  const choice = one(unit, 'SetWorkingDirectory')
-  const file = one(unit, 'File')
+  const choice = lastValue(unit, 'SetWorkingDirectory')
+  const file = lastValue(unit, 'File')
   if (isAddress(choice) || choice.startsWith('/')) return [choice]
   const isKeyword = /^(?:file|unit)$/i.test(choice)
   if (choice !== '')
     addDefault(unit, 'WorkingDirectory', folderOf(/^file$/i.test(choice) ? absolutePath(unit, file) : unit.path))
   if (choice !== '' && !isKeyword) return [choice]
-  const folder = ofService(unit, 'WorkingDirectory')
+  const folder = serviceValue(unit, 'WorkingDirectory')
   if (file.startsWith('/') || isAddress(file)) return []
   if (folder !== '') return [folder]
   const message = file === '' ? '[Build] has neither File= nor SetWorkingDirectory=' : `File=${file} has no folder`

@@ -61,10 +61,10 @@ export function lines(section: Section | undefined, key: string): readonly Line[
 }
 
 /** The last assignment, without quotes around it; empty if there is none. */
-export const one = (unit: Unit, key: string): string => last(unit.own, key)
+export const lastValue = (unit: Unit, key: string): string => last(unit.own, key)
 
 /** The last value of a key in `[Service]`, without surrounding quotes. */
-export const ofService = (unit: Unit, key: string): string => last(findSection(unit.sections, 'Service'), key)
+export const serviceValue = (unit: Unit, key: string): string => last(findSection(unit.sections, 'Service'), key)
 
 function last(section: Section | undefined, key: string): string {
   const value = assignments(section, key).at(-1)?.value.trimEnd() ?? ''
@@ -106,7 +106,7 @@ export function pairs(unit: Unit, key: string): readonly string[] {
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
 }
 
-export const isYes = (unit: Unit, key: string): boolean => /^(?:1|yes|true|on)$/i.test(one(unit, key))
+export const isTrue = (unit: Unit, key: string): boolean => /^(?:1|yes|true|on)$/i.test(lastValue(unit, key))
 
 // Reporting problems
 
@@ -135,7 +135,7 @@ export const add = (unit: Unit, section: 'Unit' | 'Service', key: string, value:
 
 /** Adds an assignment to `[Service]` if the file has none. */
 export const addDefault = (unit: Unit, key: string, value: string): void => {
-  if (ofService(unit, key) === '') add(unit, 'Service', key, value)
+  if (serviceValue(unit, key) === '') add(unit, 'Service', key, value)
 }
 
 /** Sets a value in `[Service]`, replacing the last assignment in place if there is one. */

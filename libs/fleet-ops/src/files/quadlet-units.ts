@@ -3,7 +3,7 @@
 import {
   type ClusterUnits,
   draftQuadlet,
-  type FileBeside,
+  type LocalFile,
   finishQuadlet,
   folderOfUnit,
   type QuadletDraft,
@@ -189,8 +189,8 @@ async function readBeside(
   files: UnitFileReader,
   folder: string,
   { beside }: QuadletDraft,
-): Promise<ReadonlyMap<string, FileBeside>> {
-  const found = new Map<string, FileBeside>()
+): Promise<ReadonlyMap<string, LocalFile>> {
+  const found = new Map<string, LocalFile>()
   let bytes = 0
   const take = async (path: string): Promise<void> => {
     const file = await files.read(`${folder}${path}`)

@@ -2,7 +2,7 @@
  * Reads the body that adds or changes a member: `{"peerURLs":[…]}`, with the errors of Go's decoder
  * (docs/rules/etcd-v2.md §3.1).
  */
-import { goStrings, parseGoJson, readGoFields, renderMisfit } from '@cluster/go-text'
+import { goStrings, parseGoJson, readGoFields, renderUnmarshalTypeError } from '@cluster/go-text'
 import { type ByteString, err, type Result } from '@cluster/prelude'
 import { parseMemberUrls } from './go-url.ts'
 
@@ -16,5 +16,5 @@ export function decodePeerUrls(body: ByteString): Result<readonly ByteString[], 
   })
   // The type is shown as Go's reflection prints it.
   const misfit = readGoFields(parsed.value, { peerURLs }, 'struct { PeerURLs []string "json:\\"peerURLs\\"" }')
-  return misfit === undefined ? parseMemberUrls(urls) : err(renderMisfit(misfit))
+  return misfit === undefined ? parseMemberUrls(urls) : err(renderUnmarshalTypeError(misfit))
 }

@@ -4,7 +4,7 @@ import { type ContainerRun, containerRuns, runOption } from '../values/container
 import { parseTimeSpan } from '../values/scalars.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { readOptions } from './read-options.ts'
-import { saysAtMostOne } from './requirements.ts'
+import { hasAtMostOne } from './requirements.ts'
 
 export type AtMostOne = {
   /** How long the unit may take to stop when its machine has lost contact with the cluster, before it is killed. */
@@ -19,7 +19,7 @@ const graceMsMax = 3_000_000
 
 /** The fencing settings of a unit with `AtMostOne=true`; `undefined` for any other unit. */
 export function readAtMostOne(unitName: string, options: readonly UnitOption[]): AtMostOne | undefined {
-  if (!saysAtMostOne(unitName, options)) return undefined
+  if (!hasAtMostOne(unitName, options)) return undefined
   const service = options.filter(({ section }) => section === 'Service')
   const timeout = service.findLast(({ name }) => isStopTimeout(name))
   return {

@@ -93,7 +93,7 @@ export function fleetItems(options: readonly UnitOption[]): ReadonlyMap<string, 
 export function checkFleetOptions(options: readonly UnitOption[]): Result<void, FleetOptionsError> {
   const parsedBack = readAsFleet(renderOptions(options))
   if (!parsedBack.ok) return err({ message: parsedBack.error.message })
-  const clash = clashIn(requirementsOf(itemsIn(options), goSpaces))
+  const clash = findRequirementConflict(requirementsOf(itemsIn(options), goSpaces))
   return clash === undefined ? ok(undefined) : err({ message: clash.message })
 }
 
@@ -107,12 +107,12 @@ export const unrecognizedFleetKeyMessage = (key: string): string =>
   `unrecognized requirement in [X-Fleet] section: ${goQuote(key)}`
 
 /** Two requirements that fleet does not allow in the same unit. */
-export type Clash = { readonly between: readonly [FleetKey, FleetKey]; readonly message: string }
+export type RequirementConflict = { readonly between: readonly [FleetKey, FleetKey]; readonly message: string }
 
 type FleetKey = keyof typeof fleetKeys
 
 /** The first forbidden combination of requirements, with fleet's message; `undefined` if there is none. */
-export function clashIn(requirements: FleetRequirements): Clash | undefined {
+export function findRequirementConflict(requirements: FleetRequirements): RequirementConflict | undefined {
   const { machineId, machineOf, conflicts, replaces, global } = requirements
   for (const peer of machineOf) {
     for (const [key, word, globs] of [

@@ -8,7 +8,7 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedRawWords, splitWords } from '../syntax/words.ts'
 import { checkFleetUnitName, parseFleetName } from './fleet-name.ts'
 import {
-  clashIn,
+  findRequirementConflict,
   type FleetRequirements,
   fleetKeys,
   isFleetTrue,
@@ -71,7 +71,7 @@ export function checkRequirements(unitName: string, options: readonly UnitOption
 }
 
 /** Whether a unit has an effective `AtMostOne=true`. It has no effect on a global unit. */
-export function saysAtMostOne(unitName: string, options: readonly UnitOption[]): boolean {
+export function hasAtMostOne(unitName: string, options: readonly UnitOption[]): boolean {
   if (!options.some(({ name }) => name === 'AtMostOne')) return false
   const { values } = valuesIn(unitName, options)
   return atMostOneIn(values) !== undefined && !requirementsIn(values).global
@@ -128,7 +128,7 @@ const requirementsIn = (values: readonly Value[]): FleetRequirements =>
 const blanks = /[ \t\n\r]+/
 
 function clashFindings(values: readonly Value[]): readonly RequirementsFinding[] {
-  const clash = clashIn(requirementsIn(values))
+  const clash = findRequirementConflict(requirementsIn(values))
   const keys: readonly string[] = clash?.between.flatMap((key) => fleetKeys[key]) ?? []
   const option = values.findLast((value) => keys.includes(value.option.name))?.option
   if (clash === undefined || option === undefined) return []

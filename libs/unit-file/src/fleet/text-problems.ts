@@ -3,7 +3,7 @@
  * messages.
  */
 import { editDistance } from '@cluster/prelude'
-import { isCleanText } from '../syntax/byte-text.ts'
+import { isValidUtf8 } from '../syntax/byte-text.ts'
 import { knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
@@ -61,7 +61,7 @@ function problemsOf(block: UnitFileBlock): readonly TextProblem[] {
 function ignoredLine(block: UnitFileBlock): readonly TextProblem[] {
   if (block.kind !== 'assignment' && block.kind !== 'junk') return []
   const problem = { severity: 'warning', block, line: block.line } as const
-  const text = `“${shortened(block.text)}”`
+  const text = `“${truncateForMessage(block.text)}”`
   if (block.section === undefined) {
     const message = `${text} stands before the first section and is ignored`
     return [{ ...problem, kind: 'stray-line', message, remedy: 'move it below a section header such as [Unit]' }]
@@ -73,7 +73,7 @@ function ignoredLine(block: UnitFileBlock): readonly TextProblem[] {
 }
 
 /** Truncates a text to 60 characters for use in a message. */
-export const shortened = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
+export const truncateForMessage = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
 
 function lackOfUnit({ blocks }: UnitFile): TextProblem {
   const stray = blocks.find(({ kind }) => kind === 'assignment' || kind === 'junk')
@@ -100,7 +100,7 @@ function unreadableLine(block: UnitFileBlock): TextProblem | undefined {
   }
   // systemd ignores the encoding of comments, but clients cannot submit a file that is not UTF-8.
   const isComment = block.kind === 'comment' || block.kind === 'blank'
-  const isText = isComment ? (text: string): boolean => !/\p{Cs}/u.test(text) : isCleanText
+  const isText = isComment ? (text: string): boolean => !/\p{Cs}/u.test(text) : isValidUtf8
   const bad = block.kind === 'overlong' ? -1 : block.lines.findIndex(({ text }) => !isText(text))
   if (bad === -1) return undefined
   const line = block.line + bad
@@ -113,7 +113,7 @@ function refusal(block: RefusedBlock): TextProblem {
     const remedy = 'wrap it with “\\” at line ends, or keep the data in a file of its own'
     return { ...problem, kind: 'overlong-line', message: 'the line is longer than 1 MiB', remedy }
   }
-  const text = `“${shortened(block.text)}”`
+  const text = `“${truncateForMessage(block.text)}”`
   if (block.reason === 'broken-header') {
     const isClosed = block.text.includes(']')
     return {
@@ -171,7 +171,7 @@ function swallowedLines(block: AssignmentBlock | JunkBlock): readonly TextProble
         severity: isHeader ? 'error' : 'warning',
         block,
         line,
-        message: `“${shortened(text.trim())}” belongs to the value above it, as line ${above} ends in a backslash`,
+        message: `“${truncateForMessage(text.trim())}” belongs to the value above it, as line ${above} ends in a backslash`,
         remedy: `remove the backslash at the end of line ${above}`,
       },
     ]

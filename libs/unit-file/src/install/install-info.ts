@@ -10,7 +10,7 @@ import { byteLength, compareBytes } from '../syntax/byte-text.ts'
 import { plainWords, quotedRawWords, wordsUntilError } from '../syntax/words.ts'
 import { isIgnoredFile } from '../systemd/drop-ins.ts'
 import { aliasableTypes, instantiate, linkTarget, templateOf } from '../systemd/find-unit.ts'
-import { type ReadingStop, readSections } from '../systemd/read-systemd.ts'
+import { type ParseAbort, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
 import { isMask, type UnitTree } from '../systemd/unit-tree.ts'
 
@@ -171,7 +171,7 @@ export const isInstalled = ({ tree, searchPath: { directories } }: InstallContex
   ownAndTemplate(name).some((candidate) => directories.some((directory) => tree.look(`${directory}/${candidate}`)))
 
 /** A separate context in which units are located but not read. */
-export const placesOnly = (context: InstallContext): InstallContext => ({
+export const lookupOnlyContext = (context: InstallContext): InstallContext => ({
   ...context,
   depth: 'places',
   remarks: [],
@@ -179,9 +179,9 @@ export const placesOnly = (context: InstallContext): InstallContext => ({
 })
 
 /** Locates a unit without following its symlinks. */
-export function peek(context: InstallContext, name: string): Result<InstallInfo, InstallFailure> {
+export function locateUnit(context: InstallContext, name: string): Result<InstallInfo, InstallFailure> {
   const info = newInfo(name, false)
-  const place = findPlace(placesOnly(context), info)
+  const place = findPlace(lookupOnlyContext(context), info)
   if (!place.ok) return place
   info.path = place.value
   return ok(info)
@@ -244,7 +244,7 @@ function readDropIn(context: InstallContext, info: InstallInfo, path: string): O
   return isMask(node) ? done : readInstall(context, info, path)
 }
 
-const stops: Readonly<Record<ReadingStop, InstallFailure>> = {
+const stops: Readonly<Record<ParseAbort, InstallFailure>> = {
   'Invalid argument': 'invalid',
   'Bad message': 'broken-header',
   'No buffer space available': 'too-long-line',

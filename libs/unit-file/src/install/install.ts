@@ -20,8 +20,8 @@ import {
   type InstallInfo,
   isInstalled,
   nameForSpecifiers,
-  peek,
-  placesOnly,
+  locateUnit,
+  lookupOnlyContext,
   traverse,
 } from './install-info.ts'
 
@@ -301,7 +301,7 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
  */
 function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   for (const name of names.filter((typed) => typed.endsWith('.service') && !typed.startsWith('/'))) {
-    const places = placesOnly(run)
+    const places = lookupOnlyContext(run)
     const info = addInfo(places, name, 'named')
     const found = info.ok ? traverse(places, info.value, 'vendor-only') : info
     if (found.ok || found.error === 'missing' || found.error === 'alias-or-link') continue
@@ -330,7 +330,7 @@ const systemWords: Readonly<Record<InstallFailure, string>> = {
 }
 
 /** For failures with a specific message: the text before and after the unit's name. */
-const managerWords: Readonly<Partial<Record<InstallFailure, readonly [before: string, behind: string]>>> = {
+const managerMessages: Readonly<Partial<Record<InstallFailure, readonly [before: string, behind: string]>>> = {
   'alias-or-link': ['Refusing to operate on alias name or linked unit file: ', ''],
   'bad-name': ['"', '" is not a valid unit name.'],
   'bad-reference': ['Invalid unit reference ', '.'],
@@ -344,7 +344,7 @@ const managerWords: Readonly<Partial<Record<InstallFailure, readonly [before: st
 }
 
 function failureText(failure: InstallFailure, subject: string): string {
-  const [before, behind] = managerWords[failure] ?? ['File ', `: ${systemWords[failure]}`]
+  const [before, behind] = managerMessages[failure] ?? ['File ', `: ${systemWords[failure]}`]
   return before + subject + behind
 }
 
@@ -412,7 +412,7 @@ function applyDependencies(
   if (words.length === 0) return ok(0)
   const name = nameForSpecifiers(info)
   if (info.defaultInstance !== undefined) {
-    const instance = name === info.name ? err('invalid' as const) : peek(run, name)
+    const instance = name === info.name ? err('invalid' as const) : locateUnit(run, name)
     if (!instance.ok) {
       run.failures.push(systemWords[instance.error])
       return err('failed')

@@ -19,7 +19,7 @@ export type Collector = {
   /** Adds a finding. Duplicates are ignored. */
   readonly add: (finding: LintFinding) => void
   /** Stops linting a file. */
-  readonly giveUp: (path: string, why: string) => void
+  readonly abandon: (path: string, why: string) => void
   /** Whether a file has so many findings that linting it should stop. */
   readonly isFull: (path: string) => boolean
   readonly findings: () => readonly LintFinding[]
@@ -71,7 +71,7 @@ export function createCollector(findingsMax: number): Collector {
       // Prune in batches: sorting twice the limit occasionally is cheaper than sorting on every finding.
       if (isLimited && file.kept.length >= 2 * findingsMax + 100) prune(file)
     },
-    giveUp(path, why) {
+    abandon(path, why) {
       of(path).why ??= why
     },
     isFull(path) {

@@ -1,12 +1,12 @@
 /** Commands: UF042 to UF055, UF120. Rules: docs/rules/unit-files.md §4.1, §4.2. */
 
-import { shortened } from '../fleet/text-problems.ts'
+import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'
 import { escapedWords, splitWords } from '../syntax/words.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
 import { countRunOptions, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
-import type { Complaint, LintContext } from './finding.ts'
+import type { RuleFinding, LintContext } from './finding.ts'
 import {
   dependenciesOf,
   isOn,
@@ -19,14 +19,14 @@ import {
 } from './linted-unit.ts'
 import { fix, insertBelow, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
 import type { LintRule } from './rule.ts'
-import { knownSpecifiers, placedSpecifiers } from './specifiers-in-place.ts'
-import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from './words-in-place.ts'
+import { knownSpecifiers, placedSpecifiers } from './placed-specifiers.ts'
+import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from './placed-words.ts'
 
 const commandsOf = ({ assignments }: LintedFile): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
 
 /** Reports systemd's own messages about command lines. */
-function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, value } of commandsOf(file)) {
     const first = placedCommands(block)[0]
     const { findings } = parseExecLine(value, unit.expand)
@@ -49,7 +49,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<Compl
         yield {
           id: 'UF044',
           range: valueRange(block, quote?.index),
-          message: `a quote in ${key}=${shortened(value)} does not end, and the unit is refused`,
+          message: `a quote in ${key}=${truncateForMessage(value)} does not end, and the unit is refused`,
           remedy: 'close the quote',
         }
       } else if (first?.program.includes('$') === true) {
@@ -63,7 +63,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<Compl
         yield {
           id: 'UF042',
           range: first === undefined ? valueRange(block) : wordRange(first.first),
-          message: `${key}=${shortened(value)} does not begin with a program: ${text.charAt(0).toLowerCase()}${text.slice(1)}`,
+          message: `${key}=${truncateForMessage(value)} does not begin with a program: ${text.charAt(0).toLowerCase()}${text.slice(1)}`,
           remedy: 'write the absolute path of the program, or its plain name',
         }
       }
@@ -71,7 +71,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<Compl
   }
 }
 
-function* unknownEscapes(block: LintedAssignment['block']): Iterable<Complaint> {
+function* unknownEscapes(block: LintedAssignment['block']): Iterable<RuleFinding> {
   const { value } = block
   for (const { index, 0: written } of value.matchAll(/\\(?:x[\da-f]{2}|u[\da-f]{4}|U[\da-f]{8}|[0-3][0-7]{2}|.)/gis)) {
     if (written.length > 2 || /\\[abfnrtvs\\"']/.test(written)) continue
@@ -91,7 +91,7 @@ function* unknownEscapes(block: LintedAssignment['block']): Iterable<Complaint> 
 /** Where systemd looks for a program without a path. */
 const programFolders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin']
 
-function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: LintContext): Iterable<Complaint> {
+function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: LintContext): Iterable<RuleFinding> {
   if (isExecutable === undefined || unit.parts?.kind === 'template') return
   const section = ownSection(unit.type)
   if (['RootDirectory', 'RootImage', 'ExecSearchPath'].some((key) => settingOf(unit, section, key) !== undefined))
@@ -130,7 +130,7 @@ const isShell = (command: PlacedCommand): boolean => scriptOf(command) !== undef
 
 const isQuoted = ({ raw }: PlacedWord): boolean => /^["']/.test(raw)
 
-function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key } of commandsOf(file)) {
     for (const command of placedCommands(block)) {
       if (isShell(command)) continue
@@ -188,7 +188,7 @@ function variablesOf(unit: LintedUnit): Variables {
   return { has: (name) => names.has(name) || ownVariables.test(name), isWhole: !mayHaveMore }
 }
 
-function* variables(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const known = variablesOf(unit)
   for (const { block, key } of commandsOf(file)) {
     for (const command of placedCommands(block)) {
@@ -204,8 +204,8 @@ function* variables(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
 
 type Block = LintedAssignment['block']
 
-function* scriptVariables(block: Block, script: PlacedWord, known: Variables): Iterable<Complaint> {
-  const doubled = (at: number, length: number, message: string): Complaint => {
+function* scriptVariables(block: Block, script: PlacedWord, known: Variables): Iterable<RuleFinding> {
+  const doubled = (at: number, length: number, message: string): RuleFinding => {
     const range = valueRange(block, script.from + at, script.from + at + length)
     return {
       id: 'UF047',
@@ -220,7 +220,7 @@ function* scriptVariables(block: Block, script: PlacedWord, known: Variables): I
     yield doubled(
       lead[0].length - 1,
       1,
-      `systemd takes “${shortened(script.word)}” for one variable, and the script is lost`,
+      `systemd takes “${truncateForMessage(script.word)}” for one variable, and the script is lost`,
     )
   }
   for (const { index, 0: text, 1: name = '' } of script.raw.matchAll(/(?<!\$)(?:\$\$)*\$\{(\w+)\}/g)) {
@@ -240,7 +240,7 @@ function* wordVariables(
   word: PlacedWord,
   known: Variables,
   { inShell }: { readonly inShell: boolean },
-): Iterable<Complaint> {
+): Iterable<RuleFinding> {
   const text = word.word.replaceAll('$$', '__')
   const whole = /^\$([A-Za-z_]\w*)$/.exec(text)?.[1]
   const used = [...text.matchAll(/\$\{([A-Za-z_]\w*)\}/g)].map(([, name = '']) => name)
@@ -266,7 +266,7 @@ function* wordVariables(
     range,
     message: text.startsWith('$')
       ? `“${word.word}” is looked up as one variable, and removed`
-      : `$${name} inside “${shortened(word.word)}” is not replaced`,
+      : `$${name} inside “${truncateForMessage(word.word)}” is not replaced`,
     remedy: `write \${${name}}, or $$${name} for the text`,
     // No fix for other variables: the program may interpret `$` itself.
     fix: at === -1 || !isOfUnit ? undefined : fix(`write \${${name}}`, replaceRange(range, `\${${name}}`)),
@@ -317,7 +317,7 @@ function formatsOf(command: PlacedCommand): readonly Format[] {
   }
 }
 
-function* percentFormats(file: LintedFile): Iterable<Complaint> {
+function* percentFormats(file: LintedFile): Iterable<RuleFinding> {
   for (const { block } of commandsOf(file)) {
     for (const command of placedCommands(block)) {
       for (const { word, from, to } of formatsOf(command)) {
@@ -344,7 +344,7 @@ function* percentFormats(file: LintedFile): Iterable<Complaint> {
 /** Specifiers that are surely unintended in a format string. Unknown specifiers are reported by another rule. */
 const isTakenForSpecifier = (letter: string): boolean => 'aAbBCdgGHIjJLmMSsTuUVvwWyY'.includes(letter)
 
-function* backgrounds(file: LintedFile): Iterable<Complaint> {
+function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
   for (const { block, key } of commandsOf(file)) {
     for (const command of placedCommands(block)) {
       const words = [command.first, ...command.args]
@@ -369,7 +369,7 @@ function* backgrounds(file: LintedFile): Iterable<Complaint> {
       yield {
         id: 'UF055',
         range: wordRange(command.first),
-        message: `${shortened(block.value)}: systemd itself sends a signal to stop a service, and waits`,
+        message: `${truncateForMessage(block.value)}: systemd itself sends a signal to stop a service, and waits`,
         remedy: plain ? 'leave it out' : 'use KillSignal= for another signal',
         fix: plain ? fix('remove it', removeBlock(block)) : undefined,
       }
@@ -377,7 +377,7 @@ function* backgrounds(file: LintedFile): Iterable<Complaint> {
   }
 }
 
-function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const type = settingOf(unit, 'Service', 'Type') ?? 'simple'
   if (!/^(?:simple|exec|idle)$/.test(type) || isOn(unit, 'Service', 'RemainAfterExit', false)) return
   for (const { block, key } of commandsOf(file)) {
@@ -405,7 +405,7 @@ function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<Compl
  * Without `After=docker.service`, a shutdown may stop docker first: `ExecStop=` then fails, and the containers are
  * killed.
  */
-function* dockerWithoutOrder(unit: LintedUnit): Iterable<Complaint> {
+function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
   if (dependenciesOf(unit, 'After').some(({ loaded }) => loaded === 'docker.service')) return
   // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.
   if ([unit.name, ...dependenciesOf(unit, 'Before').map(({ loaded }) => loaded)].some(isUnitOfDocker)) return

@@ -1,17 +1,17 @@
 /** Lint rules for units that run containers: UF121 to UF124. */
 import { baseName } from '../names/path-text.ts'
 import { type ContainerRun, containerRuns, isContainerClient, runOption } from '../values/container-run.ts'
-import type { Complaint } from './finding.ts'
+import type { RuleFinding } from './finding.ts'
 import { type LintedAssignment, type LintedUnit, settingOf } from './linted-unit.ts'
 import { fix, insertBelow } from './place.ts'
 import type { LintRule } from './rule.ts'
-import { placedCommands, wordRange } from './words-in-place.ts'
+import { placedCommands, wordRange } from './placed-words.ts'
 
 const commandsOf = ({ assignments }: LintedUnit): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
 
 /** systemd's default start timeout of 90 seconds also applies to pulling the image. */
-function* pullsWithLimit(unit: LintedUnit): Iterable<Complaint> {
+function* pullsWithLimit(unit: LintedUnit): Iterable<RuleFinding> {
   if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
   if (['TimeoutStartSec', 'TimeoutSec'].some((key) => settingOf(unit, 'Service', key) !== undefined)) return
   for (const { block, path } of commandsOf(unit)) {
@@ -37,7 +37,7 @@ const runsOf = (unit: LintedUnit): readonly PlacedRun[] =>
   commandsOf(unit).flatMap((assignment) => containerRuns(assignment.value).map((run) => ({ run, assignment })))
 
 /** The name of an exited container stays in use unless the unit has `--rm` or a command that removes it. */
-function* takenNames(unit: LintedUnit): Iterable<Complaint> {
+function* takenNames(unit: LintedUnit): Iterable<RuleFinding> {
   for (const { run, assignment } of runsOf(unit)) {
     const name = runOption(run, 'name')
     const isFreed = ['rm', 'replace'].some((option) => run.options.some((word) => word.replace(/^--?/, '') === option))
@@ -61,7 +61,7 @@ const removes = (value: string, name: string): boolean => / rm\s/.test(value) &&
  * `--link` adds an /etc/hosts entry with a local bridge address, so it works only if both containers are on one
  * machine.
  */
-function* linksWithoutPeer(unit: LintedUnit): Iterable<Complaint> {
+function* linksWithoutPeer(unit: LintedUnit): Iterable<RuleFinding> {
   if (unit.main?.source.blocks.some((block) => block.kind === 'assignment' && /MachineOf$/.test(block.key)) !== false)
     return
   for (const { run, assignment } of runsOf(unit)) {
@@ -79,7 +79,7 @@ function* linksWithoutPeer(unit: LintedUnit): Iterable<Complaint> {
 }
 
 /** docker restarts a container with `--restart` at boot, before fleetd can tell that its unit has moved. */
-function* restartsByEngine(unit: LintedUnit): Iterable<Complaint> {
+function* restartsByEngine(unit: LintedUnit): Iterable<RuleFinding> {
   for (const { run, assignment } of runsOf(unit)) {
     const [first] = placedCommands(assignment.block)
     if ((runOption(run, 'restart') ?? 'no') === 'no' || first === undefined) continue

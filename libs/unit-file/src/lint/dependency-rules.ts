@@ -2,11 +2,11 @@
 import { isUnitName, parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { plainRawWords } from '../syntax/words.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
-import type { Complaint, LintContext, LintFix } from './finding.ts'
-import { isOftenInstalled } from './installed-units.ts'
+import type { RuleFinding, LintContext, LintFix } from './finding.ts'
+import { isCommonHostUnit } from './installed-units.ts'
 import {
   dependenciesOf,
-  installedInto,
+  installTargetsOf,
   isOn,
   type LintedAssignment,
   type LintedUnit,
@@ -14,10 +14,10 @@ import {
   type PlacedName,
   settingOf,
 } from './linted-unit.ts'
-import { needsFirst, type OrderEdge, orderOf } from './order.ts'
+import { dependsOn, type OrderEdge, orderOf } from './order.ts'
 import { fix, insertBelow, keyRange, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
-import { placedWords, wordRange } from './words-in-place.ts'
+import { placedWords, wordRange } from './placed-words.ts'
 
 /** Targets that people name without their suffix. */
 const wellKnownTargets = new Set(
@@ -27,7 +27,7 @@ const wellKnownTargets = new Set(
   ),
 )
 
-function* badNames(unit: LintedUnit): Iterable<Complaint> {
+function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, value, option, path } of unit.assignments) {
     if (option.type !== 'unit names') continue
     if (value === '') {
@@ -81,7 +81,7 @@ function* badNames(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-const inFile = ({ assignment, range }: PlacedName): Pick<Complaint, 'range' | 'path'> => ({
+const inFile = ({ assignment, range }: PlacedName): Pick<RuleFinding, 'range' | 'path'> => ({
   range,
   path: assignment.path,
 })
@@ -112,7 +112,7 @@ function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
   return /^(?:socket|timer|path)$/.test(unit.type) && name.startsWith(`${stem}.`)
 }
 
-function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<Complaint> {
+function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
   const ordered = namesIn(unit, 'After', 'Before')
   const own = unit.loadedName ?? unit.name
   const isHere = (name: string): boolean => set.units.some(({ loadedName }) => loadedName === name)
@@ -122,7 +122,7 @@ function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet):
     // A service starts after its socket, so ordering after the service implies ordering after the socket.
     if (ordered.has(loaded.replace(/\.socket$/, '.service'))) continue
     // No ordering is missing if the other unit starts after this one or the two require each other.
-    if (needsFirst(set, loaded, own)) continue
+    if (dependsOn(set, loaded, own)) continue
     yield {
       id: 'UF082',
       ...inFile(dependency),
@@ -136,7 +136,7 @@ function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet):
 
 const online = 'network-online.target'
 
-function* networks(unit: LintedUnit): Iterable<Complaint> {
+function* networks(unit: LintedUnit): Iterable<RuleFinding> {
   const after = dependenciesOf(unit, 'After')
   const wanted = dependenciesOf(unit, 'Wants', 'Requires', 'BindsTo', 'Requisite').find(
     ({ loaded }) => loaded === online,
@@ -172,7 +172,7 @@ function* networks(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* contradictions(unit: LintedUnit): Iterable<Complaint> {
+function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
   const keys = [...new Set(unit.assignments.filter(({ option }) => option.type === 'unit names').map(({ key }) => key))]
   for (const dependency of dependenciesOf(unit, ...keys)) {
     const { written, loaded, assignment } = dependency
@@ -196,7 +196,7 @@ function* contradictions(unit: LintedUnit): Iterable<Complaint> {
       remedy: 'remove it from one of them',
     }
   }
-  const into = new Set(installedInto(unit))
+  const into = new Set(installTargetsOf(unit))
   for (const dependency of dependenciesOf(unit, 'After')) {
     const { loaded: name } = dependency
     if (!/^(?:multi-user|graphical)\.target$/.test(name) || !into.has(name)) continue
@@ -225,7 +225,7 @@ function removeName({ assignment, range }: PlacedName): LintFix {
   return fix(`remove the name from ${assignment.key}=`, replaceRange(valueRange(block, from, to), ''))
 }
 
-function* cycles(set: LintedSet): Iterable<Complaint & { readonly path: string }> {
+function* cycles(set: LintedSet): Iterable<RuleFinding & { readonly path: string }> {
   const edges = orderOf(set)
   const done = new Set<string>()
   for (const start of edges.keys()) {
@@ -280,14 +280,14 @@ function cycleFrom(
 function* missingUnits(
   { units, names }: LintedSet,
   { unitExists }: LintContext,
-): Iterable<Complaint & { readonly path: string }> {
+): Iterable<RuleFinding & { readonly path: string }> {
   if (unitExists === undefined) return
   for (const unit of units) {
     if (unit.parts?.kind === 'template') continue
     for (const { loaded: name, assignment, range } of dependenciesOf(unit, 'Requires', 'BindsTo', 'Requisite')) {
       const parts = parseUnitName(name)
       if (!parts.ok || /\.(?:slice|device|mount|swap|automount|scope)$/.test(name) || names.has(name)) continue
-      if (isAmong(name, names) || unitExists(name) !== false) continue
+      if (containsUnit(name, names) || unitExists(name) !== false) continue
       yield {
         id: 'UF089',
         range,
@@ -300,7 +300,7 @@ function* missingUnits(
 }
 
 /** Whether a unit is among the files, by itself or as an instance of a template. */
-export function isAmong(name: string, names: ReadonlySet<string>): boolean {
+export function containsUnit(name: string, names: ReadonlySet<string>): boolean {
   if (names.has(name)) return true
   const parts = parseUnitName(name)
   return parts.ok && parts.value.kind === 'instance' && names.has(`${parts.value.prefix}@.${parts.value.type}`)
@@ -309,14 +309,14 @@ export function isAmong(name: string, names: ReadonlySet<string>): boolean {
 function* triggered(
   { units, names }: LintedSet,
   { unitExists }: LintContext,
-): Iterable<Complaint & { readonly path: string }> {
+): Iterable<RuleFinding & { readonly path: string }> {
   for (const unit of units) {
     const { main } = unit
     const trigger = triggerOf(unit)
     if (main === undefined || trigger === undefined) continue
     const { written, loaded, given } = trigger
     // Only triggered services are checked for existence.
-    if (!loaded.endsWith('.service') || isAmong(loaded, names) || unitExists?.(loaded) === true) continue
+    if (!loaded.endsWith('.service') || containsUnit(loaded, names) || unitExists?.(loaded) === true) continue
     const accepts = trigger.isForEach
     const isMissing = unitExists?.(loaded) === false
     yield {
@@ -330,7 +330,7 @@ function* triggered(
           : `${unit.name} starts ${written}, which is not here: the machine must have it`,
       remedy: accepts || unit.type === 'socket' ? `create ${written}` : `create ${written}, or name another by Unit=`,
       // The machines may have this unit installed, which lint can know only for well-known names.
-      ...(accepts || isMissing ? {} : { severity: isOftenInstalled(loaded) ? 'info' : 'warning' }),
+      ...(accepts || isMissing ? {} : { severity: isCommonHostUnit(loaded) ? 'info' : 'warning' }),
     }
   }
 }
@@ -363,7 +363,7 @@ export function triggerOf(unit: LintedUnit): Trigger | undefined {
   return loaded.ok ? { written: given.value, loaded: loaded.value, given, isForEach } : undefined
 }
 
-function keyRangeOfFirst({ main }: LintedUnit): Complaint['range'] {
+function keyRangeOfFirst({ main }: LintedUnit): RuleFinding['range'] {
   const block = main?.source.blocks.find(({ kind }) => kind === 'header')
   const line = block?.line ?? 1
   return { start: { line, column: 1 }, end: { line, column: 1 + (block?.lines[0]?.text.length ?? 0) } }

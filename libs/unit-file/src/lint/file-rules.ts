@@ -2,12 +2,12 @@
 import { checkUnitName } from '../fleet/read-unit.ts'
 import { parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { systemSearchPath } from '../systemd/unit-search-path.ts'
-import type { Complaint } from './finding.ts'
+import type { RuleFinding } from './finding.ts'
 import { type LintedFile, type LintedUnit, settingOf } from './linted-unit.ts'
 import { fix, insertAbove, keyRange, startOfFile } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
 
-function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable<Complaint> {
+function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable<RuleFinding> {
   if (role === 'unit') {
     const name = parseUnitName(unitName)
     const remedy = 'rename the file; systemd-escape --mangle writes a name as systemd takes it'
@@ -37,7 +37,7 @@ function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable
   }
 }
 
-function* modes({ mode, path }: LintedFile): Iterable<Complaint> {
+function* modes({ mode, path }: LintedFile): Iterable<RuleFinding> {
   if (mode === undefined) return
   const bits = mode & 0o777
   const problems = [
@@ -54,7 +54,7 @@ function* modes({ mode, path }: LintedFile): Iterable<Complaint> {
   }
 }
 
-function* secondCommands(unit: LintedUnit): Iterable<Complaint> {
+function* secondCommands(unit: LintedUnit): Iterable<RuleFinding> {
   if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
   const hasCommand = (file: LintedFile | undefined): boolean =>
     file?.assignments.some(({ key, value }) => key === 'ExecStart' && value !== '') === true
@@ -83,7 +83,7 @@ function rankOf(path: string): number | undefined {
   return rank === -1 ? undefined : rank
 }
 
-function* hiddenDropIns({ files }: LintedSet): Iterable<Complaint & { readonly path: string }> {
+function* hiddenDropIns({ files }: LintedSet): Iterable<RuleFinding & { readonly path: string }> {
   const dropIns = files.filter(({ role }) => role === 'drop-in')
   for (const hidden of dropIns) {
     const rank = rankOf(hidden.path)

@@ -55,7 +55,7 @@ export type LintContext = {
 }
 
 /** A finding as a rule reports it, before the default severity and the path are filled in. */
-export type Complaint = {
+export type RuleFinding = {
   readonly id: LintId
   readonly range: LintRange
   readonly message: string

@@ -4,17 +4,17 @@ import { type FleetRequirements, fleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { optionOf } from '../fleet/read-options.ts'
 import { sizeProblems } from '../fleet/read-unit.ts'
-import { checkRequirements, readRequirements, saysAtMostOne } from '../fleet/requirements.ts'
+import { checkRequirements, readRequirements, hasAtMostOne } from '../fleet/requirements.ts'
 import { parseUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
 import { containerRuns, runOption } from '../values/container-run.ts'
-import { isAmong, triggerOf } from './dependency-rules.ts'
-import type { Complaint, LintContext } from './finding.ts'
+import { containsUnit, triggerOf } from './dependency-rules.ts'
+import type { RuleFinding, LintContext } from './finding.ts'
 import { dependenciesOf, isOn, type LintedFile, type LintedUnit, lastOf, serviceTypeOf } from './linted-unit.ts'
-import { meantWord } from './meant-word.ts'
-import { needsFirst } from './order.ts'
+import { suggestWord } from './suggest-word.ts'
+import { dependsOn } from './order.ts'
 import { fix, insertBelow, keyRange, replaceRange, startOfFile, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
 
@@ -38,19 +38,19 @@ const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] 
 export const fleetOptionsOf = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
 
 /** The unit's requirements when it has this name, which for a template is the name of an instance. */
-export const askedBy = (unit: LintedUnit, name: string): FleetRequirements =>
+export const requirementsUnderName = (unit: LintedUnit, name: string): FleetRequirements =>
   readRequirements(name, fleetOptionsOf(unit))
 
 const knownKeys: readonly string[] = Object.values(fleetKeys).flat()
 
-function* requirements(unit: LintedUnit): Iterable<Complaint> {
+function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
   const all = requirementsIn(unit)
   const options = optionsOf(all)
   for (const { kind, severity, option, message, remedy } of checkRequirements(unit.name, options)) {
     const found = all[options.indexOf(option)]
     if (found === undefined) continue
     const { block, path } = found
-    const nearest = kind === 'unknown-key' ? meantWord(option.name, knownKeys) : undefined
+    const nearest = kind === 'unknown-key' ? suggestWord(option.name, knownKeys) : undefined
     const range = kind === 'unknown-key' ? keyRange(block) : valueRange(block)
     yield {
       id: 'UF112',
@@ -64,7 +64,7 @@ function* requirements(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* sizes({ main, dropIns, name }: LintedUnit): Iterable<Complaint> {
+function* sizes({ main, dropIns, name }: LintedUnit): Iterable<RuleFinding> {
   if (main === undefined || main.isInstalled) return
   const files = [main, ...dropIns]
   // Skip the exact size check for files far below the limit.
@@ -75,11 +75,11 @@ function* sizes({ main, dropIns, name }: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* atMostOne(unit: LintedUnit): Iterable<Complaint> {
+function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
   const name = unit.loadedName ?? unit.name
   const said = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
-  if (said === undefined || !saysAtMostOne(name, fleetOptionsOf(unit))) return
-  const at = ({ block, path }: Requirement, message: string, remedy: string): Complaint => ({
+  if (said === undefined || !hasAtMostOne(name, fleetOptionsOf(unit))) return
+  const at = ({ block, path }: Requirement, message: string, remedy: string): RuleFinding => ({
     id: 'UF130',
     range: valueRange(block),
     path,
@@ -124,7 +124,7 @@ function* atMostOne(unit: LintedUnit): Iterable<Complaint> {
 /** Directories that usually hold data local to one machine. */
 const ownPlaces = /^\/(?:srv|mnt|media|home|data)\//
 
-function* unpinnedPaths(unit: LintedUnit): Iterable<Complaint> {
+function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
   const isPinned = requirementsIn(unit).some(({ block }) =>
     /MachineID|MachineMetadata|MachineBootID|MachineOf/.test(block.key),
   )
@@ -149,7 +149,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<Complaint> {
+function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
   // A unit with only Wants= is meant to keep running without its peer.
   const bound = new Set(
     dependenciesOf(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds').map(
@@ -164,7 +164,7 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
     const lines = [`BindsTo=${written}`, ...(ordered.has(loaded) ? [] : [`After=${written}`])]
     const peer = set.units.find((other) => other.loadedName === loaded)
     const isPossible =
-      peer !== undefined && goesOn(peer) && path === unit.main?.path && !needsFirst(set, loaded, unit.loadedName ?? '')
+      peer !== undefined && staysActive(peer) && path === unit.main?.path && !dependsOn(set, loaded, unit.loadedName ?? '')
     yield {
       id: 'UF118',
       range: valueRange(block),
@@ -178,7 +178,7 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
 }
 
 /** Whether a unit stays active. BindsTo= on one that exits would stop the dependent unit too. */
-const goesOn = (unit: LintedUnit): boolean =>
+const staysActive = (unit: LintedUnit): boolean =>
   unit.type !== 'service' || serviceTypeOf(unit) !== 'oneshot' || isOn(unit, 'Service', 'RemainAfterExit', false)
 
 /** Whether one of the two units activates the other. */
@@ -205,14 +205,14 @@ function peersOf(unit: LintedUnit): readonly Peer[] {
   })
 }
 
-type Found = Complaint & { readonly path: string }
+type Found = RuleFinding & { readonly path: string }
 
 function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<Found> {
   const byName = new Map(units.map((unit) => [unit.loadedName ?? unit.name, unit]))
   const reported = new Set<LintedUnit>()
   for (const unit of units) {
     for (const { written, loaded, block, path } of peersOf(unit)) {
-      if (byName.has(loaded) || isAmong(loaded, names) || unitExists?.(loaded) === true) continue
+      if (byName.has(loaded) || containsUnit(loaded, names) || unitExists?.(loaded) === true) continue
       yield {
         id: 'UF115',
         range: valueRange(block),
@@ -221,7 +221,7 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
         remedy: 'correct the name, or submit that unit too',
       }
     }
-    const circle = reported.has(unit) ? undefined : circleOf(unit, byName)
+    const circle = reported.has(unit) ? undefined : findMachineOfCycle(unit, byName)
     if (circle === undefined) continue
     for (const member of circle) reported.add(member)
     const [own] = peersOf(unit)
@@ -237,7 +237,7 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
 }
 
 /** The units of a MachineOf= cycle through `start`, if there is one. */
-function circleOf(start: LintedUnit, byName: ReadonlyMap<string, LintedUnit>): readonly LintedUnit[] | undefined {
+function findMachineOfCycle(start: LintedUnit, byName: ReadonlyMap<string, LintedUnit>): readonly LintedUnit[] | undefined {
   const seen = new Set<LintedUnit>()
   const walk: { readonly unit: LintedUnit; readonly way: readonly LintedUnit[] }[] = [{ unit: start, way: [start] }]
   for (let step = walk.pop(); step !== undefined; step = walk.pop()) {

@@ -12,7 +12,7 @@ const names = new Set(
 )
 
 /** Whether machines commonly have a unit of this name installed. */
-export function isOftenInstalled(name: string): boolean {
+export function isCommonHostUnit(name: string): boolean {
   const stem = name.replace(/(?:@.*)?\.[a-z]+$/, '')
   return stem.startsWith('systemd-') || names.has(stem)
 }

@@ -9,21 +9,21 @@ import { commandRules } from './command-rules.ts'
 import { containerRules } from './container-rules.ts'
 import { dependencyRules } from './dependency-rules.ts'
 import { fileRules } from './file-rules.ts'
-import type { Complaint, LintContext, LintFile, LintFinding } from './finding.ts'
+import type { RuleFinding, LintContext, LintFile, LintFinding } from './finding.ts'
 import { applyFixes } from './fix.ts'
 import { fleetRules } from './fleet-rules.ts'
 import { type LintedFile, type LintedUnit, lintedFile, lintedUnit } from './linted-unit.ts'
-import { pastedTextRules } from './pasted-text.ts'
+import { lookalikeRules } from './lookalike-rules.ts'
 import type { LintRule } from './rule.ts'
 import { serviceRules } from './service-rules.ts'
 import { syntaxRules } from './syntax-rules.ts'
-import { togetherRules } from './together.ts'
+import { colocationRules } from './colocation-rules.ts'
 import { valueRules } from './value-rules.ts'
 
 /** Every rule, by family. */
 export const lintRules: readonly LintRule[] = [
   ...syntaxRules,
-  ...pastedTextRules,
+  ...lookalikeRules,
   ...valueRules,
   ...commandRules,
   ...containerRules,
@@ -31,7 +31,7 @@ export const lintRules: readonly LintRule[] = [
   ...dependencyRules,
   ...fileRules,
   ...fleetRules,
-  ...togetherRules,
+  ...colocationRules,
 ]
 
 /**
@@ -99,7 +99,7 @@ function reportOn(
   { together, findingsMax }: { readonly together: boolean; readonly findingsMax: number },
 ): LintReport {
   const collector = createCollector(findingsMax)
-  const collect = (path: string, complaints: Iterable<Complaint>): void => {
+  const collect = (path: string, complaints: Iterable<RuleFinding>): void => {
     if (collector.isFull(path)) return
     for (const complaint of complaints) {
       collector.add(findingOf(path, complaint))
@@ -139,7 +139,7 @@ function reportOn(
   return { findings, omissions: collector.omissions() }
 }
 
-function findingOf(path: string, { id, range, message, remedy, fix, severity, path: own }: Complaint): LintFinding {
+function findingOf(path: string, { id, range, message, remedy, fix, severity, path: own }: RuleFinding): LintFinding {
   return {
     id,
     severity: severity ?? catalogueEntry(id)?.severity ?? 'error',

@@ -11,10 +11,10 @@ import { sectionsOf } from '../systemd/read-systemd.ts'
 import type { ExpandWord } from '../values/exec-line.ts'
 import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
-import type { ValueReading } from '../values/value-reading.ts'
+import type { ParsedValue } from '../values/value-reading.ts'
 import type { LintFile, LintRange } from './finding.ts'
 import { startOfFile, textRange } from './place.ts'
-import { placedWords, wordRange } from './words-in-place.ts'
+import { placedWords, wordRange } from './placed-words.ts'
 
 /** An assignment to a key that systemd knows in that section. */
 export type LintedAssignment = {
@@ -134,14 +134,14 @@ export function lintedUnit(name: string, main: LintedFile | undefined, dropIns: 
 }
 
 /** The value as systemd parses it, with its messages. */
-export const readingOf = (
+export const parseAssignmentValue = (
   { section, key, value, option }: LintedAssignment,
   { loadedName, type, expand }: LintedUnit,
-): ValueReading => readValue({ unitName: loadedName ?? `a.${type}`, section, key, value, option, isSet: false, expand })
+): ParsedValue => readValue({ unitName: loadedName ?? `a.${type}`, section, key, value, option, isSet: false, expand })
 
 /** Whether systemd accepts the value. */
-export const isUnderstood = (assignment: LintedAssignment, unit: LintedUnit): boolean =>
-  readingOf(assignment, unit).findings.length === 0
+export const isValidValue = (assignment: LintedAssignment, unit: LintedUnit): boolean =>
+  parseAssignmentValue(assignment, unit).findings.length === 0
 
 /** The effective assignments to a key: for a list those after the last reset, otherwise the last one. */
 export function valuesOf(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
@@ -194,7 +194,7 @@ export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): re
 }
 
 /** The units in `WantedBy=` and `RequiredBy=`. */
-export const installedInto = (unit: LintedUnit): readonly string[] =>
+export const installTargetsOf = (unit: LintedUnit): readonly string[] =>
   ['WantedBy', 'RequiredBy'].flatMap((key) =>
     valuesOf(unit, 'Install', key).flatMap(({ value }) => wordsUntilError(value, plainRawWords).words),
   )

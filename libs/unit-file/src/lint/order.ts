@@ -46,7 +46,7 @@ const stepsMax = 10_000
  * Whether `unit` is transitively ordered after `other`, or requires it. In both cases `other` must not be ordered after
  * `unit`.
  */
-export function needsFirst(set: LintedSet, unit: string, other: string): boolean {
+export function dependsOn(set: LintedSet, unit: string, other: string): boolean {
   const units = cached(unitsByName, set, ({ units: all }) => new Map(all.map((each) => [each.loadedName, each])))
   const seen = new Set([unit])
   const open = [unit]

@@ -1,6 +1,6 @@
 /** The type of a lint rule: the findings that it can report, and whether it checks a file, a unit or all units. */
 import type { LintId } from './catalogue.ts'
-import type { Complaint, LintContext } from './finding.ts'
+import type { RuleFinding, LintContext } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
 
 /** All units among the files. */
@@ -16,17 +16,17 @@ export type LintRule =
   | {
       readonly kind: 'file'
       readonly ids: readonly LintId[]
-      readonly check: (file: LintedFile, unit: LintedUnit, context: LintContext) => Iterable<Complaint>
+      readonly check: (file: LintedFile, unit: LintedUnit, context: LintContext) => Iterable<RuleFinding>
     }
   /** Checks one unit with its drop-ins applied; `set` gives access to the other units. */
   | {
       readonly kind: 'unit'
       readonly ids: readonly LintId[]
-      readonly check: (unit: LintedUnit, context: LintContext, set: LintedSet) => Iterable<Complaint>
+      readonly check: (unit: LintedUnit, context: LintContext, set: LintedSet) => Iterable<RuleFinding>
     }
   /** Checks all files together; each finding must name its file. */
   | {
       readonly kind: 'set'
       readonly ids: readonly LintId[]
-      readonly check: (set: LintedSet, context: LintContext) => Iterable<Complaint & { readonly path: string }>
+      readonly check: (set: LintedSet, context: LintContext) => Iterable<RuleFinding & { readonly path: string }>
     }

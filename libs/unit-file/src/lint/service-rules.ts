@@ -8,9 +8,9 @@ import { ownSection } from '../systemd/read-systemd.ts'
 import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
 import type { UnitRefusal } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
-import type { Complaint, LintContext } from './finding.ts'
+import type { RuleFinding, LintContext } from './finding.ts'
 import {
-  installedInto,
+  installTargetsOf,
   isOn,
   type LintedAssignment,
   type LintedUnit,
@@ -22,7 +22,7 @@ import {
 } from './linted-unit.ts'
 import { fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange, valueRange } from './place.ts'
 import type { LintRule } from './rule.ts'
-import { placedSpecifiers } from './specifiers-in-place.ts'
+import { placedSpecifiers } from './placed-specifiers.ts'
 
 /** The finding for a unit that systemd refuses to load. */
 type Verdict = {
@@ -133,7 +133,7 @@ const verdicts: Readonly<Record<UnitRefusal, Verdict>> = {
 const pathKey = ({ type }: LintedUnit): string => (type === 'swap' ? 'What' : 'Where')
 const pathGiven = (unit: LintedUnit): string | undefined => settingOf(unit, ownSection(unit.type), pathKey(unit))
 
-function* refusals(unit: LintedUnit): Iterable<Complaint> {
+function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   const { main, loadedName } = unit
   if (main === undefined || main.text === '' || loadedName === undefined) return
   const { refusal } = evaluateUnit(main.text, { unitName: loadedName, dropIns: unit.dropIns })
@@ -155,7 +155,7 @@ function* refusals(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-const at = (assignment: LintedAssignment): Pick<Complaint, 'range' | 'path'> => ({
+const at = (assignment: LintedAssignment): Pick<RuleFinding, 'range' | 'path'> => ({
   range: valueRange(assignment.block),
   path: assignment.path,
 })
@@ -177,7 +177,7 @@ function startLimit(unit: LintedUnit): { readonly seconds: number; readonly burs
   return { seconds, burst: burst.ok ? burst.value : 5 }
 }
 
-function* restarts(unit: LintedUnit): Iterable<Complaint> {
+function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (unit.type !== 'service') return
   const restart = lastOf(unit, 'Service', 'Restart')
   if (restart === undefined || restart.value === 'no') return
@@ -202,7 +202,7 @@ function* restarts(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* serviceTypes(unit: LintedUnit): Iterable<Complaint> {
+function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   const { main } = unit
   if (unit.type !== 'service' || main === undefined) return
   const type = serviceTypeOf(unit)
@@ -246,7 +246,7 @@ function first<T>(list: readonly T[]): T {
   return found
 }
 
-function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<Complaint> {
+function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
   for (const { section, key, block, option, path, value } of unit.assignments) {
     const isMoved = section === 'Service' && option.replacedBy?.endsWith(' in [Unit]') === true
     if (!isMoved) continue
@@ -269,7 +269,7 @@ function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): It
   }
 }
 
-function* installs(unit: LintedUnit): Iterable<Complaint> {
+function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   const install = unit.assignments.find(({ section }) => section === 'Install')
   if (install !== undefined) {
     yield {
@@ -305,7 +305,7 @@ function* installs(unit: LintedUnit): Iterable<Complaint> {
     return
   }
   const wanted = lastOf(unit, 'Install', 'WantedBy') ?? lastOf(unit, 'Install', 'RequiredBy')
-  const isPlain = installedInto(unit).some((name) => !name.includes('@'))
+  const isPlain = installTargetsOf(unit).some((name) => !name.includes('@'))
   if (wanted === undefined || !isPlain || settingOf(unit, 'Install', 'DefaultInstance') !== undefined) return
   yield {
     id: 'UF071',
@@ -317,7 +317,7 @@ function* installs(unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function* timers(unit: LintedUnit): Iterable<Complaint> {
+function* timers(unit: LintedUnit): Iterable<RuleFinding> {
   const persistent = lastOf(unit, 'Timer', 'Persistent')
   if (persistent === undefined || !isOn(unit, 'Timer', 'Persistent', false)) return
   if (valuesOf(unit, 'Timer', 'OnCalendar').length > 0) return

@@ -1,8 +1,8 @@
 /** The grammar of a file: UF001 to UF020. */
 
-import { shortened, type TextProblem, textProblems } from '../fleet/text-problems.ts'
+import { truncateForMessage, type TextProblem, textProblems } from '../fleet/text-problems.ts'
 import { unitTypes } from '../names/unit-name.ts'
-import { byteLength, isCleanText } from '../syntax/byte-text.ts'
+import { byteLength, isValidUtf8 } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
@@ -14,11 +14,11 @@ import {
 } from '../syntax/source.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import type { LintId } from './catalogue.ts'
-import type { Complaint, LintContext, LintFix, LintRange } from './finding.ts'
+import type { RuleFinding, LintContext, LintFix, LintRange } from './finding.ts'
 import { isNewerKey, keySince } from './keys-since.ts'
-import { isUnderstood, type LintedFile, type LintedUnit } from './linted-unit.ts'
-import { meantWord } from './meant-word.ts'
-import { nameOfCharacter } from './pasted-text.ts'
+import { isValidValue, type LintedFile, type LintedUnit } from './linted-unit.ts'
+import { suggestWord } from './suggest-word.ts'
+import { nameOfCharacter } from './lookalike-rules.ts'
 import {
   fix,
   insertBelow,
@@ -52,7 +52,7 @@ const idOfProblem: Readonly<Record<TextProblem['kind'], LintId>> = {
 }
 
 /** The errors and warnings of `fleetctl submit`, with the same messages plus a position and a fix. */
-function* asSubmitted(file: LintedFile): Iterable<Complaint> {
+function* asSubmitted(file: LintedFile): Iterable<RuleFinding> {
   for (const problem of textProblems(file.source)) {
     const { kind, severity, message, remedy } = problem
     // A drop-in need not be a complete unit.
@@ -86,7 +86,7 @@ function rangeOf({ kind, block, line }: TextProblem): LintRange {
 function cleanLength(text: string): number {
   let length = 0
   for (const character of text) {
-    if (!isCleanText(character)) return length
+    if (!isValidUtf8(character)) return length
     length += character.length
   }
   return length
@@ -130,7 +130,7 @@ function movedTo(section: string, block: AssignmentBlock, { blocks }: UnitFile):
   return fix(`move it to [${section}]`, removeBlock(block), insertBelow(header, lines))
 }
 
-function* headers({ source, type }: LintedFile): Iterable<Complaint> {
+function* headers({ source, type }: LintedFile): Iterable<RuleFinding> {
   const own = sectionsOf(type)
   for (const block of source.blocks) {
     if (block.kind !== 'header' || own.has(block.name) || block.name.startsWith('X-')) continue
@@ -153,7 +153,7 @@ function* headers({ source, type }: LintedFile): Iterable<Complaint> {
       }
       continue
     }
-    const nearest = meantWord(block.name.trim(), own)
+    const nearest = suggestWord(block.name.trim(), own)
     yield {
       id: 'UF006',
       range: textRange(block),
@@ -168,7 +168,7 @@ function* headers({ source, type }: LintedFile): Iterable<Complaint> {
   }
 }
 
-function* longLines({ source }: LintedFile): Iterable<Complaint> {
+function* longLines({ source }: LintedFile): Iterable<RuleFinding> {
   for (const block of source.blocks) {
     if (block.kind === 'overlong') continue
     for (const [index, line] of block.lines.entries()) {
@@ -188,7 +188,7 @@ function* longLines({ source }: LintedFile): Iterable<Complaint> {
 /** Suggestions are slow to compute, so only this many unknown keys per file get one. */
 const suggestionsMax = 500
 
-function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): Iterable<Complaint> {
+function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
   let suggestions = 0
   const own = sectionsOf(file.type)
   for (const block of file.source.blocks) {
@@ -227,7 +227,7 @@ function unknownKey(
   section: string,
   own: ReadonlySet<string>,
   likely: Iterable<string>,
-): Complaint {
+): RuleFinding {
   const { key } = block
   const home = [...own].find((other) => other !== section && knownOption(other, key) !== undefined)
   const range = keyRange(block)
@@ -241,7 +241,7 @@ function unknownKey(
     }
   }
   const foreign = [...knownOptions].filter(([, keys]) => keys.has(key)).map(([name]) => name)
-  const nearest = foreign.length > 0 ? undefined : meantWord(key, likely)
+  const nearest = foreign.length > 0 ? undefined : suggestWord(key, likely)
   return {
     id: 'UF008',
     range,
@@ -258,7 +258,7 @@ function unknownKey(
 
 const endsEscaped = (text: string): boolean => (/\\+$/.exec(text)?.[0].length ?? 0) % 2 === 1
 
-function* continuations({ source }: LintedFile): Iterable<Complaint> {
+function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
   for (const [place, block] of source.blocks.entries()) {
     const next = source.blocks[place + 1]
     if (block.kind === 'comment') {
@@ -270,7 +270,7 @@ function* continuations({ source }: LintedFile): Iterable<Complaint> {
     const text = block.lines[last]?.text ?? ''
     const spaced = /\\[ \t]+$/.exec(text)
     if (spaced !== null && endsEscaped(text.trimEnd())) {
-      const isContinued = goesOn(next)
+      const isContinued = looksLikeContinuation(next)
       const from = isContinued ? spaced.index + 1 : text.slice(0, spaced.index).trimEnd().length
       yield {
         id: 'UF011',
@@ -298,13 +298,13 @@ function* continuations({ source }: LintedFile): Iterable<Complaint> {
 }
 
 /** Whether a block is not a valid setting and so was probably meant to continue the previous line. */
-const goesOn = (block: UnitFileBlock | undefined): boolean =>
+const looksLikeContinuation = (block: UnitFileBlock | undefined): boolean =>
   (block?.kind === 'junk' && block.reason === 'no-equals-sign') ||
   (block?.kind === 'assignment' &&
     /^[ \t]/.test(block.lines[0]?.text ?? '') &&
     knownOption(block.section ?? '', block.key) === undefined)
 
-function commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Complaint | undefined {
+function commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): RuleFinding | undefined {
   const first = block.lines.findIndex(({ text }, index) => index > 0 && isComment(text))
   if (first === -1) return undefined
   const comments = block.lines.filter(({ text }, index) => index > 0 && isComment(text))
@@ -324,7 +324,7 @@ function commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Compla
 }
 
 /** fleet 1.0 continues a comment that ends in a backslash. That is harmless if the next line is a comment too. */
-function swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined): Complaint | undefined {
+function swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined): RuleFinding | undefined {
   const lines = [...block.lines, ...(next?.lines ?? [])]
   for (const [index, { text }] of block.lines.entries()) {
     if (!/\\ ?$/.test(text)) continue
@@ -338,7 +338,7 @@ function swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined
     return {
       id: 'UF015',
       range: lineRange(block, index, text.lastIndexOf('\\')),
-      message: `the comment ends in a backslash: fleet 1.0 drops “${shortened(lost.trim())}” below it`,
+      message: `the comment ends in a backslash: fleet 1.0 drops “${truncateForMessage(lost.trim())}” below it`,
       remedy: 'remove the backslash',
       fix: fix(
         'remove the backslash',
@@ -354,7 +354,7 @@ const isHarmless = (text = ''): boolean => isComment(text) || isBlank(text)
 const strangeSpace = /^[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+/
 const strangeSpaceAtEnd = /[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+$/
 
-function* strangeCharacters({ source }: LintedFile): Iterable<Complaint> {
+function* strangeCharacters({ source }: LintedFile): Iterable<RuleFinding> {
   for (const block of source.blocks) {
     for (const [index, { text, end }] of block.lines.entries()) {
       if (block.kind !== 'comment') {
@@ -396,7 +396,7 @@ function* strangeCharacters({ source }: LintedFile): Iterable<Complaint> {
   }
 }
 
-const strange = (range: Complaint['range'], message: string, remedyFix: LintFix | undefined): Complaint => ({
+const strange = (range: RuleFinding['range'], message: string, remedyFix: LintFix | undefined): RuleFinding => ({
   id: 'UF018',
   range,
   message,
@@ -404,7 +404,7 @@ const strange = (range: Complaint['range'], message: string, remedyFix: LintFix 
   fix: remedyFix,
 })
 
-function* valueStyle({ assignments }: LintedFile): Iterable<Complaint> {
+function* valueStyle({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, value, option } of assignments) {
     const comment = option.type === 'command' ? /[ \t]#(?=[ \t]|$)/ : /[ \t][#;](?=[ \t]|$)/
     const found = comment.exec(value.replace(/"[^"]*"|'[^']*'/g, (quoted) => '_'.repeat(quoted.length)))
@@ -412,7 +412,7 @@ function* valueStyle({ assignments }: LintedFile): Iterable<Complaint> {
       yield {
         id: 'UF017',
         range: valueRange(block, found.index + 1),
-        message: `“${shortened(value.slice(found.index + 1))}” is part of the value of ${key}=`,
+        message: `“${truncateForMessage(value.slice(found.index + 1))}” is part of the value of ${key}=`,
         remedy: 'put the comment on a line of its own',
       }
     }
@@ -428,7 +428,7 @@ function* valueStyle({ assignments }: LintedFile): Iterable<Complaint> {
   }
 }
 
-function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const seen = new Map<string, LintedFile['assignments'][number]>()
   for (const assignment of assignments) {
     const { section, key, option, value, block } = assignment
@@ -437,13 +437,13 @@ function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<
     const before = seen.get(name)
     seen.set(name, assignment)
     // systemd ignores an invalid value, so it does not override the previous one.
-    if (before === undefined || value === '' || before.value === '' || !isUnderstood(assignment, unit)) continue
+    if (before === undefined || value === '' || before.value === '' || !isValidValue(assignment, unit)) continue
     // Parsing stops at invalid UTF-8, which another rule reports.
-    if (!isCleanText(before.block.text)) continue
+    if (!isValidUtf8(before.block.text)) continue
     yield {
       id: 'UF019',
       range: keyRange(before.block),
-      message: `${key}=${shortened(before.value)} has no effect: line ${block.line} sets ${key}= again`,
+      message: `${key}=${truncateForMessage(before.value)} has no effect: line ${block.line} sets ${key}= again`,
       remedy: 'keep the last one only',
       fix: fix('remove the earlier one', removeBlock(before.block)),
     }

@@ -6,15 +6,15 @@ import { isCalendarExpression } from '../values/calendar.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
 import type { ValueFault, ValueFinding } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
-import type { Complaint, LintContext } from './finding.ts'
+import type { RuleFinding, LintContext } from './finding.ts'
 import { isKnownTo } from './keys-since.ts'
-import { type LintedAssignment, type LintedFile, type LintedUnit, readingOf } from './linted-unit.ts'
-import { meantWord } from './meant-word.ts'
+import { type LintedAssignment, type LintedFile, type LintedUnit, parseAssignmentValue } from './linted-unit.ts'
+import { suggestWord } from './suggest-word.ts'
 import { fix, keyRange, replaceRange, replaceValue, valueRange } from './place.ts'
 import type { LintRule } from './rule.ts'
-import { knownSpecifiers, placedSpecifiers, specifiersSince } from './specifiers-in-place.ts'
+import { knownSpecifiers, placedSpecifiers, specifiersSince } from './placed-specifiers.ts'
 import { capabilityNames, choicesOf } from './value-words.ts'
-import { placedWords, wordRange } from './words-in-place.ts'
+import { placedWords, wordRange } from './placed-words.ts'
 
 /** Faults that have the same finding for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
@@ -68,12 +68,12 @@ const elsewhere: ReadonlySet<OptionType> = new Set(['command', 'unit names', 'so
 /** Values with instance specifiers cannot be validated in a template. */
 const instanceSpecifiers = /%[iIfnNjJpP]/
 
-function* badValues(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
+function* badValues(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const assignment of file.assignments) {
     const { section, value, option } = assignment
     if (section === 'Install' || elsewhere.has(option.type) || (value === '' && (option.reset || option.list))) continue
     if (option.specifiers && unit.parts?.kind === 'template' && instanceSpecifiers.test(value)) continue
-    for (const finding of readingOf(assignment, unit).findings) {
+    for (const finding of parseAssignmentValue(assignment, unit).findings) {
       // Other rules report these.
       if (finding.kind === 'bad-specifier' || finding.kind === 'obsolete') continue
       yield complaintOf(assignment, finding)
@@ -81,7 +81,7 @@ function* badValues(file: LintedFile, unit: LintedUnit): Iterable<Complaint> {
   }
 }
 
-function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFinding): Complaint {
+function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFinding): RuleFinding {
   const { block, key, value, option } = assignment
   if (!option.specifiers && placedSpecifiers(value).length > 0) {
     const [first] = placedSpecifiers(value)
@@ -104,7 +104,7 @@ function wordsFor(
   id: LintId,
   assignment: LintedAssignment,
   text: string,
-): Pick<Complaint, 'message' | 'remedy' | 'fix'> {
+): Pick<RuleFinding, 'message' | 'remedy' | 'fix'> {
   const { block, key, value, option } = assignment
   const better = betterValue(id, assignment)
   const repair = better === undefined ? undefined : fix(`write ${key}=${better}`, replaceValue(block, better))
@@ -230,7 +230,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
     }
     case 'UF025': {
       const choices = choicesOf(option.type, key)
-      return choices === undefined ? undefined : meantWord(value.replace(/^["']|["']$/g, ''), choices)
+      return choices === undefined ? undefined : suggestWord(value.replace(/^["']|["']$/g, ''), choices)
     }
     default:
       return undefined
@@ -241,7 +241,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
 const restartDelayMax = 500n * 1_000_000n
 const timeMax = 100_000n * 1_000_000n
 
-function* suspiciousTimes({ assignments }: LintedFile): Iterable<Complaint> {
+function* suspiciousTimes({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, value, option } of assignments) {
     if (!option.type.startsWith('time span') && option.type !== 'timer trigger') continue
     if (key === 'OnCalendar') continue
@@ -270,7 +270,7 @@ function* suspiciousTimes({ assignments }: LintedFile): Iterable<Complaint> {
   }
 }
 
-function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<Complaint> {
+function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
   const isPlain = unit.parts?.kind === 'plain' && file.role === 'unit'
   for (const { section, block, key, value, option } of file.assignments) {
     if (!option.specifiers && section !== 'Install') continue
@@ -329,7 +329,7 @@ function noValue(value: string, unit: LintedUnit): string | undefined {
   return expanded.ok ? undefined : expanded.error.message
 }
 
-function* environments({ assignments }: LintedFile): Iterable<Complaint> {
+function* environments({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, value } of assignments) {
     if (key === 'EnvironmentFile' && /^-?\/\S+[ \t]+-?\/\S/.test(value)) {
       const paths = value.split(/[ \t]+/)
@@ -359,14 +359,14 @@ const isSecretName = (name: string): boolean =>
   /PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|API_?KEY|PRIVATE_?KEY|ACCESS_?KEY/i.test(name) &&
   !/_(?:FILE|PATH|DIR|URL|TTL|TIMEOUT|COMMAND|CMD)$/i.test(name)
 
-function* capabilities({ assignments }: LintedFile): Iterable<Complaint> {
+function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, option } of assignments) {
     if (option.type !== 'capabilities') continue
     for (const placed of placedWords(block, quotedWords)) {
       const { word, raw } = placed
       const name = word.replace(/^~/, '').toLowerCase()
       if (name === '' || capabilityNames.has(name) || /^\d{1,2}$/.test(name)) continue
-      const nearest = meantWord(name, [...capabilityNames])?.toUpperCase()
+      const nearest = suggestWord(name, [...capabilityNames])?.toUpperCase()
       const bare = capabilityNames.has(`cap_${name}`) ? `CAP_${name.toUpperCase()}` : nearest
       const range = wordRange(placed)
       const written = bare === undefined ? undefined : `${raw.startsWith('~') ? '~' : ''}${bare}`
@@ -386,7 +386,7 @@ function* obsoleteKeys(
   { assignments }: LintedFile,
   unit: LintedUnit,
   { systemdVersion = 252 }: LintContext,
-): Iterable<Complaint> {
+): Iterable<RuleFinding> {
   for (const { section, block, key, value, option } of assignments) {
     const { replacedBy } = option
     if (replacedBy !== undefined && !replacedBy.endsWith(' in [Unit]')) {

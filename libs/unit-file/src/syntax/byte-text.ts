@@ -70,10 +70,10 @@ export const replacedTextOfByteString = (byteString: ByteString): string =>
 const uncleanCharacters = /\p{Cs}|\p{Noncharacter_Code_Point}/u
 
 /** Whether systemd accepts the text as valid UTF-8. */
-export const isCleanText = (text: string): boolean => !uncleanCharacters.test(text)
+export const isValidUtf8 = (text: string): boolean => !uncleanCharacters.test(text)
 
 /** Makes a text printable: each byte that systemd does not accept as UTF-8 becomes U+FFFD. */
-export const showText = (text: string): string =>
+export const toPrintable = (text: string): string =>
   text.replaceAll(new RegExp(uncleanCharacters.source, 'gu'), (character) =>
     '\ufffd'.repeat(character >= '\udc80' && character <= '\udcff' ? 1 : byteLength(character)),
   )

@@ -49,7 +49,7 @@ export const wordList = (text: string): readonly string[] => text.split(/\s+/).f
 const blanks = ' \t\n\r'
 
 /** The offset of the first character after the separators at `from`. */
-export function behindBlanks(text: string, from: number, separators = blanks): number {
+export function skipSeparators(text: string, from: number, separators = blanks): number {
   let index = from
   while (index < text.length && separators.includes(text[index] ?? '')) index += 1
   return index
@@ -57,11 +57,11 @@ export function behindBlanks(text: string, from: number, separators = blanks): n
 
 /** The next word from `start`; `undefined` when there is none. */
 export function firstWord(text: string, start: number, syntax: WordSyntax): Result<Word | undefined, WordError> {
-  const from = behindBlanks(text, start, syntax.separators)
+  const from = skipSeparators(text, start, syntax.separators)
   if (from >= text.length) return ok(undefined)
   const field = nextField(text, from, syntax)
   return field.ok
-    ? ok({ word: field.value.word, rest: behindBlanks(text, field.value.rest, syntax.separators) })
+    ? ok({ word: field.value.word, rest: skipSeparators(text, field.value.rest, syntax.separators) })
     : field
 }
 

@@ -14,8 +14,8 @@ import type { ExecCommand, ExpandWord } from '../values/exec-line.ts'
 import { resetFindings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
-import { ownSection, type ReadingStop, readSections, type SystemdAssignment, type SystemdFile } from './read-systemd.ts'
-import { defaultDescription, judgeUnit } from './verdict.ts'
+import { ownSection, type ParseAbort, readSections, type SystemdAssignment, type SystemdFile } from './read-systemd.ts'
+import { defaultDescription, verifyUnit } from './verify-unit.ts'
 
 /** `bad-setting`: the unit's settings are invalid as a whole. `error`: parsing was aborted. */
 export type LoadState = 'loaded' | 'masked' | 'bad-setting' | 'error'
@@ -146,7 +146,7 @@ export function evaluateFiles(sources: UnitSources): UnitEvaluation {
   for (const dropIn of dropIns) state.read(dropIn, parts.value)
   if (isMasked) return state.result('masked', `Unit ${unitName} is masked.`)
 
-  const verdict = judgeUnit(parts.value, { settings: state.settings, commands: state.commands })
+  const verdict = verifyUnit(parts.value, { settings: state.settings, commands: state.commands })
   state.messages.push(...verdict.messages)
   if (verdict.refused !== 'error') state.describe(defaultDescription(parts.value, state.settings))
   if (verdict.refused === 'bad-setting') {
@@ -237,7 +237,7 @@ class EvaluationState {
   }
 
   /** Applies a file. Returns the reason if parsing stopped early. */
-  read(file: SystemdFile, parts: UnitNameParts, expand = this.#expand): ReadingStop | 'bad-setting' | undefined {
+  read(file: SystemdFile, parts: UnitNameParts, expand = this.#expand): ParseAbort | 'bad-setting' | undefined {
     const { events, stop } = readSections(file, parts.type)
     for (const event of events) {
       if (event.kind === 'message') this.messages.push(event.message)

@@ -4,7 +4,7 @@
  */
 
 import type { UnitType } from '../names/unit-name.ts'
-import { isCleanText, showText } from '../syntax/byte-text.ts'
+import { isValidUtf8, toPrintable } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption } from '../syntax/known-options.ts'
 import { type Position, parseUnitFile } from '../syntax/source.ts'
 import type { LineFault, MessagePriority, UnitMessage } from '../values/unit-message.ts'
@@ -36,10 +36,10 @@ export type SystemdEvent =
   | { readonly kind: 'message'; readonly message: UnitMessage }
 
 /** The errno text with which parsing was aborted. */
-export type ReadingStop = 'Invalid argument' | 'Bad message' | 'No buffer space available'
+export type ParseAbort = 'Invalid argument' | 'Bad message' | 'No buffer space available'
 
 /** The parsed items in order, and in `stop` the reason if parsing was aborted. */
-export type SectionedReading = { readonly events: readonly SystemdEvent[]; readonly stop?: ReadingStop }
+export type ParsedSections = { readonly events: readonly SystemdEvent[]; readonly stop?: ParseAbort }
 
 /** The section that is named after the type. */
 export const ownSection = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
@@ -50,7 +50,7 @@ export const sectionsOf = (type: UnitType): ReadonlySet<string> => new Set(['Uni
 /**
  * Parses the assignments of one file, with a message for each invalid line. Every file starts outside of any section.
  */
-export function readSections(file: SystemdFile, type: UnitType): SectionedReading {
+export function readSections(file: SystemdFile, type: UnitType): ParsedSections {
   const known = sectionsOf(type)
   const events: SystemdEvent[] = []
   const origin = file.path === undefined ? {} : { file: file.path }
@@ -62,8 +62,8 @@ export function readSections(file: SystemdFile, type: UnitType): SectionedReadin
   for (const block of parseUnitFile(file.text).blocks) {
     if (block.kind === 'comment' || block.kind === 'blank') continue
     if (block.kind === 'overlong') return { events, stop: 'No buffer space available' }
-    if (!isCleanText(block.text)) {
-      say('not-utf-8', block.lastLine, `String is not UTF-8 clean, ignoring assignment: ${showText(block.text)}`)
+    if (!isValidUtf8(block.text)) {
+      say('not-utf-8', block.lastLine, `String is not UTF-8 clean, ignoring assignment: ${toPrintable(block.text)}`)
       return { events, stop: 'Invalid argument' }
     }
     if (block.kind === 'junk' && block.reason === 'broken-header') {

@@ -2,7 +2,7 @@
  * Variable expansion in command arguments, and environment files, as systemd does them. Rules: docs/rules/unit-files.md
  * §4.2.
  */
-import { decodeBytes, isCleanText } from '../syntax/byte-text.ts'
+import { decodeBytes, isValidUtf8 } from '../syntax/byte-text.ts'
 import { stripText } from '../syntax/source.ts'
 import { splitWords, variableWords } from '../syntax/words.ts'
 import type { ExecCommand } from './exec-line.ts'
@@ -27,7 +27,7 @@ export function isAssignment(text: string): boolean {
   return equals > 0 && isVariableName(text.slice(0, equals)) && isVariableValue(text.slice(equals + 1))
 }
 
-const isVariableValue = (value: string): boolean => isCleanText(value) && !/[\0-\x08\x0b-\x1f\x7f]/.test(value)
+const isVariableValue = (value: string): boolean => isValidUtf8(value) && !/[\0-\x08\x0b-\x1f\x7f]/.test(value)
 
 /** The variables of `NAME=value` texts, in order; a later one replaces the value of an earlier one in place. */
 export function environmentOf(assignments: Iterable<string>): Environment {

@@ -2,7 +2,7 @@
 import type { Result } from '@cluster/prelude'
 import { simplifyPath } from '../names/path-text.ts'
 import { byteLength } from '../syntax/byte-text.ts'
-import { behindBlanks, escapedWords, firstWord, relaxedWords, type Word } from '../syntax/words.ts'
+import { skipSeparators, escapedWords, firstWord, relaxedWords, type Word } from '../syntax/words.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
 
 /** The flags of a command's prefixes, in the order in which D-Bus lists them. */
@@ -82,7 +82,7 @@ function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcom
   while (index < line.length) {
     const separator = separatorAt(line, index)
     if (separator !== undefined) {
-      index = behindBlanks(line, index + separator.length)
+      index = skipSeparators(line, index + separator.length)
       if (separator === ';') {
         more = true
         break
@@ -128,7 +128,7 @@ function separatorAt(line: string, index: number): ';' | '\\;' | undefined {
   const separator = line[index] === ';' ? ';' : line.startsWith('\\;', index) ? '\\;' : undefined
   if (separator === undefined) return undefined
   const behind = index + separator.length
-  return behind >= line.length || behindBlanks(line, behind) > behind ? separator : undefined
+  return behind >= line.length || skipSeparators(line, behind) > behind ? separator : undefined
 }
 
 /** Prefix characters in any order, each once; the first that does not fit starts the path. */

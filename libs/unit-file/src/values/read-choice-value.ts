@@ -11,7 +11,7 @@ import {
   type Readers,
   readWords,
   refused,
-  single,
+  singleValue,
   warning,
 } from './value-reading.ts'
 
@@ -103,7 +103,7 @@ const enumeration: Reader = ({ key, value, option }) => {
 const logLevels = new Set(['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'])
 
 /** A syslog level by name or number. */
-const logLevel: Reader = single(
+const logLevel: Reader = singleValue(
   'Failed to parse log level',
   (value) => logLevels.has(value) || parseInteger(value, { min: 0, max: 7 }).ok,
 )
@@ -114,7 +114,7 @@ const logFacilities = new Set(
 )
 
 /** A syslog facility by name or number. */
-const logFacility: Reader = single(
+const logFacility: Reader = singleValue(
   'Failed to parse log facility',
   (value) => logFacilities.has(value) || parseInteger(value, { min: 0, max: 127 }).ok,
 )

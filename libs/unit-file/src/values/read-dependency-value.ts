@@ -15,7 +15,7 @@ import {
   readWords,
   unresolved,
   type ValueInput,
-  type ValueReading,
+  type ParsedValue,
   warning,
 } from './value-reading.ts'
 
@@ -104,7 +104,7 @@ const inNames =
   (name) =>
     pathSpecifiers.test(name) ? err({ message: 'Invalid slot' }) : expand(name)
 
-function expandName(input: ValueInput, read: (name: string) => ValueReading): ValueReading {
+function expandName(input: ValueInput, read: (name: string) => ParsedValue): ParsedValue {
   const name = inNames(input.expand)(input.value)
   if (name.ok) return read(name.value)
   return ignored(unresolved(input.value, name.error))

@@ -19,7 +19,7 @@ import {
   readWords,
   unresolved,
   type ValueInput,
-  type ValueReading,
+  type ParsedValue,
   warning,
 } from './value-reading.ts'
 
@@ -28,7 +28,7 @@ function readDeviceAnd(
   input: ValueInput,
   names: { readonly extract: string; readonly invalid: string },
   readRest: (rest: string) => ValueFinding | undefined,
-): ValueReading {
+): ParsedValue {
   const first = firstWord(input.value, 0, quotedWords)
   if (!first.ok)
     return ignored(warning(`Failed to extract ${names.extract} from '${input.value}', ignoring.`, 'bad-syntax'))
@@ -49,7 +49,7 @@ function readDeviceAnd(
 /** Whether the key is a legacy one that `IO…=` replaced. systemd warns about that before it parses the value. */
 const isBlockIo = (key: string): boolean => key.startsWith('BlockIO')
 
-function withAdvice(input: ValueInput, reading: ValueReading): ValueReading {
+function withAdvice(input: ValueInput, reading: ParsedValue): ParsedValue {
   if (!isBlockIo(input.key)) return reading
   return { ...reading, findings: [...resetFindings(input.key), ...reading.findings] }
 }

@@ -2,10 +2,10 @@
 import { isCalendarExpression } from './calendar.ts'
 import { resetFindings } from './obsolete-keys.ts'
 import { parseInteger, parseMode, parseNanoseconds, parseTimeSpan, parseUnsigned } from './scalars.ts'
-import { expanded, ignored, kept, type Reader, type Readers, single } from './value-reading.ts'
+import { expanded, ignored, kept, type Reader, type Readers, singleValue } from './value-reading.ts'
 
 /** A number from 0 to 4294967295. */
-const unsigned: Reader = single('Failed to parse unsigned value', (value) => parseUnsigned(value).ok)
+const unsigned: Reader = singleValue('Failed to parse unsigned value', (value) => parseUnsigned(value).ok)
 
 /** A signed integer, including the priority of a swap unit. */
 const integer: Reader = (input) => {
@@ -110,7 +110,7 @@ const timeSpan: Reader = ({ section, key, value, option }) => {
 }
 
 /** A span of time in nanoseconds. */
-const nanoseconds: Reader = single('Failed to parse nsec value', (value) => parseNanoseconds(value) !== undefined)
+const nanoseconds: Reader = singleValue('Failed to parse nsec value', (value) => parseNanoseconds(value) !== undefined)
 
 /** When a timer elapses: a calendar expression or a span of time. */
 const timerTrigger: Reader = (input) =>
@@ -124,7 +124,7 @@ const timerTrigger: Reader = (input) =>
   })
 
 /** Permissions, octal. */
-const mode: Reader = single('Failed to parse mode value', (value) => parseMode(value) !== undefined)
+const mode: Reader = singleValue('Failed to parse mode value', (value) => parseMode(value) !== undefined)
 
 /** The parsers by option type. */
 export const numberReaders: Readers = {

@@ -14,7 +14,7 @@ import {
   readWords,
   refused,
   unresolved,
-  type ValueReading,
+  type ParsedValue,
   warning,
 } from './value-reading.ts'
 
@@ -25,7 +25,7 @@ const pathOption: Reader = (input) => {
   const fatal = key === 'RootDirectory' || key === 'RootImage' || key === 'RootVerity'
   const ending = fatal ? '' : ', ignoring'
   const text = expand(value)
-  const complaint = (finding: ValueFinding): ValueReading => (fatal ? refused(finding) : ignored(finding))
+  const complaint = (finding: ValueFinding): ParsedValue => (fatal ? refused(finding) : ignored(finding))
   if (!text.ok) return complaint(unresolved(`'${value}'`, text.error, fatal ? 'refused' : 'ignored'))
   if (key === 'PIDFile') {
     const path = readPath(key, text.value.startsWith('/') ? text.value : `/run/${text.value}`)

@@ -19,7 +19,7 @@ import {
   readPath,
   readWords,
   refused,
-  single,
+  singleValue,
   unresolved,
   warning,
 } from './value-reading.ts'
@@ -133,7 +133,7 @@ const standardInput: Reader = ({ key, value, expand }) => {
 }
 
 /** A signal by name or number. */
-const signal: Reader = single('Failed to parse signal name', (value) => parseSignal(value) !== undefined)
+const signal: Reader = singleValue('Failed to parse signal name', (value) => parseSignal(value) !== undefined)
 
 /** `FailureActionExitStatus=` and `SuccessActionExitStatus=`. */
 const exitStatus: Reader = ({ key, value }) =>

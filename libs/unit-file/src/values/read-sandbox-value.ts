@@ -33,7 +33,7 @@ import {
   refused,
   unresolved,
   type ValueInput,
-  type ValueReading,
+  type ParsedValue,
   warning,
 } from './value-reading.ts'
 
@@ -41,7 +41,7 @@ import {
 type WordReading = { readonly value?: string; readonly finding?: ValueFinding; readonly ends?: true }
 
 /** Words with colons in them: split once more by `readTuple`. */
-function readTuples(input: ValueInput, readTuple: (tuple: string) => WordReading): ValueReading {
+function readTuples(input: ValueInput, readTuple: (tuple: string) => WordReading): ParsedValue {
   const { words, error: broken } = wordsUntilError(input.value, quotedRawWords)
   const values: string[] = []
   const findings: ValueFinding[] = []
@@ -111,7 +111,7 @@ const bindPaths: Reader = (input) => {
   const { key, value } = input
   const values: string[] = []
   const findings: ValueFinding[] = []
-  const lost = (finding: ValueFinding): ValueReading => ({ values, findings: [...findings, finding] })
+  const lost = (finding: ValueFinding): ParsedValue => ({ values, findings: [...findings, finding] })
   for (let start: number | undefined = 0; start !== undefined; ) {
     const source = nextField(value, start, bindFields)
     if (!source.ok) return lost(warning(`Failed to parse ${key}, ignoring: ${value}`, 'bad-syntax'))

@@ -12,10 +12,10 @@ import { processReaders } from './read-process-value.ts'
 import { resourceReaders } from './read-resource-value.ts'
 import { sandboxReaders } from './read-sandbox-value.ts'
 import { textReaders } from './read-text-value.ts'
-import { expanded, ignored, kept, type Readers, type ValueInput, type ValueReading } from './value-reading.ts'
+import { expanded, ignored, kept, type Readers, type ValueInput, type ParsedValue } from './value-reading.ts'
 
 /** Parses a value with the parser for its key's type. */
-export function readValue(input: ValueInput): ValueReading {
+export function readValue(input: ValueInput): ParsedValue {
   if (isUnsupported(input.section, input.key)) return ignored(...resetFindings(input.key, input.section))
   const reader = readers[input.option.type]
   if (reader !== undefined) return reader(input)

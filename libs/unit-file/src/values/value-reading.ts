@@ -7,7 +7,7 @@ import type { ExecCommand, ExpandWord } from './exec-line.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
 
 /** The result of parsing a value. */
-export type ValueReading = {
+export type ParsedValue = {
   /** What is kept: the words of a list, one entry for a single value; absent when the assignment is ignored. */
   readonly values?: readonly string[]
   readonly commands?: readonly ExecCommand[]
@@ -29,7 +29,7 @@ export type ValueInput = {
 }
 
 /** A parser for one type of value. */
-export type Reader = (input: ValueInput) => ValueReading
+export type Reader = (input: ValueInput) => ParsedValue
 
 /** Readers by the type of value that they are for. */
 export type Readers = Readonly<Partial<Record<OptionType, Reader>>>
@@ -49,13 +49,13 @@ export const error = (text: string, kind: ValueFault = 'bad-value'): ValueFindin
 /** The message for a rejected path. */
 const badPath = (part: string, text: string): ValueFinding => ({ ...error(text, 'bad-path'), part })
 /** The result for an accepted value. */
-export const kept = (value: string): ValueReading => ({ values: [value], findings: [] })
+export const kept = (value: string): ParsedValue => ({ values: [value], findings: [] })
 /** The result for an ignored assignment. A plain string becomes a `bad-value` warning. */
-export const ignored = (...findings: readonly (ValueFinding | string)[]): ValueReading => ({
+export const ignored = (...findings: readonly (ValueFinding | string)[]): ParsedValue => ({
   findings: findings.map((finding) => (typeof finding === 'string' ? warning(finding) : finding)),
 })
 /** The result for a fatal error, which refuses the unit if it is in the main file. */
-export const refused = (finding: ValueFinding): ValueReading => ({ findings: [finding], stop: 'bad-setting' })
+export const refused = (finding: ValueFinding): ParsedValue => ({ findings: [finding], stop: 'bad-setting' })
 
 type Reason = { readonly message: string }
 
@@ -66,7 +66,7 @@ export const unresolved = (shown: string, { message }: Reason, outcome: 'ignored
     : error(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
 
 /** Expands the specifiers in the whole value, then calls `read`. */
-export function expanded(input: ValueInput, read: (value: string) => ValueReading): ValueReading {
+export function expanded(input: ValueInput, read: (value: string) => ParsedValue): ParsedValue {
   const value = input.expand(input.value)
   return value.ok ? read(value.value) : ignored(unresolved(`'${input.value}'`, value.error))
 }
@@ -82,7 +82,7 @@ export function readWords(
   invalid: (value: string) => string,
   readWord: (word: string) => string | ValueFinding,
   withoutValue = (word: string, reason: Reason): ValueFinding => unresolved(`'${word}'`, reason),
-): ValueReading {
+): ParsedValue {
   const { words, error: broken } = wordsUntilError(input.value, syntax)
   const values: string[] = []
   const findings: ValueFinding[] = []
@@ -117,7 +117,7 @@ export const readRelativePath = (key: string, path: string): string | ValueFindi
   path.startsWith('/') ? badPath(path, `${key}= path is absolute, ignoring: ${path}`) : readAnyPath(key, path)
 
 /** Builds a parser that validates a single value and keeps it unchanged. */
-export const single =
+export const singleValue =
   (complaint: string, accepts: (value: string) => boolean): Reader =>
   ({ value }) =>
     accepts(value) ? kept(value) : ignored(`${complaint}, ignoring: ${value}`)

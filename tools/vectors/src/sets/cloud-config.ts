@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { gunzipSync } from 'node:zlib'
-import { type Finding, type Machine, type Plan, planCloudConfig } from '@cluster/cloud-config'
+import { type CloudConfigFinding, type Machine, type Plan, planCloudConfig } from '@cluster/cloud-config'
 import { encodeText } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { longTextIn, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
@@ -93,7 +93,7 @@ function shown(value: unknown): unknown {
 }
 
 /** Findings that only we have. */
-const ownKinds: readonly Finding['kind'][] = [
+const ownKinds: readonly CloudConfigFinding['kind'][] = [
   ...(['header', 'ignition', 'no-keys', 'duplicate-key', 'unknown-address', 'missing-name', 'invalid-name'] as const),
   ...(['decimal-mode', 'hosts-replaced', 'starts-unconfigured', 'unit', 'unreadable-key'] as const),
 ]
@@ -102,13 +102,13 @@ const ownKinds: readonly Finding['kind'][] = [
 const isOfItsSystem = (message: string): boolean => /no longer shipped|read-only filesystem/.test(message)
 
 /** The original cannot show a key such as `y:`, which it reads as true. */
-const isSameMessage = (finding: Finding, message: string): boolean =>
+const isSameMessage = (finding: CloudConfigFinding, message: string): boolean =>
   finding.message === message || (finding.kind === 'unknown-key' && isUnnamed(message))
 
 const isUnnamed = (message: unknown): boolean => String(message).startsWith('unrecognized key "%!s(')
 
 /** The original looks for lines by their text: where it finds none, it says 0. */
-function reportDifferences(expected: RecordedCase, findings: readonly Finding[]): readonly Difference[] {
+function reportDifferences(expected: RecordedCase, findings: readonly CloudConfigFinding[]): readonly Difference[] {
   if (!Object.hasOwn(expected, 'report')) return []
   const report = objectsIn(expected, 'report')
     .filter(({ message }) => !isOfItsSystem(String(message)))

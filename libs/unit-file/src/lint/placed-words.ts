@@ -1,6 +1,6 @@
 /** Splits a value into words, each with its unquoted text, raw text and position. */
 import type { AssignmentBlock } from '../syntax/source.ts'
-import { behindBlanks, firstWord, relaxedWords, type WordSyntax } from '../syntax/words.ts'
+import { skipSeparators, firstWord, relaxedWords, type WordSyntax } from '../syntax/words.ts'
 import type { LintRange } from './finding.ts'
 import { valueRange } from './place.ts'
 
@@ -23,7 +23,7 @@ export const wordRange = ({ block, from, to }: PlacedWord): LintRange => valueRa
 export function placedWords(block: AssignmentBlock, syntax: WordSyntax, start = 0): readonly PlacedWord[] {
   const { value } = block
   const words: PlacedWord[] = []
-  for (let from = behindBlanks(value, start); ; ) {
+  for (let from = skipSeparators(value, start); ; ) {
     const next = firstWord(value, from, syntax)
     if (!next.ok || next.value === undefined) return words
     let to = next.value.rest

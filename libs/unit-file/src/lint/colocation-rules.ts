@@ -9,8 +9,8 @@ import { checkRequirements } from '../fleet/requirements.ts'
 import { parseUnitName } from '../names/unit-name.ts'
 import { templateOf } from '../systemd/find-unit.ts'
 import { type Trigger, triggerOf } from './dependency-rules.ts'
-import type { Complaint, LintFix, LintRange } from './finding.ts'
-import { askedBy, fleetOptionsOf } from './fleet-rules.ts'
+import type { RuleFinding, LintFix, LintRange } from './finding.ts'
+import { requirementsUnderName, fleetOptionsOf } from './fleet-rules.ts'
 import { dependenciesOf, type LintedFile, type LintedUnit, sectionRange } from './linted-unit.ts'
 import { fix, insertBelow, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
@@ -69,7 +69,7 @@ const needOfTrigger = (
   isMade: isForEach,
 })
 
-type Found = Complaint & { readonly path: string }
+type Found = RuleFinding & { readonly path: string }
 
 function* separated({ units }: LintedSet): Iterable<Found> {
   const own = units.filter(({ main, loadedName }) => main?.isInstalled === false && loadedName !== undefined)
@@ -81,7 +81,7 @@ function* separated({ units }: LintedSet): Iterable<Found> {
   const asks = (name: string, unit: LintedUnit): FleetRequirements => {
     const known = askedFor.get(name)
     if (known !== undefined) return known
-    const asked = askedBy(unit, name)
+    const asked = requirementsUnderName(unit, name)
     askedFor.set(name, asked)
     for (const peer of asked.machineOf) groups.join(name, peer)
     if (asked.machineId !== undefined) groups.join(name, `machine ${asked.machineId}`)
@@ -117,7 +117,7 @@ function wordsFor(
   needed: LintedUnit,
   mine: FleetRequirements,
   theirs: FleetRequirements,
-): Pick<Complaint, 'message' | 'remedy' | 'fix'> {
+): Pick<RuleFinding, 'message' | 'remedy' | 'fix'> {
   const isTemplate = needed.parts?.kind === 'template'
   if (isMade && isTemplate) {
     const instance = parseUnitName(loaded)
@@ -182,4 +182,4 @@ function createGroups(): Groups {
 }
 
 /** The lint rules for units that must be co-located. */
-export const togetherRules: readonly LintRule[] = [{ kind: 'set', ids: ['UF119'], check: separated }]
+export const colocationRules: readonly LintRule[] = [{ kind: 'set', ids: ['UF119'], check: separated }]

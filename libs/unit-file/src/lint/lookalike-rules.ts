@@ -8,11 +8,11 @@ import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedWords } from '../syntax/words.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import { scriptOf } from './command-rules.ts'
-import type { Complaint, LintFix, LintRange } from './finding.ts'
+import type { RuleFinding, LintFix, LintRange } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
 import { keyRange, rangeIn, replaceRange, valueRange } from './place.ts'
 import type { LintRule } from './rule.ts'
-import { type PlacedWord, placedCommands, placedWords } from './words-in-place.ts'
+import { type PlacedWord, placedCommands, placedWords } from './placed-words.ts'
 
 const names: Readonly<Record<string, string>> = {
   '\u00a0': 'a no-break space',
@@ -68,7 +68,7 @@ function pastedInValue(block: AssignmentBlock): readonly Pasted[] {
   })
 }
 
-function* pastedCharacters({ source, type }: LintedFile): Iterable<Complaint> {
+function* pastedCharacters({ source, type }: LintedFile): Iterable<RuleFinding> {
   const sections = sectionsOf(type)
   for (const block of source.blocks) {
     if (block.kind === 'header') {
@@ -90,7 +90,7 @@ function* pastedCharacters({ source, type }: LintedFile): Iterable<Complaint> {
   }
 }
 
-const complaint = (range: LintRange, character: string, word: string): Complaint => ({
+const complaint = (range: LintRange, character: string, word: string): RuleFinding => ({
   id: 'UF018',
   range,
   message: `${nameOfCharacter(character)} is part of “${word}”: it only looks like ${looksLike(character)}`,
@@ -118,4 +118,4 @@ function repairOf(block: AssignmentBlock, pasted: readonly Pasted[]): LintFix | 
 }
 
 /** The lint rules for look-alike characters. */
-export const pastedTextRules: readonly LintRule[] = [{ kind: 'file', ids: ['UF018'], check: pastedCharacters }]
+export const lookalikeRules: readonly LintRule[] = [{ kind: 'file', ids: ['UF018'], check: pastedCharacters }]

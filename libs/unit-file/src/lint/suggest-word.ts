@@ -2,7 +2,7 @@
 import { editDistance } from '@cluster/prelude'
 
 /** The known word that `text` is probably a typo of: within one or two edits, or differing only at its end. */
-export function meantWord(text: string, known: Iterable<string>): string | undefined {
+export function suggestWord(text: string, known: Iterable<string>): string | undefined {
   const lower = text.toLowerCase()
   const limit = text.length < 4 ? 1 : text.length < 8 ? 2 : 3
   let best: { readonly word: string; readonly errors: number } | undefined

@@ -9,7 +9,7 @@ import type { ExecCommand } from '../values/exec-line.ts'
 import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
 import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
 
-export type UnitVerdict = {
+export type VerifyResult = {
   /** The load state of a refused unit; absent if the unit loads. */
   readonly refused?: 'bad-setting' | 'error'
   /** The reason for `bad-setting`. */
@@ -20,10 +20,10 @@ export type UnitVerdict = {
 }
 
 type Settings = ReadonlyMap<string, readonly string[]>
-export type JudgedUnit = { readonly settings: Settings; readonly commands: ReadonlyMap<string, readonly ExecCommand[]> }
+export type UnitToVerify = { readonly settings: Settings; readonly commands: ReadonlyMap<string, readonly ExecCommand[]> }
 
 /** The service's `Type=`, or its default. */
-export function serviceType({ settings, commands }: JudgedUnit): string {
+export function serviceType({ settings, commands }: UnitToVerify): string {
   const given = settings.get('Service.Type')?.[0]
   if (given !== undefined) return given
   if (settings.get('Service.BusName') !== undefined) return 'dbus'
@@ -31,7 +31,7 @@ export function serviceType({ settings, commands }: JudgedUnit): string {
 }
 
 /** Verifies a unit of any type. */
-export function judgeUnit(parts: UnitNameParts, unit: JudgedUnit): UnitVerdict {
+export function verifyUnit(parts: UnitNameParts, unit: UnitToVerify): VerifyResult {
   if (parts.type === 'slice' && !isSliceName(parts)) return { refused: 'error', messages: [] }
   if (lacksPath(parts, unit.settings)) return { refused: 'error', messages: [] }
   if (listensAboveParent(unit.settings)) return { refused: 'error', error: 'Operation not permitted', messages: [] }
@@ -73,13 +73,13 @@ const sentences: Readonly<Record<UnitRefusal, string | Readonly<Partial<Record<U
   'no-trigger': { timer: 'Timer unit lacks value setting. Refusing.', path: 'Path unit lacks path setting. Refusing.' },
 }
 
-type Judge = (parts: UnitNameParts, unit: JudgedUnit) => UnitRefusal | undefined
+type Judge = (parts: UnitNameParts, unit: UnitToVerify) => UnitRefusal | undefined
 
-const count = (commands: JudgedUnit['commands'], key: string): number => commands.get(key)?.length ?? 0
+const count = (commands: UnitToVerify['commands'], key: string): number => commands.get(key)?.length ?? 0
 const value = (settings: Settings, name: string): string | undefined => settings.get(name)?.[0]
 const isOn = (settings: Settings, name: string): boolean => parseBoolean(value(settings, name) ?? 'no') === true
 
-function judgeService(_parts: UnitNameParts, unit: JudgedUnit): UnitRefusal | undefined {
+function judgeService(_parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | undefined {
   const { settings, commands } = unit
   const starts = count(commands, 'ExecStart')
   const type = serviceType(unit)
@@ -99,7 +99,7 @@ const killsTooLittle = (settings: Settings, section: string): boolean =>
   value(settings, `${section}.PAMName`) !== undefined &&
   !/^(?:control-group|mixed)$/.test(value(settings, `${section}.KillMode`) ?? 'control-group')
 
-function serviceRemarks(unit: JudgedUnit): readonly UnitMessage[] {
+function serviceRemarks(unit: UnitToVerify): readonly UnitMessage[] {
   const { settings } = unit
   const remarks: string[] = []
   const descriptors = settings.has('Service.USBFunctionDescriptors')
@@ -123,7 +123,7 @@ function serviceRemarks(unit: JudgedUnit): readonly UnitMessage[] {
 const hasAny = (settings: Settings, pattern: RegExp): boolean =>
   [...settings].some(([name, values]) => pattern.test(name) && values.length > 0)
 
-function judgeSocket(_parts: UnitNameParts, { settings }: JudgedUnit): UnitRefusal | undefined {
+function judgeSocket(_parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
   if (!hasAny(settings, /^Socket\.Listen/)) return 'no-address'
   const accepts = isOn(settings, 'Socket.Accept')
   if (accepts && !hasAny(settings, /^Socket\.Listen(?:Stream|SequentialPacket)$/)) return 'accepts-datagrams'
@@ -145,20 +145,20 @@ function isNameOf(path: string, parts: UnitNameParts): boolean {
   return escaped.ok && `${escaped.value}.${parts.type}` === parts.name
 }
 
-function judgeMount(parts: UnitNameParts, { settings }: JudgedUnit): UnitRefusal | undefined {
+function judgeMount(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
   const where = value(settings, 'Mount.Where') ?? pathOfName(parts)
   if (where === undefined || !isNameOf(where, parts)) return 'other-path'
   if (!settings.has('Mount.What')) return 'no-source'
   return killsTooLittle(settings, 'Mount') ? 'pam-kill-mode' : undefined
 }
 
-function judgeAutomount(parts: UnitNameParts, { settings }: JudgedUnit): UnitRefusal | undefined {
+function judgeAutomount(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
   const where = value(settings, 'Automount.Where') ?? pathOfName(parts)
   if (where === '/') return 'automounts-root'
   return where !== undefined && isNameOf(where, parts) ? undefined : 'other-path'
 }
 
-function judgeSwap(parts: UnitNameParts, { settings }: JudgedUnit): UnitRefusal | undefined {
+function judgeSwap(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
   const what = value(settings, 'Swap.What') ?? pathOfName(parts)
   return what !== undefined && isNameOf(what, parts) ? undefined : 'other-path'
 }
