@@ -1,44 +1,47 @@
 /**
- * Who belongs to the cluster, and how that changes: one voter at a time, or several through a joint configuration in
- * which the old and the new majority must both agree.
+ * Cluster membership and its changes: one voter at a time, or several through joint consensus, in which both the old
+ * and the new majority must agree.
  *
  * @see Raft dissertation §4; docs/rules/raft.md §5.3
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { MemberId } from './entry.ts'
 
-/** All lists are sorted and hold nobody twice. */
+/** All lists are sorted and free of duplicates. */
 export type Configuration = {
   readonly voters: readonly MemberId[]
-  /** The voters of the configuration that is being left. Not empty: the configuration is joint. */
+  /** The voters of the old configuration. Non-empty exactly during joint consensus. */
   readonly outgoing: readonly MemberId[]
-  /** They get the log and have no vote. */
+  /** Learners receive the log but do not vote. */
   readonly learners: readonly MemberId[]
   /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly MemberId[]
-  /** The leader leaves the joint configuration by itself as soon as it is in force. */
+  /** The leader leaves the joint configuration automatically once it is applied. */
   readonly autoLeave: boolean
 }
 
 export type MemberChange = {
-  /** `update` changes nothing here: it carries news of a member to the application, as `context`. */
+  /**
+   * `update` does not change the configuration; it only delivers `context`, such as a new address, to the application.
+   */
   readonly kind: 'add-voter' | 'add-learner' | 'remove' | 'update'
   readonly member: MemberId
 }
 
 export type ConfigurationChange = {
-  /** In this order. None: leave the joint configuration. */
+  /** Applied in order. An empty list means: leave the joint configuration. */
   readonly changes: readonly MemberChange[]
   /**
-   * `auto`, the default: one change takes effect at once, several go through a joint configuration that is left by
-   * itself. `implicit`: joint, left by itself. `explicit`: joint until a change without `changes`.
+   * `auto` (the default): a single change applies directly, and several use joint consensus, which is left
+   * automatically. `implicit`: always joint, left automatically. `explicit`: joint until a change with empty `changes`
+   * is applied.
    */
   readonly transition?: 'auto' | 'implicit' | 'explicit' | undefined
   /** For the application, such as the address of a new member. */
   readonly context?: string | undefined
 }
 
-/** Why a change makes no configuration. */
+/** Why a membership change is invalid. */
 export type RefusedChange = 'several-voters' | 'no-voter-left' | 'still-joint' | 'not-joint' | 'no-voters-yet'
 
 export type ChangeStep =
@@ -46,7 +49,7 @@ export type ChangeStep =
   | { readonly kind: 'enter-joint'; readonly autoLeave: boolean }
   | { readonly kind: 'leave-joint' }
 
-/** Nobody yet: what a member knows that waits to be added. */
+/** The configuration of a member that has not been added to a cluster yet. */
 export const emptyConfiguration: Configuration = {
   voters: [],
   outgoing: [],
@@ -58,11 +61,11 @@ export const emptyConfiguration: Configuration = {
 /** Whether old and new majority must both agree. */
 export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0
 
-/** Everybody who gets the log, sorted. */
+/** All voters and learners, sorted. */
 export const membersOf = ({ voters, outgoing, learners }: Configuration): readonly MemberId[] =>
   sorted(new Set([...voters, ...outgoing, ...learners]))
 
-/** What a change does when it is applied. */
+/** Classifies a change: simple, entering a joint configuration, or leaving one. */
 export function stepOf({ changes, transition = 'auto' }: ConfigurationChange): ChangeStep {
   if (transition !== 'auto') return { kind: 'enter-joint', autoLeave: transition === 'implicit' }
   if (changes.length === 0) return { kind: 'leave-joint' }
@@ -93,7 +96,7 @@ function changeOneVoter(before: Configuration, changes: readonly MemberChange[])
   if (after.voters.length === 0) return err('no-voter-left')
   const added = after.voters.filter((member) => !before.voters.includes(member))
   const removed = before.voters.filter((member) => !after.voters.includes(member))
-  // Two majorities that differ by one voter always have a member in common; by two, they need not.
+  // Majorities of two configurations always overlap if they differ by one voter, but not if they differ by two.
   return added.length + removed.length > 1 ? err('several-voters') : ok(after)
 }
 
@@ -124,7 +127,7 @@ function withChanges(before: Configuration, changes: readonly MemberChange[]): C
     learners.delete(member)
     learnersNext.delete(member)
     if (kind === 'add-voter') voters.add(member)
-    // As long as the old majority counts, one of it votes; it is a learner from the next configuration on.
+    // An outgoing voter must keep voting during joint consensus, so it becomes a learner only afterwards.
     if (kind === 'add-learner') (before.outgoing.includes(member) ? learnersNext : learners).add(member)
   }
   return { ...before, voters: sorted(voters), learners: sorted(learners), learnersNext: sorted(learnersNext) }

@@ -1,27 +1,27 @@
-/** What the log holds, and what else a member must not forget. */
+/** The persistent state of a member: log entries and the hard state. */
 
 /** A member's name in the cluster: any text, never used again for another member. */
 export type MemberId = string
 
-/** One entry of the log. Whoever stores it keeps all four fields. */
+/** One entry of the log. Storage must preserve all four fields. */
 export type Entry = {
   readonly index: number
   readonly term: number
   /**
-   * `command`: what somebody proposed, for the state machine. `configuration`: a membership change, which takes effect
-   * in the core when it is applied. `empty`: nothing; a leader begins its term with one.
+   * `command`: a proposal for the state machine. `configuration`: a membership change, which takes effect when it is
+   * applied. `empty`: the no-op entry with which a leader begins its term.
    */
   readonly kind: 'command' | 'configuration' | 'empty'
   /** Opaque for a command. It must not change once it was proposed. */
   readonly data: Uint8Array
 }
 
-/** What a member promised the others, to be durable before it speaks again. Dissertation §3.8 */
+/** The term and vote, which must be durable before the member sends messages that depend on them. Dissertation §3.8 */
 export type HardState = {
   readonly term: number
-  /** Who got this member's vote in `term`. */
+  /** The candidate that this member voted for in `term`. */
   readonly votedFor: MemberId | undefined
-  /** Known to be committed. A hint: it may be older than the truth after a crash. */
+  /** The commit index. It is only a hint and may be stale after a crash. */
   readonly commit: number
 }
 

@@ -3,10 +3,10 @@ import { ClusterError } from '@cluster/prelude'
 export type RaftErrorCode =
   /** A setting is out of its range; the message names it. */
   | 'raft/invalid-settings'
-  /** Hard state, snapshot and log do not fit together: a part of them is lost. */
+  /** Hard state, snapshot and log are inconsistent, which means that stored data was lost. */
   | 'raft/damaged-log'
 
-/** A member cannot be made of what was given. Recognise it by its code. */
+/** Thrown when a member cannot be created from the given settings and stored state. */
 export class RaftError extends ClusterError<RaftErrorCode> {
   override readonly name = 'RaftError'
 }

@@ -13,7 +13,7 @@ export type { Persist, ReadState, Ready, Role } from './ready.ts'
 export type { RaftSettings } from './settings.ts'
 export { firstSnapshot, type Snapshot } from './snapshot.ts'
 
-// For sibling packages: single rules, which are compared with recorded answers.
+// For sibling packages, which test individual rules against recorded results.
 
 export { changeConfiguration, decodeChange, emptyConfiguration, membersOf, stepOf } from './configuration.ts'
 export { bothVotes, majorityIndex, majorityVote } from './quorum.ts'

@@ -1,4 +1,7 @@
-/** Messages with entries that one follower has not acknowledged: a ring, limited by count and by bytes (docs/rules/raft.md §3.3). */
+/**
+ * Flow control for one follower: a ring of unacknowledged appends, limited by count and bytes (docs/rules/raft.md
+ * §3.3).
+ */
 export class InflightWindow {
   readonly #countMax: number
   readonly #bytesMax: number
@@ -26,7 +29,7 @@ export class InflightWindow {
     this.#bytes += bytes
   }
 
-  /** Everything up to `index` has arrived, or an acknowledgement of it was lost. */
+  /** Frees all appends up to `index`. Acknowledgements are cumulative, so a lost one does no harm. */
   freeTo(index: number): void {
     while (this.#count > 0 && (this.#ends[this.#oldest] ?? 0) <= index) {
       this.#bytes -= this.#sizes[this.#oldest] ?? 0

@@ -1,6 +1,6 @@
 /**
- * What a member knows and does while it leads: it brings its log to the others, commits what a majority has, proves that it
- * still leads, and hands over. It is made when an election is won, and gone when the office is.
+ * The leader's state and logic: log replication, commit, ReadIndex and leadership transfer. It is created when an
+ * election is won and dropped when the leader steps down.
  *
  * @see docs/rules/raft.md §3 to §5
  */
@@ -34,16 +34,19 @@ export class Leadership {
   readonly #members: Members
   readonly #outbox: Outbox
 
-  /** The empty entry with which the term began: earlier ones are committed through it, never by counting (§2.9). */
+  /**
+   * The index of this term's no-op entry. Entries of earlier terms commit only through it, never by counting replicas
+   * (§2.9).
+   */
   readonly #termStart: number
-  /** No membership change is taken before everything up to here is applied (§5.1, §5.2). */
+  /** Membership changes are refused until this index is applied (etcd's `pendingConfIndex`; §5.1, §5.2). */
   #changesFrom: number
   #uncommittedBytes = 0
-  /** Who is to lead next; no proposals until then. */
+  /** The target of a leadership transfer. Proposals are refused while it is set. */
   #transferee: MemberId | undefined
   #ticksSinceCheck = 0
   #ticksSinceRound = 0
-  /** The latest round of heartbeats. */
+  /** The number of the latest heartbeat round. */
   #round = 0
   readonly #reads = new ReadQueue()
 
@@ -61,7 +64,10 @@ export class Leadership {
     this.noteDurable()
   }
 
-  /** Returns false when no majority was heard from in an election timeout: the office is lost (§2.6). */
+  /**
+   * Returns false if CheckQuorum fails: no majority was active for an election timeout, so the leader must step down
+   * (§2.6).
+   */
   tick(): boolean {
     const { electionTicks, heartbeatTicks, checkQuorum } = this.#settings
     this.#ticksSinceCheck += 1
@@ -77,10 +83,10 @@ export class Leadership {
     return true
   }
 
-  /** Puts everything into the outbox that may leave now. */
+  /** Adds all appends and heartbeats that can be sent now to the outbox. */
   send(): void {
     this.#replicate()
-    // Reads that came since the last time share a round.
+    // All reads queued since the last call share one heartbeat round.
     if (this.#reads.lastRound === this.#round + 1) this.#beginRound()
   }
 
@@ -90,7 +96,7 @@ export class Leadership {
     for (const peer of this.#members.peers) this.#replicateTo(peer)
   }
 
-  /** Sends a follower what it lacks, as far as it may. */
+  /** Sends a follower the entries that it lacks, as far as flow control allows. */
   #replicateTo(peer: Progress): void {
     const log = this.#log
     while (!peer.isPaused && peer.state !== 'snapshot') {
@@ -121,7 +127,7 @@ export class Leadership {
   }
 
   #sendSnapshot(peer: Progress): void {
-    // It costs much: only for somebody who is there.
+    // Snapshots are expensive, so send one only to a recently active follower.
     if (!peer.isActive) return
     const { snapshot } = this.#log
     peer.awaitSnapshot(snapshot.index)
@@ -148,7 +154,7 @@ export class Leadership {
   }
 
   noteRejected({ from, previousIndex, hintIndex, hintTerm }: AppendRejected): void {
-    // Where the follower's entry is of a later term than ours, the logs part before it (§3.6).
+    // Skip our entries with a term above the follower's hint, which cannot match (§3.6).
     const hint = hintTerm > 0 ? this.#log.lastOfTerm(hintIndex, hintTerm) : hintIndex
     this.#hear(from)?.rejectedAt(previousIndex, hint)
   }
@@ -165,14 +171,14 @@ export class Leadership {
     peer.isPaused = true
   }
 
-  /** The leader counts itself when its own disk has the entries (§3.9). */
+  /** The leader counts toward the quorum only for entries that are durable on its own disk (§3.9). */
   noteDurable(): void {
     const self = this.#members.get(this.#id)
     if (self !== undefined) self.match = this.#log.durable
     this.#commit()
   }
 
-  /** Commits what a majority has stored, if it is of this term. */
+  /** Advances the commit index to the majority's match index, if that entry is from the current term. */
   #commit(): void {
     const log = this.#log
     const index = this.#members.majorityMatch
@@ -213,14 +219,17 @@ export class Leadership {
     this.#log.append({ index: this.#log.lastIndex + 1, term: this.#term, kind, data })
   }
 
-  /** These entries are committed and bound no more. Those of earlier leaders were never counted. */
+  /**
+   * Subtracts committed entries from the uncommitted size. Clamped at 0, because entries of earlier leaders were never
+   * added.
+   */
   forgetBytesOf(committed: readonly Entry[]): void {
     let bytes = this.#uncommittedBytes
     for (const { data } of committed) bytes -= data.length
     this.#uncommittedBytes = Math.max(0, bytes)
   }
 
-  /** A joint configuration that is in force is left as soon as nothing speaks against it (§5.3). */
+  /** Proposes leaving an `autoLeave` joint configuration once it is applied and no transfer is in progress (§5.3). */
   leaveJointByItself(): void {
     const { configuration } = this.#members
     if (!isJoint(configuration) || !configuration.autoLeave) return
@@ -239,7 +248,9 @@ export class Leadership {
     this.#orderTransfer(peer)
   }
 
-  /** Other members are in force. Who was removed cannot take over; and a smaller majority may have more. */
+  /**
+   * After a membership change: aborts a transfer to a removed member, and checks whether the new quorum commits more.
+   */
   noteChange(): void {
     if (this.#transferee !== undefined && !this.#members.isVoter(this.#transferee)) this.#transferee = undefined
     this.#commit()
@@ -264,7 +275,7 @@ export class Leadership {
         from: this.#id,
         to: member,
         term: this.#term,
-        // Never more than it acknowledged: it may have lost the rest (§3.8).
+        // Capped at the follower's match index, because it may not have the later entries (§3.8).
         commit: Math.min(match, this.#log.committed),
         round: this.#round,
       })
@@ -278,15 +289,15 @@ export class Leadership {
     peer.round = Math.max(peer.round, round)
     if (peer.state !== 'snapshot') {
       peer.isPaused = false
-      // What it lacks may be lost, and nobody would notice if nothing followed.
+      // An earlier append may have been lost, so send another even if there are no new entries.
       if (peer.match < this.#log.lastIndex || peer.state === 'probe') peer.isDue = true
     }
     this.#answerReads()
   }
 
   /**
-   * Only a round that begins later proves that this member led when the read came. What is committed is known once an entry
-   * of the own term is (§4.1, §4.3).
+   * Queues a ReadIndex request. Only a heartbeat round that starts later proves that we were still leader when it
+   * arrived. The commit index is reliable only once an entry of this term is committed (§4.1, §4.3).
    */
   queueRead(read: number, from: MemberId, tick: number): void {
     const index = this.#log.committed
@@ -302,7 +313,7 @@ export class Leadership {
     }
   }
 
-  /** The office is lost. Followers that asked find out by themselves. */
+  /** Fails the local reads when the leader steps down. Reads forwarded by followers fail on those followers. */
   failReads(): void {
     for (const { read, from } of this.#reads.takeAll()) {
       if (from === this.#id) this.#outbox.reads.push({ kind: 'failed', read })

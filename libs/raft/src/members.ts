@@ -1,11 +1,11 @@
-/** Everybody in the configuration with their progress, and what a majority of the voters has, says or does. */
+/** Tracks the configuration and each member's progress, and computes quorums (etcd's `ProgressTracker`). */
 import { type Configuration, membersOf } from './configuration.ts'
 import type { MemberId } from './entry.ts'
 import { Progress } from './progress.ts'
 import { bothVotes, majorityIndex, majorityVote, type VoteResult } from './quorum.ts'
 import type { RaftSettings } from './settings.ts'
 
-/** A configuration, and the entry with which it came into force. */
+/** A configuration and the index of the entry that established it. */
 type InForce = { readonly index: number; readonly configuration: Configuration }
 
 export class Members {
@@ -15,12 +15,12 @@ export class Members {
   #progress = new Map<MemberId, Progress>()
   #voters: readonly Progress[] = []
   #outgoing: readonly Progress[] = []
-  /** Everybody but this member, sorted: whom a leader sends to. */
+  /** All other members, sorted. The leader replicates to them. */
   peers: readonly Progress[] = []
-  /** Filled anew for each count, so that an acknowledgement allocates nothing. */
+  /** A reused scratch array, so that processing an acknowledgement allocates nothing. */
   readonly #indexes: number[] = []
 
-  /** Which configuration came into force with which entry, from the latest snapshot on. */
+  /** The configurations since the latest snapshot, each with its entry's index. */
   #history: readonly InForce[]
 
   constructor(self: MemberId, since: InForce, settings: RaftSettings) {
@@ -40,19 +40,19 @@ export class Members {
     return this.#history.findLast((since) => since.index <= index)?.configuration
   }
 
-  /** A snapshot took the place of everything before it. */
+  /** Resets the configuration and its history to those of an installed snapshot. */
   restore(since: InForce): void {
     this.#history = [since]
     this.#use(since.configuration, since.index)
   }
 
-  /** A membership change was applied. New members begin behind `lastIndex`. */
+  /** Applies a membership change. Replication to new members is probed from `lastIndex + 1`. */
   change(since: InForce, lastIndex: number): void {
     this.#history = [...this.#history, since]
     this.#use(since.configuration, lastIndex)
   }
 
-  /** Nobody will ask for configurations before this snapshot. */
+  /** Drops the configurations before a snapshot. */
   compact({ index, configuration }: InForce): void {
     this.#history = [{ index, configuration }, ...this.#history.filter((since) => since.index > index)]
   }
@@ -74,12 +74,12 @@ export class Members {
   #newcomer(member: MemberId, next: number): Progress {
     const progress = new Progress(member, this.#settings)
     progress.reset(next)
-    // It had no chance to speak yet, and must not cost the leader its quorum.
+    // A new member has had no chance to respond yet, so it must not make CheckQuorum fail.
     progress.isActive = true
     return progress
   }
 
-  /** Undefined: no member. */
+  /** Returns undefined for a non-member. */
   get(member: MemberId): Progress | undefined {
     return this.#progress.get(member)
   }
@@ -89,7 +89,7 @@ export class Members {
     return this.#configuration.voters.includes(member) || this.#configuration.outgoing.includes(member)
   }
 
-  /** Whether this member needs nobody to win an election. */
+  /** Whether this member is the only voter. */
   get isSoleVoter(): boolean {
     const { voters, outgoing } = this.#configuration
     return voters.length === 1 && outgoing.length === 0 && voters[0] === this.#self
@@ -123,7 +123,9 @@ export class Members {
     return bothVotes(majorityVote(this.#voters.map(voteOf)), majorityVote(this.#outgoing.map(voteOf)))
   }
 
-  /** Whether a majority was heard from since this was asked last. This member hears itself. */
+  /**
+   * Whether a majority was active since the last call; resets the activity flags. This member always counts as active.
+   */
   takeQuorumActive(): boolean {
     const isHeard = (progress: Progress): boolean => progress.isActive || progress.member === this.#self
     const activity = bothVotes(majorityVote(this.#voters.map(isHeard)), majorityVote(this.#outgoing.map(isHeard)))

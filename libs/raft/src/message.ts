@@ -1,17 +1,17 @@
 /**
- * What members tell each other. A transport may lose, repeat, delay and reorder messages; it must not change them, and
- * must not bring those of another cluster (docs/rules/raft.md §1.6).
+ * The messages between members. A transport may lose, duplicate, delay and reorder them. It must not alter them or
+ * deliver messages from another cluster (docs/rules/raft.md §1.6).
  */
 import type { Entry, MemberId } from './entry.ts'
 import type { Snapshot } from './snapshot.ts'
 
 type Between = { readonly from: MemberId; readonly to: MemberId }
 type InTerm = Between & { readonly term: number }
-/** The last entry that the voter knows to be committed: a candidate may have missed a membership change. */
+/** The voter's commit index and its term, from which a candidate can learn that it missed a membership change. */
 type Committed = { readonly commit: number; readonly commitTerm: number }
 
 /**
- * Dissertation §3.4. With `isTransfer` the voter does not protect the leader it has: that leader asked for it.
+ * Dissertation §3.4. With `isTransfer` the voter ignores its leader lease, because the leader requested the election.
  */
 export type RequestVote = InTerm & {
   readonly type: 'request-vote'
@@ -21,16 +21,16 @@ export type RequestVote = InTerm & {
 }
 export type Vote = InTerm & Committed & { readonly type: 'vote'; readonly isGranted: boolean }
 
-/** Would you vote for me in `term`? It changes nothing at the voter. Dissertation §9.6 */
+/** Asks whether the voter would grant a vote in `term`. It does not change the voter's state. Dissertation §9.6 */
 export type RequestPreVote = InTerm & {
   readonly type: 'request-pre-vote'
   readonly lastIndex: number
   readonly lastTerm: number
 }
-/** Granted: `term` is the one that was asked for. Refused: the voter's own. */
+/** If granted, `term` is the requested term; otherwise it is the voter's current term. */
 export type PreVote = InTerm & Committed & { readonly type: 'pre-vote'; readonly isGranted: boolean }
 
-/** Dissertation §3.5 */
+/** The AppendEntries RPC. Dissertation §3.5 */
 export type AppendEntries = InTerm & {
   readonly type: 'append-entries'
   readonly previousIndex: number
@@ -38,7 +38,7 @@ export type AppendEntries = InTerm & {
   readonly entries: readonly Entry[]
   readonly commit: number
 }
-/** The sender's log is the leader's up to `index`, and durable. */
+/** The follower's log matches the leader's up to `index` and is durable. */
 export type AppendAccepted = InTerm & { readonly type: 'append-accepted'; readonly index: number }
 /** The sender has another entry, or none, at `previousIndex`; the logs may still agree at `hintIndex`. */
 export type AppendRejected = InTerm & {
@@ -48,20 +48,23 @@ export type AppendRejected = InTerm & {
   readonly hintTerm: number
 }
 
-/** `round` counts the leader's heartbeats: who answers it still followed that leader after the round began. */
+/**
+ * `round` numbers the leader's heartbeats. A reply proves that the follower still accepted this leader after the round
+ * began.
+ */
 export type Heartbeat = InTerm & { readonly type: 'heartbeat'; readonly commit: number; readonly round: number }
 export type HeartbeatReply = InTerm & { readonly type: 'heartbeat-reply'; readonly round: number }
 
 /** Dissertation §5.1. A transport that streams the state sends it along, and hands both over together. */
 export type InstallSnapshot = InTerm & { readonly type: 'install-snapshot'; readonly snapshot: Snapshot }
 
-/** Stand for election at once. Dissertation §3.10 */
+/** Tells the target of a leadership transfer to start an election at once. Dissertation §3.10 */
 export type TimeoutNow = InTerm & { readonly type: 'timeout-now' }
 
 /** The answer to `forward-read`. */
 export type ReadAnswer = InTerm & { readonly type: 'read-answer'; readonly read: number; readonly index: number }
 
-/** Passed on to the leader; lost if it leads no more. */
+/** A proposal forwarded to the leader. It may be lost if the leader has changed. */
 export type ForwardProposal = Between & {
   readonly type: 'forward-proposal'
   readonly kind: 'command' | 'configuration'

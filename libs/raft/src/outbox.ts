@@ -4,7 +4,7 @@ import type { ReadState } from './ready.ts'
 const noMessages: Message[] = []
 const noReads: ReadState[] = []
 
-/** What leaves with the next `Ready`; the fields are explained there. */
+/** Collects the messages and read results for the next `Ready`, which documents the fields. */
 export class Outbox {
   sendNow: Message[] = []
   sendAfterSync: Message[] = []
@@ -14,7 +14,7 @@ export class Outbox {
     return this.sendNow.length === 0 && this.sendAfterSync.length === 0 && this.reads.length === 0
   }
 
-  /** Everything that is in it. Most `Ready`s have one kind of message: only lists that were filled are made anew. */
+  /** Returns and clears the contents. Only non-empty lists are reallocated, since most `Ready`s use just one. */
   take(): { readonly [Field in 'sendNow' | 'sendAfterSync' | 'reads']: Readonly<Outbox[Field]> } {
     const { sendNow, sendAfterSync, reads } = this
     if (sendNow.length > 0) this.sendNow = []

@@ -1,8 +1,9 @@
 /**
- * What a leader knows of one member's log, and how it may send to it.
+ * The leader's view of one follower's log, and the state of replication to it.
  *
- * `probe`: where the logs agree is not known; one append at a time asks. `replicate`: entries are sent as they come, up
- * to the window. `snapshot`: the entries it needs are compacted; nothing is sent until the snapshot has arrived.
+ * `probe`: the match point is unknown, so one append is sent at a time. `replicate`: entries are pipelined, up to the
+ * inflight window. `snapshot`: the needed entries are compacted, and nothing else is sent until the snapshot transfer
+ * ends.
  *
  * @see docs/rules/raft.md §3.1, §3.2
  */
@@ -13,20 +14,20 @@ import type { RaftSettings } from './settings.ts'
 export class Progress {
   readonly member: MemberId
   readonly window: InflightWindow
-  /** Its log is ours up to here, and durable. Always below `next`. */
+  /** The highest index known to be replicated and durable on the follower. Always below `next`. */
   match = 0
   /** The next entry to send. */
   next = 1
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
-  /** Nothing more goes out before it answers. */
+  /** No further append is sent until the follower responds. */
   isPaused = false
-  /** An append must go out even if it has no entries: to find out what arrived. */
+  /** An append must be sent even without entries, to learn what the follower has. */
   isDue = false
-  /** The highest commit index it was told. */
+  /** The highest commit index sent to the follower. */
   commitSent = 0
   /** The index of the snapshot that is on its way. */
   snapshotIndex = 0
-  /** Heard from since the last check of the quorum. */
+  /** Whether the follower has responded since the last CheckQuorum. */
   isActive = false
   /** The latest round of heartbeats that it answered. */
   round = 0
@@ -37,7 +38,7 @@ export class Progress {
     this.window = new InflightWindow(inflightAppendsMax, inflightBytesMax)
   }
 
-  /** A new leader knows nothing: it begins behind its own log. */
+  /** Resets the progress for a new leader, which starts probing at the end of its own log. */
   reset(next: number): void {
     this.match = 0
     this.commitSent = 0
@@ -46,7 +47,7 @@ export class Progress {
     this.probeFrom(next)
   }
 
-  /** Finds out where the logs agree, from here on. */
+  /** Enters the probe state, starting at index `next`. */
   probeFrom(next: number): void {
     this.state = 'probe'
     this.next = next
@@ -56,10 +57,10 @@ export class Progress {
   }
 
   /**
-   * It has everything up to `index`.
+   * Handles the follower's acknowledgement of all entries up to `index`.
    *
-   * @param firstIndex of our log: a follower that reaches it needs no snapshot any more (§6.5)
-   * @returns whether that is news
+   * @param firstIndex the first index of the leader's log; a follower that has reached it needs no snapshot (§6.5)
+   * @returns whether `match` advanced
    */
   acceptedTo(index: number, firstIndex: number): boolean {
     const isNews = index > this.match
@@ -77,7 +78,7 @@ export class Progress {
     return isNews
   }
 
-  /** An append with these entries left. */
+  /** Records that an append with these entries was sent. */
   noteSent(entries: readonly Entry[], commit: number): void {
     const last = this.next - 1 + entries.length
     this.isDue = false
@@ -92,7 +93,7 @@ export class Progress {
     }
   }
 
-  /** A snapshot is on its way: nothing else goes out before it has arrived, or failed. */
+  /** Enters the snapshot state, which pauses appends until the transfer succeeds or fails. */
   awaitSnapshot(index: number): void {
     this.state = 'snapshot'
     this.snapshotIndex = index
@@ -100,8 +101,8 @@ export class Progress {
   }
 
   /**
-   * It has no such entry at `previousIndex`; the logs may agree at `hint`. An answer that is older than what is known
-   * changes nothing (§3.7).
+   * Handles a rejected append: the follower has no matching entry at `previousIndex`, but may match at `hint`. Stale
+   * rejections are ignored (§3.7).
    */
   rejectedAt(previousIndex: number, hint: number): void {
     const isStale = this.state === 'probe' ? previousIndex !== this.next - 1 : previousIndex <= this.match

@@ -1,22 +1,22 @@
 import type { RefusedChange } from './configuration.ts'
 import type { MemberId } from './entry.ts'
 
-/** What became of a proposal. Only its return in `Ready.committed` says that it is committed. */
+/** The immediate result of a proposal. It is committed only once it appears in `Ready.committed`. */
 export type Proposal =
-  /** It is in this leader's log. If another term is committed at `index`, it is lost. */
+  /** The entry is in the leader's log. It is lost if an entry of another term is committed at `index`. */
   | { readonly kind: 'appended'; readonly index: number; readonly term: number }
-  /** It is on its way to the leader, and may get lost or arrive twice. */
+  /** The proposal was forwarded to the leader, and may be lost or duplicated. */
   | { readonly kind: 'forwarded'; readonly to: MemberId }
   | { readonly kind: 'refused'; readonly reason: RefusedProposal }
 
 export type RefusedProposal =
   | 'no-leader'
-  /** This member leads and was removed. */
+  /** This member is still leader but has been removed from the configuration. */
   | 'not-a-member'
-  /** Another member is about to lead. */
+  /** A leadership transfer is in progress. */
   | 'leadership-transfer'
   | 'too-much-uncommitted'
-  /** An earlier membership change may not be in force yet. */
+  /** An earlier membership change may not be applied yet. */
   | 'change-pending'
   | RefusedChange
 

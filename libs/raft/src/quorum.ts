@@ -1,16 +1,16 @@
-/** What a majority says. A joint configuration asks both of its halves; a half without voters agrees to everything. */
+/** Majority calculations. A joint configuration needs a majority in both halves; an empty half always agrees. */
 
 export type VoteResult = 'won' | 'lost' | 'pending'
 
 /**
- * The highest index that a majority has reached. Sorts the list: it is called for each acknowledgement.
+ * The highest index that a majority has reached. Sorts `indexes` in place, because it runs for every acknowledgement.
  *
- * @param indexes one of each voter, 0 for one not heard from
+ * @param indexes one per voter; 0 for a voter that has not responded
  * @returns `Infinity` for no voters, so that a joint quorum is the minimum of its halves
  * @see Raft dissertation §3.6.2
  */
 export function majorityIndex(indexes: number[]): number {
-  // By insertion: there are three to seven.
+  // Insertion sort: there are only three to seven voters.
   for (let at = 1; at < indexes.length; at += 1) {
     const index = indexes[at] ?? 0
     let before = at - 1
@@ -24,9 +24,9 @@ export function majorityIndex(indexes: number[]): number {
 }
 
 /**
- * How an election stands.
+ * Tallies an election.
  *
- * @param votes one of each voter, undefined for one not heard from
+ * @param votes one per voter; undefined for a voter that has not responded
  */
 export function majorityVote(votes: readonly (boolean | undefined)[]): VoteResult {
   const needed = votes.length === 0 ? 0 : (votes.length >> 1) + 1

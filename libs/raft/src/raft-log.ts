@@ -1,8 +1,8 @@
 /**
- * The log of one member, from the last compaction on, in memory: what is committed, applied and durable of it.
+ * A member's in-memory log since the last compaction, with its committed, durable and applied indexes.
  *
- * An entry moves on: appended → handed out to be written → durable → committed → handed out to be applied → applied.
- * Commit may come before durable; what is handed out to be applied is always both.
+ * An entry passes through: appended → handed out for writing → durable → committed → handed out for applying → applied.
+ * It may be committed before it is locally durable, but is handed out for applying only when it is both.
  */
 import { assert } from '@cluster/prelude'
 import type { Entry } from './entry.ts'
@@ -12,30 +12,30 @@ import type { Snapshot } from './snapshot.ts'
 type PendingWrite = {
   /** The number of its `Ready`. */
   readonly number: number
-  /** The last entry of it that was not replaced since. */
+  /** The last index of this write that has not been overwritten since. */
   upTo: number
-  /** When it was handed out, or the disk was done with the one before it. */
+  /** The tick at which this write was handed out or, if later, the previous write finished. */
   tick: number
 }
 
 const nothing: readonly Entry[] = []
 
 export class RaftLog {
-  /** The latest one that is stored, for followers whose entries are compacted. */
+  /** The latest stored snapshot, sent to followers that need compacted entries. */
   #snapshot: Snapshot
   /** The entry before the first one held. */
   #baseIndex: number
   #baseTerm: number
   #entries: Entry[]
   #committed: number
-  /** Handed out to be written. */
+  /** The last index handed out for writing. */
   #written: number
   #durable: number
-  /** Handed out to be applied. */
+  /** The last index handed out for applying. */
   #applying: number
   #applied: number
   readonly #writes: PendingWrite[] = []
-  /** Followers mostly need the same entries, and the disk too: they share one list. */
+  /** The last slice of entries, cached because the disk and most followers ask for the same range. */
   #range: readonly Entry[] = nothing
 
   /** A log whose entries are all durable, and follow `base` without a gap. */
@@ -87,7 +87,10 @@ export class RaftLog {
     return index === this.#baseIndex ? this.#baseTerm : this.#entries[index - this.#baseIndex - 1]?.term
   }
 
-  /** Whether a log that ends so is at least as complete as this one (docs/rules/raft.md §2.3). */
+  /**
+   * The election restriction: whether a log with this last entry is at least as up-to-date as ours (docs/rules/raft.md
+   * §2.3).
+   */
   isCompleteIn(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
@@ -105,8 +108,8 @@ export class RaftLog {
   }
 
   /**
-   * Takes over a leader's entries, which follow an entry that both have. Only a real conflict replaces anything: an old,
-   * short message must not cut off what came after it (§3.5).
+   * Merges the leader's entries, which follow a matching entry. The log is truncated only on a term conflict, so a
+   * delayed shorter append cannot remove later entries (§3.5).
    */
   merge(entries: readonly Entry[]): void {
     const first = entries.findIndex(({ index, term }) => this.termAt(index) !== term)
@@ -127,14 +130,14 @@ export class RaftLog {
     this.#forgetWritesFrom(start)
   }
 
-  /** A write that is under way says nothing of entries that replace its own (§1.5). */
+  /** A write in progress must not mark the entries that replaced its own as durable (§1.5). */
   #forgetWritesFrom(start: number): void {
     this.#written = Math.min(this.#written, start - 1)
     this.#durable = Math.min(this.#durable, start - 1)
     for (const write of this.#writes) write.upTo = Math.min(write.upTo, start - 1)
   }
 
-  /** Begins anew behind a snapshot. */
+  /** Resets the log to start after an installed snapshot. */
   restore(snapshot: Snapshot): void {
     const { index, term } = snapshot
     assert(index > this.#committed, 'a snapshot leads forward')
@@ -144,7 +147,7 @@ export class RaftLog {
     this.#entries = []
     this.#range = nothing
     this.#committed = index
-    // It is applied when the state machine has it.
+    // `#applied` advances only when the state machine has installed the snapshot.
     this.#applying = index
     this.#forgetWritesFrom(0)
     this.#written = index
@@ -160,7 +163,7 @@ export class RaftLog {
     this.#committed = index
   }
 
-  /** Entries from `start` to `end`, up to so many bytes of data; one always. */
+  /** The entries from `start` to `end`, limited to `bytesMax` of data, but always at least one. */
   entriesFrom(start: number, bytesMax: number, end: number = this.lastIndex): readonly Entry[] {
     let last = start
     let bytes = this.entryAt(start)?.data.length ?? 0
@@ -180,7 +183,7 @@ export class RaftLog {
     return this.#range
   }
 
-  /** What was not handed out to be written yet. */
+  /** Returns the entries that have not been handed out for writing yet, and records the pending write. */
   takeUnwritten(number: number, tick: number): readonly Entry[] {
     const { lastIndex } = this
     if (this.#written === lastIndex) return nothing
@@ -195,13 +198,13 @@ export class RaftLog {
     for (let write = this.#writes[0]; write !== undefined && write.number <= number; write = this.#writes[0]) {
       this.#durable = Math.max(this.#durable, write.upTo)
       this.#writes.shift()
-      // A disk that works off a long line does not hang.
+      // Restart the next write's timer, so that a long but moving queue does not count as a stalled disk.
       const [next] = this.#writes
       if (next !== undefined) next.tick = tick
     }
   }
 
-  /** What can be applied and was not handed out yet, up to so many bytes of data. */
+  /** Returns the next committed and durable entries to apply, limited to `bytesMax` of data. */
   takeCommitted(bytesMax: number): readonly Entry[] {
     const end = Math.min(this.#committed, this.#durable)
     if (this.#applying >= end) return nothing
@@ -216,7 +219,7 @@ export class RaftLog {
     this.#applied = Math.max(this.#applied, index)
   }
 
-  /** Whether there is a membership change behind `after`, up to `end`. */
+  /** Whether the entries in (`after`, `end`] include a membership change. */
   hasChange(after: number, end: number): boolean {
     for (let index = after + 1; index <= end; index += 1) {
       if (this.entryAt(index)?.kind === 'configuration') return true

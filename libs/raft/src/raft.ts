@@ -1,6 +1,6 @@
 /**
- * One member of a Raft cluster as a state machine: messages, proposals and ticks go in; what is to be stored, sent and
- * applied comes out of `ready`. It decides everything and does nothing. What it does while it leads is in leadership.ts.
+ * One member of a Raft cluster as a pure state machine. Messages, proposals and ticks go in; `ready` returns what to
+ * persist, send and apply. It performs no I/O. The leader's logic is in leadership.ts.
  *
  * @see Raft dissertation (Ongaro 2014); docs/rules/raft.md §1 to §7
  */
@@ -36,21 +36,24 @@ import { type ChosenSettings, completeSettings, type RaftSettings } from './sett
 import { noSnapshot, type Snapshot } from './snapshot.ts'
 import { restoreLog } from './stored-state.ts'
 
-/** What a member is made of: its name, chance, and what its disk holds. */
+/** A member's ID, source of randomness and stored state. */
 export type RaftOptions = ChosenSettings & {
   readonly id: MemberId
-  /** For the election timeout. `{ next: Math.random }`, or a seeded one where runs must repeat. */
+  /** Randomizes the election timeout: `{ next: Math.random }`, or a seeded source for reproducible runs. */
   readonly random: Random
-  /** The latest one stored. None: a new member, which waits until a leader finds it. Founders have `firstSnapshot`. */
+  /**
+   * The latest stored snapshot. Founding members use `firstSnapshot`; a joining member has none and waits for the
+   * leader.
+   */
   readonly snapshot?: Snapshot | undefined
   readonly hardState?: HardState | undefined
   /** The stored log. It may begin before the snapshot's index: slow followers get entries from there. */
   readonly entries?: readonly Entry[] | undefined
-  /** The last entry that is in the state machine, when that outlives the process. By default the snapshot's. */
+  /** The last applied index, for a state machine that is itself durable. Default: the snapshot's index. */
   readonly applied?: number | undefined
 }
 
-/** How a member stands, for people and for tests. */
+/** A member's state, for diagnostics and tests. */
 export type RaftStatus = {
   readonly role: Role
   readonly votedFor: MemberId | undefined
@@ -80,24 +83,24 @@ export class Raft {
   #term: number
   #votedFor: MemberId | undefined
   #role: Role
-  /** There while `role.kind` is `leader`. */
+  /** Set exactly while this member is the leader. */
   #leadership: Leadership | undefined
   #ticks = 0
   #ticksWithoutLeader = 0
   #electionTimeout = 0
   #misdirected = 0
-  /** Reads of this member that the leader is to answer. */
+  /** Local reads that were forwarded to the leader and await its answer. */
   readonly #forwardedReads = new ReadQueue()
   #nextRead: number
 
   #outbox = new Outbox()
   #readyNumber = 0
-  /** What the last `Ready` said of them. */
+  /** The role and hard state as of the last `Ready`. */
   #handedRole: Role
   #handedHardState: HardState
   /** A snapshot that came from a leader and is not installed yet; `readyNumber` is 0 until a `Ready` carries it. */
   #installing: { readonly snapshot: Snapshot; readyNumber: number } | undefined
-  /** The `Ready` that carries this candidate's vote for itself: it counts when that is durable. */
+  /** The number of the `Ready` with this candidate's vote for itself. The vote counts only once that is durable. */
   #ownVoteNumber = 0
 
   /**
@@ -116,39 +119,46 @@ export class Raft {
     for (let index = snapshot.index + 1; index <= this.#log.applied; index += 1) this.#putInForce(index)
     this.#role = { kind: 'follower', leader: undefined, term: this.#term }
     this.#handedRole = this.#role
-    // An answer to a question of the process before this one must fit none of this one (§4.4).
+    // Start read IDs at a random value, so that a late answer to the previous process matches no read of this one
+    // (§4.4).
     this.#nextRead = Math.floor(random.next() * 2 ** 32) * 2 ** 20
     this.#restartElectionTimer()
   }
 
-  // What goes in
+  // Input
 
-  /** A moment has passed, such as 100 ms. There is no other clock. */
+  /** Advances the logical clock by one tick, such as 100 ms. Raft uses no other clock. */
   tick(): void {
     this.#ticks += 1
     if (this.#leadership !== undefined) {
       if (!this.#leadership.tick() || this.#hasHangingDisk) this.#follow(this.#term, undefined)
       return
     }
-    // The question or the answer was lost.
+    // Time out forwarded reads whose request or answer was lost.
     this.#failReads(this.#forwardedReads.takeOlderThan(this.#ticks - this.#settings.electionTicks))
     this.#ticksWithoutLeader += 1
     const isDue = this.#members.isSoleVoter ? !this.#awaitsOwnVote : this.#ticksWithoutLeader >= this.#electionTimeout
     if (isDue) this.campaign()
   }
 
-  /** Whoever needs no other vote waits for its disk: each new election would begin with another write. */
+  /**
+   * A sole voter waits for its own vote to become durable instead of campaigning again, which would only queue more
+   * writes.
+   */
   get #awaitsOwnVote(): boolean {
     return this.#role.kind === 'candidate' && this.#members.get(this.id)?.vote === undefined
   }
 
-  /** Its heartbeats would keep a leader in office that can store nothing (§3.17). Alone, nobody would do better. */
+  /**
+   * A leader with a stalled disk must step down, or its heartbeats would block a new election (§3.17). A sole voter
+   * stays.
+   */
   get #hasHangingDisk(): boolean {
     const since = this.#log.oldestWriteTick ?? this.#ticks
     return this.#ticks - since > this.#settings.electionTicks && !this.#members.isSoleVoter
   }
 
-  /** A message from another member. */
+  /** Processes a message from another member. */
   step(message: Message): void {
     if (message.to !== this.id) {
       this.#misdirected += 1
@@ -170,15 +180,15 @@ export class Raft {
   }
 
   /**
-   * Offers a command to the cluster.
+   * Proposes a command. A follower forwards it to the leader.
    *
-   * @param data opaque; it must not change from now on
+   * @param data opaque; the caller must not modify it afterwards
    */
   propose(data: Uint8Array): Proposal {
     return this.#offer('command', data)
   }
 
-  /** Offers a membership change. A refused one leaves an empty entry in the log. */
+  /** Proposes a membership change. If the leader refuses it as invalid, an empty entry is appended instead. */
   proposeChange(change: ConfigurationChange): Proposal {
     return this.#offer('configuration', encodeChange(change))
   }
@@ -192,9 +202,9 @@ export class Raft {
   }
 
   /**
-   * Asks for the index that a read must wait for, so that it sees every write that ended before. Dissertation §6.4
+   * Requests the index that must be applied before a linearizable read is served (ReadIndex). Dissertation §6.4
    *
-   * @returns the `read` that comes back in `Ready.reads`; `failed` if the leader changes or does not answer in time
+   * @returns the ID of the result in `Ready.reads`, which is `failed` if the leader changes or does not answer in time
    */
   readIndex(): number {
     const read = this.#nextRead
@@ -211,7 +221,9 @@ export class Raft {
     return read
   }
 
-  /** Makes another voter the leader, if it answers in time. Until then nothing can be proposed. Dissertation §3.10 */
+  /**
+   * Transfers leadership to another voter, if it responds in time. Proposals are refused meanwhile. Dissertation §3.10
+   */
   transferLeadership(target: MemberId): void {
     const { leader } = this.#role
     if (this.#leadership !== undefined) this.#leadership.transferTo(target)
@@ -220,26 +232,28 @@ export class Raft {
     }
   }
 
-  /** Follows nobody until a leader is heard again, and so helps another member to be elected. */
+  /** Drops the current leader and its lease, so that this follower can vote for another candidate at once. */
   forgetLeader(): void {
     if (this.#role.kind === 'follower') this.#become('follower', undefined)
   }
 
-  /** Stands for election now, as if no leader had been heard for long. Does nothing if this member cannot win. */
+  /**
+   * Starts an election now, as if the election timeout had passed. Does nothing if this member may not become leader.
+   */
   campaign(): void {
     if (!this.#canLead) return
     if (this.#settings.preVote && !this.#members.isSoleVoter) this.#askForPreVotes()
     else this.#askForVotes(false)
   }
 
-  /** A message to this member could not be sent. */
+  /** Reports that a message to `member` could not be sent. */
   unreachable(member: MemberId): void {
     this.#leadership?.unreachable(member)
   }
 
   /**
-   * The transport is done with a snapshot to this member, whether it arrived or not. The next heartbeat finds out which, and
-   * whether the member still has it.
+   * Reports that a snapshot transfer to `member` has ended, successfully or not. The next heartbeat finds out what the
+   * member has.
    */
   snapshotEnded(member: MemberId): void {
     this.#leadership?.snapshotEnded(member)
@@ -247,7 +261,9 @@ export class Raft {
 
   // Terms
 
-  /** Whether a message of another term is heard at all. One of a later term mostly leads us there. */
+  /**
+   * Handles a message from another term and returns whether to process it. A higher term usually makes us its follower.
+   */
   #takesOtherTerm(message: TermMessage): boolean {
     const { type, term, from } = message
     if (term < this.#term) {
@@ -261,7 +277,7 @@ export class Raft {
         if (this.#protectsLeader && !message.isTransfer) return false
         break
       case 'pre-vote':
-        // A promise for a term that nobody has entered yet.
+        // A granted pre-vote carries the future term that we asked about, so we do not enter it yet.
         if (message.isGranted) return true
         break
       case 'append-entries':
@@ -275,14 +291,20 @@ export class Raft {
     return true
   }
 
-  /** Who leads, or hears a leader, lets nobody disturb it (§2.6). */
+  /**
+   * The leader lease of CheckQuorum: a leader, or a follower that heard from one recently, ignores vote requests
+   * (§2.6).
+   */
   get #protectsLeader(): boolean {
     const { checkQuorum, electionTicks } = this.#settings
     const isHeard = this.#leadership !== undefined || this.#ticksWithoutLeader < electionTicks
     return checkQuorum && this.#role.leader !== undefined && isHeard
   }
 
-  /** Without an answer, a member that is stuck at a higher term would stay deaf for ever (§2.5, §2.7). */
+  /**
+   * Replies to a message from an older term, so that its sender learns ours. Otherwise a member with a higher term
+   * could never rejoin (§2.5, §2.7).
+   */
   #answerOldTerm(message: TermMessage): void {
     const { type, from } = message
     if (message.term === 0) this.#misdirected += 1
@@ -344,7 +366,8 @@ export class Raft {
 
   /** Becomes a follower, in this term or a later one. */
   #follow(term: number, leader: MemberId | undefined): void {
-    // Another member's wish to lead is no reason to wait longer: with an old log it would keep everybody waiting (§2.4).
+    // A vote request does not reset the timer: a candidate with a stale log could otherwise delay elections forever
+    // (§2.4).
     if (leader !== undefined || this.#leadership !== undefined) this.#restartElectionTimer()
     this.#leadership?.failReads()
     this.#leadership = undefined
@@ -365,7 +388,7 @@ export class Raft {
     this.#role = { kind, leader, term: this.#term }
   }
 
-  /** Each time with another limit, so that two candidates do not meet for ever (§2.1). */
+  /** Draws a new random timeout each time, so that split votes do not repeat (§2.1). */
   #restartElectionTimer(): void {
     const { electionTicks } = this.#settings
     this.#ticksWithoutLeader = 0
@@ -374,14 +397,14 @@ export class Raft {
 
   // Elections: the candidate
 
-  /** §2.2 */
+  /** Whether this member may campaign (§2.2). */
   get #canLead(): boolean {
     const log = this.#log
     return (
       this.#leadership === undefined &&
       this.#installing === undefined &&
       this.#members.isVoter(this.id) &&
-      // Who may vote is not known before it is applied.
+      // The set of voters is uncertain until committed membership changes are applied.
       !log.hasChange(log.applied, log.committed)
     )
   }
@@ -423,7 +446,7 @@ export class Raft {
     const log = this.#log
     const isSameLog = log.termAt(commit) === commitTerm
     if (!isGranted && this.#isStanding && isSameLog && log.hasChange(log.committed, commit)) {
-      // It asks the wrong members, and would for ever if nobody else can tell it.
+      // We missed a committed membership change and are asking the wrong voters. There may be no leader to tell us.
       log.commitTo(commit)
       this.#follow(this.#term, undefined)
     }
@@ -456,7 +479,7 @@ export class Raft {
 
   // Elections: the voter
 
-  /** §2.4 */
+  /** At most one vote per term, and none if this term's leader is known (§2.4). */
   #mayVoteFor(candidate: MemberId): boolean {
     return this.#votedFor === candidate || (this.#votedFor === undefined && this.#role.leader === undefined)
   }
@@ -484,7 +507,7 @@ export class Raft {
 
   // The follower
 
-  /** §3.5, §3.6 */
+  /** Handles AppendEntries (§3.5, §3.6). */
   #takeEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
     const log = this.#log
     if (previousIndex < log.committed) {
@@ -492,7 +515,7 @@ export class Raft {
     } else if (log.termAt(previousIndex) === previousTerm) {
       log.merge(entries)
       const last = previousIndex + entries.length
-      // What follows in this log may be of an older leader.
+      // Entries after `last` in our log may come from an older leader, so they must not be committed.
       log.commitTo(Math.min(commit, last))
       this.#accept(from, last)
     } else {
@@ -516,11 +539,11 @@ export class Raft {
     this.#outbox.sendNow.push({ type: 'heartbeat-reply', from: this.id, to, term: this.#term, round })
   }
 
-  /** §6.6 */
+  /** Handles InstallSnapshot (§6.6). */
   #takeSnapshot({ from, snapshot }: InstallSnapshot): void {
     const log = this.#log
     const { index, term } = snapshot
-    // One at a time: the leader asks again when this one is in (§6.8).
+    // Install one snapshot at a time; the leader retries afterwards (§6.8).
     if (this.#installing !== undefined) return
     if (log.termAt(index) === term) {
       log.commitTo(index)
@@ -540,13 +563,14 @@ export class Raft {
     for (const { read } of reads) this.#outbox.reads.push({ kind: 'failed', read })
   }
 
-  // What comes out
+  // Output
 
   /**
-   * What is to be done now, or undefined. More may be asked for before the last one is done.
+   * Returns the pending work, or undefined if there is none. It may be called again before the previous `Ready` is
+   * done.
    *
-   * Call it after each batch of input, until it is undefined. What came in together leaves together: in one write, and in
-   * one message to each follower.
+   * Call it after each batch of input until it returns undefined. A batch of input results in one write and one message
+   * to each follower.
    */
   ready(): Ready | undefined {
     this.#leadership?.send()
@@ -587,8 +611,8 @@ export class Raft {
   }
 
   /**
-   * `persist` of the `Ready` of this number, and of all before it, is durable. If there was a snapshot in it, the state
-   * machine now holds that one.
+   * Reports that the `persist` of this `Ready` and of all earlier ones is durable. If one had a snapshot, the state
+   * machine must have installed it.
    */
   persisted(number: number): void {
     assert(number <= this.#readyNumber, 'what is durable was handed out')
@@ -601,7 +625,7 @@ export class Raft {
     this.#leadership?.noteDurable()
   }
 
-  /** The state machine has applied everything up to `index`. Membership changes come into force by this. */
+  /** Reports that the state machine has applied all entries up to `index`. Membership changes take effect here. */
   applied(index: number): void {
     for (let at = this.#log.applied + 1; at <= index; at += 1) this.#putInForce(at)
     this.#log.appliedTo(index)
@@ -612,7 +636,7 @@ export class Raft {
     const entry = this.#log.entryAt(index)
     if (entry?.kind !== 'configuration') return
     const after = changeConfiguration(this.#members.configuration, decodeChange(entry.data))
-    // Every member refuses the same changes.
+    // An invalid change is skipped; every member makes the same decision.
     if (!after.ok) return
     this.#members.change({ index, configuration: after.value }, this.#log.lastIndex)
     const isRemoved = !this.#members.isVoter(this.id) && this.#settings.stepDownOnRemoval
@@ -623,16 +647,16 @@ export class Raft {
   // Snapshots
 
   /**
-   * A snapshot of the state machine as it was when it had applied `index`, ready to be stored.
+   * Builds the snapshot for the state machine's state at `index`, ready to be stored.
    *
-   * A state machine with a thread of its own looks first whether `index` is at least `status.firstIndex - 1`: a snapshot of
-   * the leader, which is not installed yet, may have taken the place of that entry.
+   * A state machine on its own thread must first check that `index` is at least `status.firstIndex - 1`: a snapshot
+   * from the leader that is not installed yet may have replaced that entry.
    *
    * @param data the state, or the name of a file that holds it
    */
   snapshotAt(index: number, data: Uint8Array): Snapshot {
     const term = this.#log.termAt(index)
-    // The one in force at that entry, not the latest (§6.7).
+    // Use the configuration as of that entry, not the latest one (§6.7).
     const configuration = this.#members.configurationAt(index)
     const isHeld = term !== undefined && configuration !== undefined && index <= this.#log.applied
     assert(isHeld, `entry ${index} is applied, and not compacted yet`)
@@ -640,9 +664,9 @@ export class Raft {
   }
 
   /**
-   * Forgets the log up to `upTo`, now that a snapshot is durable. Followers that need older entries get the snapshot.
+   * Compacts the log up to `upTo` after a snapshot is durable. Followers that need older entries get the snapshot.
    *
-   * @param upTo at most the snapshot's index; less, and followers that are a little slow still get entries
+   * @param upTo at most the snapshot's index; a lower value keeps entries for slightly slow followers
    */
   compact(snapshot: Snapshot, upTo: number = snapshot.index): void {
     assert(upTo <= snapshot.index && snapshot.index <= this.#log.applied, 'only what is in the snapshot is forgotten')
@@ -651,12 +675,12 @@ export class Raft {
     this.#log.compact(snapshot, upTo)
   }
 
-  /** As it is now. `Ready.role` says when it changes. */
+  /** The current role. `Ready.role` reports changes. */
   get role(): Role {
     return this.#role
   }
 
-  // For people and tests
+  // Diagnostics
 
   get status(): RaftStatus {
     const { committed, applied, firstIndex, lastIndex } = this.#log

@@ -1,17 +1,17 @@
 /**
- * Reads that wait until the leader has proved that it still leads: each needs a majority to answer a round of heartbeats
- * that began after it, and nothing else (docs/rules/raft.md §4.1–§4.3).
+ * ReadIndex requests that wait for the leader to confirm its leadership. A read is confirmed when a majority answers a
+ * heartbeat round that began after it (docs/rules/raft.md §4.1–§4.3).
  */
 import type { MemberId } from './entry.ts'
 
 export type WaitingRead = {
   readonly read: number
-  /** Who asked: this member, or a follower. */
+  /** The member that requested the read: this one or a follower. */
   readonly from: MemberId
   readonly tick: number
-  /** What must be applied before the read is served. */
+  /** The index that must be applied before the read is served. */
   index: number
-  /** The round of heartbeats that proves it. */
+  /** The heartbeat round that confirms the read. */
   round: number
 }
 
@@ -31,11 +31,11 @@ export class ReadQueue {
 
   /** The round that the latest read waits for, 0 for none. */
   get lastRound(): number {
-    // Asked for each Ready; and reading behind the ends of an array is slow.
+    // Called for every Ready; avoid the out-of-bounds array read, which is slow in V8.
     return this.isEmpty ? 0 : (this.#waiting[this.#waiting.length - 1]?.round ?? 0)
   }
 
-  /** All reads wait for this entry, and for this round, from now on. */
+  /** Sets the index and the round of all waiting reads. */
   restart(index: number, round: number): void {
     for (const read of this.#waiting) {
       read.index = index
@@ -43,14 +43,14 @@ export class ReadQueue {
     }
   }
 
-  /** Takes out one read. Returns false if nobody waits for it. */
+  /** Removes one read. Returns false if it is not queued. */
   take(read: number): boolean {
     const at = this.#waiting.findIndex((waiting) => waiting.read === read)
     if (at !== -1) this.#waiting.splice(at, 1)
     return at !== -1
   }
 
-  /** Takes out the reads that this round proves. */
+  /** Removes and returns the reads that this round confirms. */
   takeConfirmed(round: number): readonly WaitingRead[] {
     return this.#takeWhile((read) => read.round <= round)
   }

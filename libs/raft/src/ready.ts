@@ -1,45 +1,45 @@
-/** What a driver has to do for its member. Every decision is made; only the order matters. */
+/** The output of the Raft core: what the caller must persist, send and apply, and in which order. */
 import type { Entry, HardState, MemberId } from './entry.ts'
 import type { Message } from './message.ts'
 import type { Snapshot } from './snapshot.ts'
 
 export type Persist = {
-  /** To be stored and given to the state machine, in place of the whole log and state. It comes before `entries`. */
+  /** A snapshot to store and install in the state machine, replacing the whole log. Handle it before `entries`. */
   readonly snapshot: Snapshot | undefined
-  /** To be appended. What the log holds at and behind the index of the first one is replaced. */
+  /** Entries to append. They replace any stored entries from the first one's index on. */
   readonly entries: readonly Entry[]
-  /** Absent: as it was. */
+  /** Undefined if it is unchanged. */
   readonly hardState: HardState | undefined
-  /** Whether it must be durable (fdatasync). Otherwise only a hint changed, which may be written some time. */
+  /** Whether the write needs fdatasync. If false, only the commit index changed, and the write may be deferred. */
   readonly sync: boolean
 }
 
 /** Whether a read that was asked for with `readIndex` may be served. */
 export type ReadState =
-  /** As soon as everything up to `index` is applied. */
+  /** The read may be served once all entries up to `index` are applied. */
   | { readonly kind: 'confirmed'; readonly read: number; readonly index: number }
   /** The leader changed, or did not answer in an election timeout: ask again with a new `readIndex`. */
   | { readonly kind: 'failed'; readonly read: number }
 
 export type Role = {
   readonly kind: 'follower' | 'pre-candidate' | 'candidate' | 'leader'
-  /** Whom this member follows; itself when it leads; undefined during an election. */
+  /** The current leader, which may be this member; undefined if none is known. */
   readonly leader: MemberId | undefined
   readonly term: number
 }
 
 /**
- * One step of a member's driver. Writes happen in the order of the `Ready`s; everything else may overlap.
+ * One batch of work for the caller. Writes must happen in the order of the `Ready`s; everything else may overlap.
  *
  * @see docs/rules/raft.md §7: what must be durable before which message
  */
 export type Ready = {
-  /** For `persisted`. */
+  /** The sequence number to pass to `persisted`. */
   readonly number: number
   readonly persist: Persist
-  /** May leave at once, beside the write: a leader's entries reach other disks while its own still works. */
+  /** Messages that may be sent before the write finishes, so that the leader and its followers write in parallel. */
   readonly sendNow: readonly Message[]
-  /** May leave when this `persist`, and all before it, are durable: votes and acknowledgements. */
+  /** Messages that may be sent only after this and all earlier writes are durable: votes and acknowledgements. */
   readonly sendAfterSync: readonly Message[]
   /** To be applied, in order. They are durable here and on a majority. */
   readonly committed: readonly Entry[]

@@ -2,23 +2,26 @@
 import { RaftError } from './errors.ts'
 
 export type RaftSettings = {
-  /** Ticks without a leader before an election: each time from this many to one less than twice as many. */
+  /** The election timeout in ticks. Each timeout is drawn from [`electionTicks`, 2 × `electionTicks`). */
   readonly electionTicks: number
   /** Ticks between heartbeats; at most a fifth of `electionTicks`. */
   readonly heartbeatTicks: number
-  /** Ask whether an election could be won before a term is begun. Dissertation §9.6 */
+  /** Run a pre-vote before incrementing the term. Dissertation §9.6 */
   readonly preVote: boolean
-  /** A leader that hears from no majority steps down, and followers protect a leader they hear. Dissertation §6.2 */
+  /**
+   * A leader without an active majority steps down, and followers with a live leader ignore vote requests. Dissertation
+   * §6.2
+   */
   readonly checkQuorum: boolean
-  /** A leader that is no voter any more steps down. Otherwise it leads on until somebody else does. */
+  /** A leader that is no longer a voter steps down. If false, it stays leader until another is elected. */
   readonly stepDownOnRemoval: boolean
-  /** Entries of one message, and of one `Ready.committed`, in bytes of data; one entry is always allowed. */
+  /** The limit on entry data per message and per `Ready.committed`. A single entry is always allowed. */
   readonly appendBytesMax: number
-  /** Messages with entries under way to one follower. */
+  /** The limit on unacknowledged appends per follower. */
   readonly inflightAppendsMax: number
-  /** Bytes of data under way to one follower; one message is always allowed. */
+  /** The limit on unacknowledged bytes per follower. A single message is always allowed. */
   readonly inflightBytesMax: number
-  /** Bytes of data that were proposed and not committed yet; one proposal is always allowed. */
+  /** The limit on bytes that are proposed but not committed. A single proposal is always allowed. */
   readonly uncommittedBytesMax: number
 }
 

@@ -6,18 +6,18 @@ export type Snapshot = {
   /** The last entry that is in it. */
   readonly index: number
   readonly term: number
-  /** Who belonged to the cluster at that entry. */
+  /** The cluster's membership as of that entry. */
   readonly configuration: Configuration
   /** The state itself, or the name by which a transport finds it: the core only passes it on. */
   readonly data: Uint8Array
 }
 
 /**
- * What every founding member of a new cluster starts from and stores, each with the same list. A member that joins
- * later starts without a snapshot.
+ * The initial snapshot that every founding member stores, each with the same list of voters. A member that joins later
+ * starts without one.
  *
- * It stands for entry 1, so that nobody can read the log from its beginning and miss who founded the cluster: those who
- * join get this snapshot, or a later one.
+ * It occupies index 1, so a joining member cannot replay the log from the start and miss the founding members: it
+ * always receives this snapshot or a later one.
  *
  * @param data the state machine before the first command
  */
@@ -28,5 +28,5 @@ export const firstSnapshot = (voters: readonly MemberId[], data: Uint8Array = no
   data,
 })
 
-/** What a member knows that was never part of a cluster. */
+/** The snapshot of a member that has never been part of a cluster. */
 export const noSnapshot: Snapshot = { index: 0, term: 0, configuration: emptyConfiguration, data: noData }

@@ -1,4 +1,7 @@
-/** What a disk holds, as the log of a member; or why it cannot be one (docs/rules/raft.md §8.7). */
+/**
+ * Validates the stored snapshot, hard state and entries, and builds the in-memory log from them (docs/rules/raft.md
+ * §8.7).
+ */
 import type { Entry, HardState } from './entry.ts'
 import { RaftError } from './errors.ts'
 import { RaftLog } from './raft-log.ts'
@@ -28,7 +31,10 @@ export function restoreLog(
   return new RaftLog(snapshot, base, kept, { committed, applied })
 }
 
-/** Entries before the snapshot's are kept where the log goes on from it; otherwise the snapshot replaced the log. */
+/**
+ * Keeps the entries before the snapshot's index if the log matches the snapshot; otherwise the snapshot replaced the
+ * log.
+ */
 function behind(
   { index, term }: Snapshot,
   entries: readonly Entry[],

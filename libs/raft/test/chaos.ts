@@ -15,13 +15,13 @@ export class Chaos {
   readonly #machines = new Map<string, Machine>()
   #inFlight: Message[] = []
   readonly #cuts = new Set<string>()
-  /** Each seed has its own weather. */
+  /** Each seed has its own fault rates. */
   readonly #loss: number
   readonly #repeats: number
   readonly #crashes: number
   #nextValue = 1
 
-  /** What anybody ever applied: `term value` at each index. */
+  /** The entry that any member applied at each index. */
   readonly #applied: string[] = []
   readonly #leaders = new Map<number, string>()
   readonly #commits = new Map<string, number>()
@@ -98,7 +98,7 @@ export class Chaos {
     else this.#administer(machine)
   }
 
-  /** What happens seldom in a cluster's life. */
+  /** Rare operations: membership changes, transfers and transport reports. */
   #administer({ raft }: Machine): void {
     const member = this.#pick(everybody)
     const kinds = ['add-voter', 'add-voter', 'add-learner', 'remove'] as const
@@ -192,7 +192,7 @@ export class Chaos {
     return [...this.#machines.values()].filter(({ isUp }) => isUp)
   }
 
-  /** Everything works again: the cluster must, too. Returns how many entries were committed in all. */
+  /** Heals all faults and expects the cluster to commit again. Returns the total number of committed entries. */
   recover(): number {
     this.#cuts.clear()
     for (const machine of this.#machines.values()) if (!machine.isUp) machine.start()

@@ -1,4 +1,4 @@
-/** Machines and a network that a test leads by the hand. */
+/** Members and a network that a test drives step by step. */
 import { firstSnapshot, type Message } from '@cluster/raft'
 import { Machine, type MachineOptions } from './machine.ts'
 
@@ -27,7 +27,7 @@ export class Cluster {
     return machine
   }
 
-  /** Everybody does what is ready. Messages stay in flight. */
+  /** Processes the `Ready`s of the members. Their messages stay in flight. */
   work(...ids: readonly string[]): void {
     for (const machine of ids.length === 0 ? this.machines.values() : ids.map((id) => this.machine(id))) {
       if (!machine.isUp) continue
@@ -39,7 +39,7 @@ export class Cluster {
     }
   }
 
-  /** Delivers what is in flight until everybody is quiet. */
+  /** Delivers messages until none is left. */
   settle(): void {
     this.work()
     while (this.inFlight.length > 0) {

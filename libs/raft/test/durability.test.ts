@@ -26,7 +26,7 @@ function readyOf(raft: Raft): Ready {
   return ready
 }
 
-it('§1.2 trap 22: messages for somebody else, and those without a term, are dropped and counted', () => {
+it('§1.2 trap 22: messages for another member, and those without a term, are dropped and counted', () => {
   const raft = member()
   raft.step({ ...heartbeat, to: 'x', term: 9 })
   raft.step({ ...heartbeat, term: 0 })
@@ -61,7 +61,7 @@ it('§1.4 more can be taken before the first is done, and one report covers all'
   expect(readyOf(raft).committed.map(({ index }) => index)).toEqual([2, 3, 4])
 })
 
-it('§1.5 a late word from the disk says nothing of entries that took the place of its own', () => {
+it('§1.5 a late write completion does not mark replaced entries as durable', () => {
   const raft = member()
   const write = (message: Message): number => {
     raft.step(message)
@@ -87,7 +87,7 @@ it('§1.7 a second leader in a term ends the member that sees it', () => {
 })
 
 describe('§7 what must be durable before which message', () => {
-  it('a candidate asks for votes when its own is', () => {
+  it('a candidate requests votes only after its own vote is durable', () => {
     const raft = member()
     raft.campaign()
     const { persist, sendNow, sendAfterSync } = readyOf(raft)
@@ -96,7 +96,7 @@ describe('§7 what must be durable before which message', () => {
     expect(sendAfterSync.map(({ type }) => type)).toEqual(['request-vote', 'request-vote'])
   })
 
-  it('a candidate does not count its own vote before', () => {
+  it('a candidate does not count its own vote before it is durable', () => {
     const raft = member()
     raft.campaign()
     const { number } = readyOf(raft)

@@ -53,7 +53,7 @@ describe('§2.1 timeouts', () => {
 })
 
 describe('§2.2 who may campaign', () => {
-  it('neither a learner nor a stranger', () => {
+  it('neither a learner nor a non-member', () => {
     const cluster = new Cluster('a')
     cluster.elect('a').raft.proposeChange({ changes: [{ kind: 'add-learner', member: 'b' }] })
     const [learner, stranger] = [cluster.join('b'), cluster.join('c')]
@@ -67,7 +67,7 @@ describe('§2.2 who may campaign', () => {
     }
   })
 
-  it('nobody while a membership change is committed and not applied', () => {
+  it('no member while a membership change is committed and not applied', () => {
     const cluster = new Cluster('abc', plain)
     cluster.elect('a').raft.proposeChange({ changes: [{ kind: 'remove', member: 'c' }] })
     cluster.settle()
@@ -119,7 +119,7 @@ describe('§2.4 votes', () => {
     expect(answersOf(voter, ask('c', 'a'))).toMatchObject([{ isGranted: false }])
   })
 
-  it('who refuses one waits no longer for that: a candidate with an old log must not keep the others from standing', () => {
+  it('refusing a vote does not reset the election timer, so a stale candidate cannot block elections', () => {
     const voter = founder('a', { ...plain, random: { next: () => 0 } })
     answersOf(voter, { ...ask('c', 'a'), type: 'heartbeat', commit: 1, round: 1 })
     for (let tick = 1; tick < 10; tick += 1) {
@@ -140,7 +140,7 @@ describe('§2.4 votes', () => {
 })
 
 describe('§2.5 pre-vote', () => {
-  it('a member that was cut off comes back without disturbing anybody', () => {
+  it('a partitioned member rejoins without disrupting the leader', () => {
     const cluster = new Cluster('abc', { checkQuorum: false })
     cluster.elect('a')
     cluster.isolate('c')
@@ -155,7 +155,7 @@ describe('§2.5 pre-vote', () => {
     expect(roleOf(cluster, 'c').term).toBe(2)
   })
 
-  it('a question of a lower term is refused, so that the asker learns the term', () => {
+  it('a request with a lower term is refused, so that the sender learns the term', () => {
     const voter = founder('a', plain)
     answersOf(voter, ask('b', 'a', { term: 7 }))
     const { isTransfer: _, ...question } = ask('c', 'a')
@@ -208,7 +208,7 @@ describe('§2.6 check-quorum', () => {
     expect(roleOf(cluster, 'a').kind).toBe('leader')
   })
 
-  it('who hears a leader votes for nobody else, except when that leader hands over', () => {
+  it('a follower with a live leader refuses votes, except for a leadership transfer', () => {
     const voter = founder('a')
     answersOf(voter, { type: 'heartbeat', from: 'b', to: 'a', term: 2, commit: 1, round: 1 })
     expect(answersOf(voter, ask('c', 'a', { term: 3 }))).toEqual([])
@@ -333,7 +333,7 @@ describe('§2.11 leadership transfer', () => {
     expect(raft.propose(command(1)).kind).toBe('appended')
   })
 
-  it('a follower passes the wish on', () => {
+  it('a follower forwards the request', () => {
     const cluster = new Cluster('abc')
     cluster.elect('a')
     cluster.machine('b').raft.transferLeadership('c')
@@ -373,7 +373,7 @@ it('§2.13 a member alone with a slow disk waits for it, and begins no election 
   expect(machine.raft.status.role).toMatchObject({ kind: 'leader', term: 2 })
 })
 
-describe('§2.14 leaders that are no more', () => {
+describe('§2.14 former leaders', () => {
   it('a follower that forgets its leader helps another one at once', () => {
     const cluster = new Cluster('abc')
     cluster.elect('a')

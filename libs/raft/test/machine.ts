@@ -15,7 +15,7 @@ export type MachineOptions = Omit<RaftOptions, 'hardState' | 'entries' | 'applie
   readonly random?: Random
 }
 
-/** The longest election timeout: with it, tests elect whom they want. */
+/** Always draws the longest election timeout, so that tests control which member is elected. */
 const patient: Random = { next: () => 0.99 }
 
 export class Machine {
@@ -132,7 +132,7 @@ export const numberIn = (data: Uint8Array): number => commandsIn(data)[0] ?? 0
 export const founder = (id: string, settings: Partial<MachineOptions> = {}): Machine =>
   new Machine({ ...settings, id, snapshot: firstSnapshot(['a', 'b', 'c']) })
 
-/** What a member says to a message, once its disk has it. */
+/** A member's replies to a message, after its writes are flushed. */
 export function answersOf(machine: Machine, message: Message): readonly Message[] {
   machine.raft.step(message)
   return [...machine.work(), ...machine.flush()]

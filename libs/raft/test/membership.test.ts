@@ -161,7 +161,7 @@ it('§5.8 trap 24: the leader of two removes itself, and the other one goes on a
   expect([votersAt(b), b.commands]).toEqual(['b', [3]])
 })
 
-it('§5.9 who joins learns who founded the cluster, though that is in no entry', () => {
+it('§5.9 a joining member learns the founding members, although no entry names them', () => {
   const cluster = new Cluster('abc')
   const a = cluster.elect('a')
   const d = cluster.join('d')
@@ -201,7 +201,7 @@ describe('§6 snapshots', () => {
     return { cluster, a, b }
   }
 
-  it('§6.5 who needs entries that are gone gets a snapshot, then entries', () => {
+  it('§6.5 a follower that needs compacted entries gets a snapshot, then entries', () => {
     const { cluster, a, b } = withSleeper()
     b.start()
     beat(cluster, 'a')
@@ -286,7 +286,7 @@ describe('§6 snapshots', () => {
     expect(b.flush()).toMatchObject([{ type: 'append-accepted', index: 7 }])
   })
 
-  it('entries that are kept behind it spare slow followers the snapshot', () => {
+  it('entries kept after compaction spare slow followers the snapshot', () => {
     const cluster = new Cluster('abc')
     const [a, b] = [cluster.elect('a'), cluster.machine('b')]
     cluster.isolate('b')

@@ -56,7 +56,7 @@ it('§4.3 an answer to an earlier round proves nothing', () => {
   expect(reads).toEqual([])
 })
 
-it('§4.4 reads fail when the leader loses its office', () => {
+it('§4.4 reads fail when the leader steps down', () => {
   const cluster = new Cluster('abc', { checkQuorum: false })
   const reads = listen(cluster)
   const { raft } = cluster.elect('a')

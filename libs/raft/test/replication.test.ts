@@ -284,7 +284,7 @@ it('§3.17 trap 6: a leader whose disk hangs for an election timeout steps down'
   expect(machine.raft.status.role).toMatchObject({ kind: 'follower', leader: undefined })
 })
 
-it('§3.17 a leader whose disk works off a long line stays, until one write takes an election timeout', () => {
+it('§3.17 a leader with a long write queue stays, until one write takes an election timeout', () => {
   const machine = leader()
   for (let write = 0; write < 5; write += 1) {
     propose(machine, 1)

@@ -16,7 +16,7 @@ function live(seed: number): Chaos {
   return chaos
 }
 
-it('keeps its promises in bad weather, and works again after it', () => {
+it('keeps the safety properties under faults, and makes progress after them', () => {
   for (let seed = first; seed < first + count; seed += 1) {
     try {
       const chaos = live(seed)

@@ -37,9 +37,9 @@ export class BatchBuffer {
   /**
    * Begins a batch.
    *
-   * @param seed the segment's
-   * @param sequence of the first record
-   * @param place of the first record within its flush
+   * @param seed the segment's checksum seed
+   * @param sequence the sequence number of the first record
+   * @param place the position of the first record within its flush
    */
   begin(seed: number, sequence: number, place: number): void {
     this.#seed = seed
@@ -65,22 +65,22 @@ export class BatchBuffer {
     this.#add(recordType.snapshot, encodeSnapshotPosition(snapshot), this.#seed)
   }
 
-  /** The first record of a segment: its seed is 0, because who reads it does not know the id yet. */
+  /** Adds a segment's first record. Its checksum seed is 0, because a reader does not know the segment ID yet. */
   addSegment(info: SegmentInfo): void {
     this.#add(recordType.segment, encodeSegmentInfo(info), 0)
   }
 
-  /** Says that everything before this record is durable. */
+  /** Adds a mark that all earlier records are durable. */
   addSynced(): void {
     this.#add(recordType.synced, encodeSynced(this.#sequence), this.#seed)
   }
 
-  /** Says that the log was closed in order. */
+  /** Adds a mark that the log was closed cleanly. */
   addEnd(): void {
     this.#add(recordType.end, encodeSynced(this.#sequence), this.#seed)
   }
 
-  /** How many records the batch has so far, and their bytes. */
+  /** The size of the batch so far. */
   get lengthBytes(): number {
     return this.#length
   }
@@ -96,7 +96,7 @@ export class BatchBuffer {
   /**
    * Ends the batch. The bytes are valid until the next `begin`.
    *
-   * @param zeroBytes how many zeros to put behind it
+   * @param zeroBytes how many zeros to append
    */
   finish(zeroBytes: number): Uint8Array {
     markBatchEnd(this.#bytes, this.#view, this.#lastAt, this.#lastSeed)
@@ -106,13 +106,13 @@ export class BatchBuffer {
   }
 
   #add(type: number, payload: Uint8Array, seed: number): void {
-    // Reserving may put another buffer in place of this one.
+    // Reserve first, because that may replace `#bytes`.
     const from = this.#reserve(payload.length)
     this.#bytes.set(payload, from)
     this.#seal(type, 0, payload.length, seed)
   }
 
-  /** Room for a record; returns where its payload goes. */
+  /** Reserves space for a record and returns the offset of its payload. */
   #reserve(payloadBytes: number): number {
     this.#grow(this.#length + recordBytes(payloadBytes))
     return this.#length + headerBytes

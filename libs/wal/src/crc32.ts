@@ -1,8 +1,8 @@
 /**
- * CRC-32 (IEEE 802.3, the one of zlib and gzip) over a part of a buffer.
+ * CRC-32 (IEEE 802.3, as in zlib and gzip) over a part of a buffer.
  *
- * Two implementations that agree, chosen by length: a table of eight in JavaScript costs about 60 ns for a record header,
- * the one of node:zlib about 200 ns to call but then 3 GB/s instead of 0.6. They meet at about 250 bytes.
+ * The implementation is chosen by length. Slicing-by-8 in JavaScript takes about 60 ns for a record header. node:zlib
+ * costs about 200 ns per call but then runs at 3 GB/s instead of 0.6. They break even at about 250 bytes.
  */
 import { crc32 as zlibCrc32 } from 'node:zlib'
 
@@ -21,7 +21,7 @@ export function crc32(bytes: Uint8Array, start: number, end: number, seed: numbe
     : zlibCrc32(bytes.subarray(start, end), seed)
 }
 
-/** The same without node:zlib: eight bytes a turn. */
+/** Slicing-by-8 in JavaScript, without node:zlib. */
 export function crc32ByTables(bytes: Uint8Array, start: number, end: number, seed: number): number {
   let crc = ~seed
   let at = start

@@ -1,6 +1,6 @@
 /**
- * The disk as the log needs it: synchronous calls, each of them one system call, so that every single one can fail, be
- * slow or be the last in a test. Errors carry the errno's name in `code`, as those of node:fs do.
+ * The file system interface of the log. Each call is synchronous and one system call, so a test can fail, delay or
+ * crash at any of them. Errors have the errno name in `code`, like those of node:fs.
  */
 
 /** An open file. Positions and lengths are bytes. */
@@ -12,7 +12,7 @@ export interface DiskFile {
   write(bytes: Uint8Array, position: number): number
   /** What was written is durable when this returns (fdatasync: with the size, without the times). */
   sync(): void
-  /** Closing again does nothing: its number may be another file's by then. */
+  /** Idempotent, because the descriptor number may have been reused after the first call. */
   close(): void
 }
 
@@ -23,12 +23,12 @@ export type DiskEntry = {
   readonly mode: number
 }
 
-/** Who may open what how: `create` makes a new file (0600) and fails with `EEXIST`, `write` also reads. */
+/** `create` makes a new file (0600) and fails with `EEXIST` if it exists. `write` opens for reading and writing. */
 export type OpenMode = 'read' | 'write' | 'create'
 
 export interface Disk {
   open(path: string, mode: OpenMode): DiskFile
-  /** Replaces what stands at `to`. */
+  /** Replaces an existing file at `to`. */
   rename(from: string, to: string): void
   unlink(path: string): void
   /** Makes one directory (0700); its parent must exist. `EEXIST` when there is something. */
@@ -37,14 +37,14 @@ export interface Disk {
   syncDirectory(path: string): void
   /** Names in the directory, in order. */
   list(path: string): readonly string[]
-  /** Undefined when nothing stands there. */
+  /** Returns undefined if the path does not exist. */
   stat(path: string): DiskEntry | undefined
-  /** Bytes that an ordinary user may still take of the file system that holds `path`. */
+  /** The bytes available to unprivileged users on the file system of `path`. */
   freeBytes(path: string): number
   /**
-   * Holds the directory for this process until released or until the process ends, however it ends.
+   * Locks the directory until it is released or the process ends, even by a crash.
    *
-   * @throws WalError `wal/in-use`, naming who holds it
+   * @throws WalError `wal/in-use`, naming the process that holds the lock
    */
   lock(directory: string): DiskLock
 }
@@ -53,7 +53,7 @@ export interface DiskLock {
   release(): void
 }
 
-/** An open file whose calls do not hold the thread. Same rules as `DiskFile`. */
+/** The asynchronous counterpart of `DiskFile`. */
 export interface AsyncDiskFile {
   read(target: Uint8Array, position: number): Promise<number>
   write(bytes: Uint8Array, position: number): Promise<number>
@@ -61,7 +61,7 @@ export interface AsyncDiskFile {
   close(): Promise<void>
 }
 
-/** The part of a disk that snapshots need, without holding the thread. Same rules as `Disk`. */
+/** The asynchronous counterpart of `Disk`, with only the calls that snapshots need. */
 export interface AsyncDisk {
   open(path: string, mode: OpenMode): Promise<AsyncDiskFile>
   rename(from: string, to: string): Promise<void>
@@ -72,7 +72,7 @@ export interface AsyncDisk {
   stat(path: string): Promise<DiskEntry | undefined>
 }
 
-/** A synchronous disk behind promises: what tests give to `openSnapshots`. */
+/** Wraps a synchronous disk in promises, so that tests can pass it to `openSnapshots`. */
 export function toAsyncDisk(disk: Disk): AsyncDisk {
   return {
     open: async (path, mode) => {

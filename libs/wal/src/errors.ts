@@ -2,17 +2,19 @@ import { ClusterError } from '@cluster/prelude'
 
 /** What can go wrong with a log or a snapshot. */
 export type WalErrorCode =
-  /** Room runs short. Nothing was written; works again when there is room. */
+  /** The disk is nearly full. Nothing was written; retry when there is space. */
   | 'wal/no-space'
-  /** A write, a flush or a rename failed: what is durable is not known any more. Latched; the process must end. */
+  /**
+   * A write, fsync or rename failed, so it is unknown what is durable. The error is permanent; the process must exit.
+   */
   | 'wal/broken'
-  /** What was flushed once is damaged or gone. Nothing was changed. */
+  /** Data that had been flushed is damaged or missing. Nothing was changed. */
   | 'wal/corrupt'
   /** A file was written by a newer version. Nothing was changed. */
   | 'wal/newer-version'
   /** The directory holds something else. Nothing was changed. */
   | 'wal/not-a-log'
-  /** The folder in which the directory is to be does not exist. Nothing was made. */
+  /** The parent of the data directory does not exist. Nothing was created. */
   | 'wal/no-parent'
   /** Another process, or another part of this one, has the directory open. */
   | 'wal/in-use'
@@ -34,13 +36,13 @@ export function errnoOf(error: unknown): string | undefined {
 /** Whether a failed call says that there is no room: disk full, or the user's quota reached. */
 export const isNoSpace = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '')
 
-/** Cleans up after a failure: every step is tried, and none of them may hide the failure that is told. */
+/** Runs every cleanup step after a failure. Their errors are ignored, so that they cannot mask the original one. */
 export function cleanUp(...steps: readonly (() => void)[]): void {
   for (const step of steps) {
     try {
       step()
     } catch {
-      // What was before it is what the caller has to know.
+      // The caller needs the original error, not this one.
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * A durable log and its snapshots. `openLog` gives a synchronous log for a thread of its own: append a batch with one write,
- * flush it, and find it again after a kill or a power cut; a torn tail is told apart from corruption, which is refused.
- * `openSnapshots` writes and verifies snapshots beside it. `inspectLog` reads a directory without taking it.
+ * A write-ahead log and its snapshots. `openLog` returns a synchronous log, meant for a dedicated thread: each batch is
+ * one write, and flushed batches survive a kill or a power cut. A torn tail is repaired; corruption is refused.
+ * `openSnapshots` writes and verifies snapshots. `inspectLog` reads a directory without locking it.
  * @packageDocumentation
  */
 export { WalError, type WalErrorCode } from './errors.ts'
@@ -9,7 +9,7 @@ export type { HardState, Log, LogEntry, LogIdentity, Recovered, Snapshots, Snaps
 export { type OpenLogOptions, openLog } from './open-log.ts'
 export { type OpenSnapshotsOptions, openSnapshots } from './snapshots.ts'
 
-// To look into a directory that somebody else may have open.
+// Read-only inspection of a directory that another process may have open.
 
 export {
   type Finding,

@@ -1,4 +1,4 @@
-/** A data directory looked at without taking it: for a dump, a check, and the backup of a directory that is in use. */
+/** Reads a data directory without locking it, to dump, check or back up a directory that may be in use. */
 
 import type { Disk } from './disk.ts'
 import { errnoOf, WalError } from './errors.ts'
@@ -11,10 +11,10 @@ import { listSnapshotFiles } from './read-snapshots.ts'
 export type InspectedSegment = {
   readonly path: string
   readonly number: number
-  /** Index that the next new entry had when it was begun. */
+  /** The index of the next entry at the time when the segment was created. */
   readonly firstIndex: number
   readonly sizeBytes: number
-  /** Up to the end of the last whole batch. */
+  /** The offset of the end of the last complete batch. */
   readonly usedBytes: number
   readonly records: number
   readonly isRecycled: boolean
@@ -28,7 +28,7 @@ export type InspectedSnapshot = {
   readonly isWhole: boolean
 }
 
-/** Something that an operator may want to know. `error`: opening would refuse. `warning`: opening would repair it. */
+/** A problem in a data directory. With an `error`, `openLog` would refuse it; with a `warning`, it would repair it. */
 export type Finding = {
   readonly severity: 'warning' | 'error'
   readonly path: string
@@ -54,14 +54,14 @@ export type LogInspection = {
   readonly findings: readonly Finding[]
 }
 
-/** A directory in use may purge a segment while it is read; then it is read again, so often at most. */
+/** How often to retry when a running server purges a segment during the read. */
 const attemptsMax = 5
 
 /**
- * Reads log and snapshots of a data directory as they stand. Takes no lock and changes nothing; in a directory that is in
- * use, a write that is under way looks like a torn tail.
+ * Reads the log and snapshots of a data directory. Takes no lock and changes nothing. In a directory that is in use, a
+ * write in progress looks like a torn tail.
  *
- * @throws WalError `wal/not-a-log` when there is no log at all; errors of the disk as they are
+ * @throws WalError `wal/not-a-log` if there is no log; disk errors are passed on unchanged
  */
 export function inspectLog(disk: Disk, directory: string): LogInspection {
   const folder = logDirectory(directory)
@@ -107,7 +107,7 @@ function readPatiently(
 ): { readonly reading: LogReading; readonly snapshots: ReturnType<typeof listSnapshotFiles> } {
   for (let attempt = 1; ; attempt++) {
     try {
-      // Snapshots first: what the log forgets while they are read, a snapshot that is newer than them covers.
+      // Read the snapshots first: any entries that are purged meanwhile are covered by a newer snapshot.
       const snapshots = listSnapshotFiles(disk, snapshotDirectory(directory))
       return { reading: readLog(disk, logDirectory(directory)), snapshots }
     } catch (error) {
@@ -139,7 +139,7 @@ function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFi
   }
 }
 
-/** Whether log and snapshots together make a whole state. */
+/** Checks that the newest valid snapshot and the log leave no gap and reach the commit index. */
 function describeReach(
   directory: string,
   { problem, state, segments }: LogReading,

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { SnapshotPosition } from './payload.ts'
 
 export const logDirectory = (directory: string): string => join(directory, 'log')
-/** Where the first segment is built before `log` appears at once, whole. */
+/** The first segment is built here, and the directory is then renamed to `log` atomically. */
 export const newLogDirectory = (directory: string): string => join(directory, 'log.tmp')
 export const snapshotDirectory = (directory: string): string => join(directory, 'snapshots')
 
@@ -20,13 +20,13 @@ const hex = (value: number): string => value.toString(16).padStart(16, '0')
 export const segmentName = (number: number, firstIndex: number): string => `${hex(number)}-${hex(firstIndex)}.log`
 export const snapshotName = ({ index, term }: SnapshotPosition): string => `${hex(index)}-${hex(term)}.snapshot`
 
-/** Undefined for what is no segment. */
+/** Returns undefined if the name is not a segment's. */
 export function parseSegmentName(name: string): { readonly number: number; readonly firstIndex: number } | undefined {
   const found = /^([0-9a-f]{16})-([0-9a-f]{16})\.log$/.exec(name)
   return found === null ? undefined : { number: parseHex(found[1]), firstIndex: parseHex(found[2]) }
 }
 
-/** Undefined for what is no snapshot. */
+/** Returns undefined if the name is not a snapshot's. */
 export function parseSnapshotName(name: string): SnapshotPosition | undefined {
   const found = /^([0-9a-f]{16})-([0-9a-f]{16})\.snapshot$/.exec(name)
   return found === null ? undefined : { index: parseHex(found[1]), term: parseHex(found[2]) }

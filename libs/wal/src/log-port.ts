@@ -1,23 +1,23 @@
 /**
- * The durable log and its snapshots as their users see them. The log is synchronous and meant for a thread of its own;
- * snapshots are written through promises beside it, so that their size never delays a flush.
+ * The public interfaces of the log and its snapshots. The log is synchronous and meant for a dedicated thread.
+ * Snapshots are asynchronous, so that writing a large one never delays a flush.
  */
 
-/** One entry of the replicated log. What `data` means is the caller's. */
+/** One entry of the replicated log. `data` is opaque to this library. */
 export type LogEntry = {
   readonly index: number
   readonly term: number
-  /** 0 to 255, the caller's: what kind of entry it is. */
+  /** A type tag from 0 to 255, defined by the caller. */
   readonly kind: number
   readonly data: Uint8Array
 }
 
 export type HardState = { readonly term: number; readonly votedFor: string | undefined; readonly commit: number }
 
-/** Whose log it is; fixed when it is made. Hex ids, and whatever else the caller keeps with them. */
+/** The cluster and member that own a log, fixed at creation: hex IDs, and caller-defined data in `extra`. */
 export type LogIdentity = { readonly clusterId: string; readonly memberId: string; readonly extra: string }
 
-/** What opening found. A fresh log has no entries, no snapshot and hard state term 0. */
+/** The state that `openLog` recovered. A new log has no entries, no snapshot and term 0. */
 export type Recovered = {
   readonly identity: LogIdentity
   readonly isFresh: boolean
@@ -26,31 +26,34 @@ export type Recovered = {
   readonly snapshot: { readonly index: number; readonly term: number } | undefined
   /** Entries after the snapshot, in order, read while iterating. Can be iterated once, before the first append. */
   readonly entries: Iterable<LogEntry>
-  /** What was repaired, in words: a torn tail set aside, a broken snapshot renamed. */
+  /** A message for each repair, such as a torn tail that was set aside or a damaged snapshot that was renamed. */
   readonly warnings: readonly string[]
 }
 
 export interface Log {
   readonly lastIndex: number
   /**
-   * Puts entries (continuing or overwriting a tail of higher index) and a changed hard state into one batch: one write
-   * call. Durable after `sync`. `data` may be reused after the call. What is no entry or no hard state is a bug of the
-   * caller (`InvariantError`): nothing of its batch was written, and the log goes on.
+   * Writes entries and a changed hard state as one batch, which is durable after `sync`. The entries continue the log
+   * or overwrite its tail; `data` may be reused after the call. An invalid entry or hard state throws `InvariantError`;
+   * nothing is written then, and the log stays usable.
    *
-   * @throws WalError `wal/no-space` before anything was written when room runs short (`reserve` says when there is some
-   *   again); every other failure is `wal/broken` and latches: the log takes nothing more, the process must end
+   * @throws WalError `wal/no-space` before anything is written (`hasRoom` tells when to retry). Every other failure is
+   *   `wal/broken` and permanent: the process must exit.
    */
   append(batch: { readonly entries: readonly LogEntry[]; readonly hardState?: HardState }): void
-  /** One fdatasync of what was appended since the last one; nothing appended: nothing happens. Same errors as `append`. */
+  /** Calls fdatasync if anything was appended since the last call. Throws like `append`. */
   sync(): void
   /** Whether there is room for client writes (free space ≥ 2 segments + one snapshot's size). Cheap; asks the disk at most once a second. */
   hasRoom(): boolean
   /**
-   * A snapshot at this index is durable: segments that only hold entries up to `keepAfterIndex` (at most the snapshot's
-   * index) are recycled.
+   * Records that a snapshot is durable, and recycles the segments that only hold entries up to `keepAfterIndex` (at
+   * most the snapshot's index).
    */
   release(snapshot: { readonly index: number; readonly term: number }, keepAfterIndex: number): void
-  /** Housekeeping while idle: prepares the spare segment in slices, writes the "synced through" mark. True: call again soon. */
+  /**
+   * Idle-time maintenance: preallocates the spare segment in slices and writes the "synced" mark. Returns true if work
+   * remains.
+   */
   tend(): boolean
   /** Writes the end mark, syncs, releases the lock. */
   close(): void
@@ -66,9 +69,9 @@ export interface SnapshotWriter {
 export interface Snapshots {
   create(at: { readonly index: number; readonly term: number }): Promise<SnapshotWriter>
   /**
-   * The parts of one snapshot. `first` (default): verified as a whole before the first is given. `along`: each when its
-   * turn comes, and what they make together when all were given; for who throws everything away when this throws, as at a
-   * start, where opening the log has read the file once already.
+   * Reads the parts of a snapshot. `first` (the default) verifies the whole file before yielding anything. `along`
+   * verifies each part as it is read and the total at the end; use it if the caller discards everything on an error, as
+   * at startup, where `openLog` has already verified the file.
    */
   read(
     at: { readonly index: number; readonly term: number },

@@ -1,17 +1,17 @@
 /**
- * What the records of a log add up to: which entries count, where they stand, the hard state. Entries may overwrite a
- * tail; a snapshot that the entries do not lead to replaces them all.
+ * Replays log records into the current state: the valid entries with their file positions, and the hard state. Entries
+ * may overwrite a tail, and a snapshot that does not match the entries replaces them all.
  */
 import type { HardState } from './log-port.ts'
 import type { SnapshotPosition } from './payload.ts'
 
-/** Terms of consecutive entries, as runs: most logs have a handful. */
+/** The terms of consecutive entries, run-length encoded; most logs have only a few runs. */
 export class TermRuns {
   /** Index of the last entry; the base when there are none. */
   lastIndex = 0
   /** The entry before the first one that is known. */
   baseIndex = 0
-  /** Its term, undefined when nobody knows any more. */
+  /** The term of the entry at `baseIndex`; undefined if it is no longer known. */
   baseTerm: number | undefined = 0
   readonly #starts: number[] = []
   readonly #terms: number[] = []
@@ -25,7 +25,7 @@ export class TermRuns {
     this.#terms.length = 0
   }
 
-  /** Adds an entry whose index is at most one more than the last; what stood there and after it is gone. */
+  /** Adds an entry at `lastIndex + 1` or below, truncating the entries from that index on. */
   put(index: number, term: number): void {
     if (index <= this.baseIndex) this.reset(index - 1, undefined)
     while ((this.#starts.at(-1) ?? -1) >= index) {
@@ -47,10 +47,10 @@ export class TermRuns {
     return this.#terms[run]
   }
 
-  /** Whether the entries lead to this snapshot, so that those after it stay valid. */
+  /** Whether the log matches the snapshot's index and term, so that the entries after it stay valid. */
   leadsTo({ index, term }: SnapshotPosition): boolean {
     if (index === this.baseIndex) return this.baseTerm === undefined || this.baseTerm === term
-    if (index < this.baseIndex) return true // older than all we have: it was replaced by what is here
+    if (index < this.baseIndex) return true // The snapshot predates the log, which has superseded it.
     return this.termOf(index) === term
   }
 
@@ -66,18 +66,18 @@ export class TermRuns {
 /** The state of a log while its records are read. */
 export class LogState {
   readonly terms = new TermRuns()
-  /** Of entry `terms.baseIndex + 1` and following: segment ordinal × 2^32 + offset in its file. */
+  /** The file position of each entry from `terms.baseIndex + 1` on: segment ordinal × 2^32 + offset. */
   readonly positions: number[] = []
   hardState: HardState = { term: 0, votedFor: undefined, commit: 0 }
   /** The newest snapshot that a record names. */
   snapshot: SnapshotPosition | undefined
 
-  /** Takes over what the first segment says of the time before it. Term 0 of an entry means: not known. */
+  /** Initializes the base from the first segment's header. A `previousTerm` of 0 means unknown. */
   begin(firstIndex: number, previousTerm: number): void {
     this.terms.reset(firstIndex - 1, firstIndex > 1 && previousTerm === 0 ? undefined : previousTerm)
   }
 
-  /** Takes an entry; returns a complaint when it does not follow. */
+  /** Adds an entry. Returns an error message if it would leave a gap. */
   putEntry(index: number, term: number, position: number): string | undefined {
     if (index > this.terms.lastIndex + 1) return `entry ${index} after entry ${this.terms.lastIndex}`
     if (index < 1) return `entry ${index}: indexes begin at 1`

@@ -1,7 +1,7 @@
 /**
- * The log as it is written: batches into the current segment, one write call each; a flush when asked; a new segment when
- * the current one is full; used ones taken over again. Any failure that leaves unknown what is durable is the last thing
- * that a log does.
+ * The log's writer. It appends each batch to the current segment with one write, flushes on request, cuts a new segment
+ * when the current one is full, and recycles old ones. Any failure that leaves durability unknown makes the log
+ * permanently unusable.
  */
 import { join } from 'node:path'
 import { assert } from '@cluster/prelude'
@@ -57,7 +57,7 @@ export type SegmentFile = { readonly path: string; readonly maxIndex: number }
 /** A random segment id: 16 hex digits. */
 export const newSegmentId = (randomBytes: (count: number) => Uint8Array): string => hexOf(randomBytes(8))
 
-/** Writes what stands at the start of every segment: who it is, the hard state, the last snapshot. */
+/** Encodes the records that start every segment: the segment header, the hard state and the latest snapshot. */
 export function addSegmentStart(
   buffer: BatchBuffer,
   sequence: number,
@@ -72,7 +72,10 @@ export function addSegmentStart(
   return buffer.finish(info.isRecycled ? zerosAfter(buffer.lengthBytes) : 0)
 }
 
-/** In a used file: zeros up to where the header of the next flush would end say that nothing follows. */
+/**
+ * In a recycled file, each write is followed by zeros through the next flush's header position, to mark the end of the
+ * log.
+ */
 const zerosAfter = (end: number): number => sectorAfter(end) + headerBytes - end
 
 /** Writes all of it or throws: a short write is a failure like any other. */
@@ -90,7 +93,7 @@ export class DurableLog implements Log {
   readonly #spare: Spare
   readonly #terms: TermRuns
   readonly #older: SegmentFile[]
-  /** What the first record of a segment takes. */
+  /** The size of a segment's first record. */
   readonly #infoBytes: number
   #current: { readonly path: string; maxIndex: number }
   #file: DiskFile
@@ -137,7 +140,7 @@ export class DurableLog implements Log {
     return this.#terms.lastIndex
   }
 
-  /** Whether the entries that opening found can no longer be read. */
+  /** Once true, the recovered entries can no longer be read. */
   get hasAppended(): boolean {
     return this.#hasAppended
   }
@@ -168,7 +171,7 @@ export class DurableLog implements Log {
     this.#ensureUsable()
     if (!this.#isDirty) return
     this.#flush()
-    // While nobody has time for `tend`, the spare is filled in step with what is used up.
+    // Under constant load `tend` never runs, so preallocate the spare in step with the use of the current segment.
     const used = this.#offset / this.#info.sizeBytes
     const due = this.#older.length === 0 ? used : 2 * used - 1
     if (this.#spare.progress < due && this.#hasRoomForSpare()) this.#fillSpare(due)
@@ -185,11 +188,11 @@ export class DurableLog implements Log {
     const snapshotPath = join(snapshotDirectory(this.#deps.directory), snapshotName(snapshot))
     const isThere = this.#deps.disk.stat(snapshotPath) !== undefined
     const leads = this.#terms.leadsTo(snapshot)
-    // Newer ones took its place while the disk was slow. Their release follows.
+    // Newer snapshots have already replaced this one while the disk was slow. Their own `release` follows.
     if (leads && !isThere && this.#hasSnapshotAfter(snapshot.index)) return
     assert(isThere, `the snapshot ${snapshotPath} is there before its release`)
     this.#hasAppended = true
-    // Its file is durable: when the entries lead to it, nothing depends on the record, and purging may make room for it.
+    // The snapshot file is durable. If the log matches it, the record is optional, so purge first to make room for it.
     if (leads) this.#purge(keepAfterIndex)
     if (!this.#fits(snapshotRecordBytes)) {
       try {
@@ -222,7 +225,7 @@ export class DurableLog implements Log {
   tend(): boolean {
     this.#ensureUsable()
     const isMarkWaiting = this.#tendMark()
-    // Where there is a used segment, a release will soon give it back: filling another would double the writes.
+    // An older segment will probably be recycled soon, and zero-filling another one would double the writes.
     const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
     this.#fillSpare(0)
@@ -247,7 +250,7 @@ export class DurableLog implements Log {
     }
   }
 
-  /** Writes a record of the snapshot that opening chose, when the entries do not lead to it. */
+  /** Records the snapshot that recovery chose, for the case that the log does not match it. */
   adopt(snapshot: SnapshotPosition): void {
     this.release(snapshot, 0)
     this.#hasAppended = false
@@ -261,7 +264,7 @@ export class DurableLog implements Log {
     const largest = this.#emptySegmentBytes(undefined)
     for (const entry of entries) {
       assert(entry.index === index++, 'entries of a batch follow each other')
-      // Once it is written, nobody could read it any more.
+      // Check before writing: an invalid entry would make the log unreadable.
       assert(entry.data instanceof Uint8Array && isWhole(entry.term), 'an entry has a term and bytes')
       assert(isWhole(entry.kind) && entry.kind <= 255, 'the kind of an entry is one byte')
       if (entryRecordBytes(entry) > largest) throw tooLarge(entry, largest)
@@ -299,7 +302,7 @@ export class DurableLog implements Log {
     roomBytes: number,
     totalBytes: number,
   ): void {
-    // Half a segment may stay unused at each cut, so twice the bytes are asked for.
+    // Each cut may leave half a segment unused, so require twice the batch's size.
     const wantedBytes = 2 * totalBytes + this.#deps.segmentSizeBytes
     if (this.#deps.disk.freeBytes(this.#folder) < wantedBytes) throw this.#noSpace(wantedBytes)
     let [from, bytes] = [0, 0]
@@ -362,12 +365,12 @@ export class DurableLog implements Log {
     this.#buffer.begin(this.#seed, this.#sequence, this.#place)
     this.#buffer.addSynced()
     this.#writeBatch()
-    // Nothing is promised of it: the next flush takes it along.
+    // The mark need not be durable; the next flush includes it.
     this.#isDirty = false
     return false
   }
 
-  /** A spare segment that is ready, made now if need be, before anything of a batch is written. */
+  /** Ensures that the spare segment is ready. Called before any part of a batch is written. */
   #ensureSpare(): void {
     if (this.#spare.isReady) return
     const freeBytes = this.#deps.disk.freeBytes(this.#folder)
@@ -394,7 +397,7 @@ export class DurableLog implements Log {
 
   /** Finishes the current segment and begins the spare. */
   #cut(): void {
-    // Also when there is only a mark: a finished segment has no gaps.
+    // Flush even if only a mark is pending: a finished segment must have no gaps.
     if (this.#place > 0) this.#flush()
     try {
       const spare = this.#spare.take()
@@ -435,7 +438,7 @@ export class DurableLog implements Log {
       try {
         if (!this.#spare.recycle(oldest.path)) {
           this.#deps.disk.unlink(oldest.path)
-          // One after the other: a younger one must not be gone while an older one is still there.
+          // Sync after each unlink, so that a crash cannot keep an older segment but lose a newer one.
           this.#deps.disk.syncDirectory(this.#folder)
         }
       } catch (cause) {
@@ -445,7 +448,7 @@ export class DurableLog implements Log {
     }
   }
 
-  /** Where the next batch goes: behind the last one, or, as the first of a flush, into a sector of its own. */
+  /** The offset of the next batch: directly after the last one, or at a new sector if it starts a flush. */
   get #nextOffset(): number {
     return this.#place === 0 ? sectorAfter(this.#offset) : this.#offset
   }
@@ -454,7 +457,7 @@ export class DurableLog implements Log {
     return sectorAfter(this.#nextOffset + bytes) + marginBytes <= this.#info.sizeBytes
   }
 
-  /** What an empty segment can take. */
+  /** The capacity of an empty segment in bytes. */
   #emptySegmentBytes(hardState: HardState | undefined): number {
     const startBytes =
       this.#infoBytes +

@@ -1,12 +1,12 @@
 /**
- * A disk in memory that knows what is durable. Every change can fail, be the last one, or find no room; `crash` gives the
- * disk as it may look after a power cut, under any choice of what of the unflushed survived.
+ * An in-memory disk for tests that tracks what is durable. Any operation can fail, run out of space or cut the power.
+ * `crash` returns the disk after a power cut, with a chosen subset of the unflushed changes.
  */
 import { posix } from 'node:path'
 import type { Disk, DiskEntry, DiskFile, DiskLock } from './disk.ts'
 import { WalError } from './errors.ts'
 
-/** One call that changes something, before it happens. */
+/** A mutating call, as passed to `onOperation` before it runs. */
 export type DiskOperation = {
   /** 1 for the first. */
   readonly number: number
@@ -15,13 +15,13 @@ export type DiskOperation = {
   readonly lengthBytes: number
 }
 
-/** What happens instead of the operation. */
+/** A fault to inject into an operation. */
 export type DiskFault =
   /** The call fails with this errno. A flush that fails loses what it should have flushed, as Linux does. */
   | { readonly kind: 'error'; readonly code: string }
   /** A write takes only so many bytes. */
   | { readonly kind: 'short-write'; readonly bytes: number }
-  /** The machine stops: the change stands unflushed, this call and all later ones fail. */
+  /** A power cut: the change is applied but not flushed, and this call and all later ones fail. */
   | { readonly kind: 'power-cut' }
 
 export type UnsyncedWrite = { readonly path: string; readonly position: number; readonly lengthBytes: number }
@@ -30,7 +30,7 @@ export type UnsyncedName = {
   readonly path: string
 }
 
-/** What survives a power cut. Each function is asked for one unflushed change after the other, in order. */
+/** Chooses which unflushed changes survive a power cut. Each function is called once per change, in order. */
 export type Survival = {
   /** Ranges of the write that reached the disk, relative to it. */
   readonly ofWrite: (write: UnsyncedWrite, number: number) => readonly (readonly [from: number, to: number])[]
@@ -44,21 +44,21 @@ export const nothingSurvives: Survival = { ofWrite: () => [], ofName: () => fals
 export interface MemoryDisk extends Disk {
   /** Asked before every change; undefined lets it happen. May advance a clock: that is a slow disk. */
   onOperation: (operation: DiskOperation) => DiskFault | undefined
-  /** Size of the file system; what files have beyond their first write counts in full. */
+  /** The capacity of the file system. Files count with their full length. */
   capacityBytes: number
-  /** Changes so far. */
+  /** The number of mutating operations so far. */
   readonly operations: number
   readonly unsyncedWrites: readonly UnsyncedWrite[]
   readonly unsyncedNames: readonly UnsyncedName[]
   /** A disk as it may look after a power cut now. This one is not changed. */
   crash(survival: Survival): MemoryDisk
-  /** A copy with all that is seen now, flushed or not: the same disk after the process alone died. */
+  /** A copy that includes unflushed changes, as the disk looks after a crash of the process alone. */
   fork(): MemoryDisk
   /** The content of a file as it is seen now. */
   content(path: string): Uint8Array
-  /** Replaces a file's content, durably: damage. */
+  /** Corrupts a file by durably replacing its content. */
   damage(path: string, change: (content: Uint8Array) => Uint8Array): void
-  /** Makes a name's permission bits wider. */
+  /** Sets the permission bits of a path. */
   setMode(path: string, mode: number): void
 }
 
@@ -73,7 +73,7 @@ class DiskFailure extends Error {
 
 type Write = { readonly position: number; readonly bytes: Uint8Array }
 
-/** A file or directory without its name. */
+/** An inode: a file or directory, independent of its name. */
 type Node = {
   readonly kind: 'file' | 'directory'
   content: Uint8Array
@@ -117,7 +117,7 @@ function diskOf(image: Image): MemoryDisk {
   const ensurePower = (): void => {
     if (isOff) throw new DiskFailure('EIO', 'the power is cut')
   }
-  /** Asks for a fault; returns how many bytes of a write are taken, and cuts the power after the change. */
+  /** Runs one mutating operation, with the fault that `onOperation` injects, if any. */
   const operate = <T>(
     kind: DiskOperation['kind'],
     path: string,
@@ -301,7 +301,7 @@ const newNode = (kind: Node['kind']): Node => ({
   mode: kind === 'file' ? 0o600 : 0o700,
 })
 
-/** Contents that a copy of a disk has, too: they are copied when one of the two is written to. */
+/** Buffers that are shared between disk copies, and therefore copied on write. */
 const shared = new WeakSet<Uint8Array>()
 
 function share(content: Uint8Array): Uint8Array {
@@ -349,7 +349,7 @@ function afterCrash(image: Image, survival: Survival): Image {
   const fresh = new Map<Node, Node>()
   const after = new Map<string, Node>()
   for (const [path, node] of names) {
-    if (path !== '/' && names.get(posix.dirname(path))?.kind !== 'directory') continue // its directory is lost
+    if (path !== '/' && names.get(posix.dirname(path))?.kind !== 'directory') continue // Its parent directory did not survive.
     const content = share(contents.get(node) ?? node.durable)
     const copy = fresh.get(node) ?? {
       kind: node.kind,
@@ -381,7 +381,7 @@ function copyOf(image: Image): Image {
   const changes = image.changes.map(
     (change): NameChange => ({
       ...change,
-      // Names that a change gives to a file have to give it to the copy of that file.
+      // A pending change refers to the original inode, so redirect the name to its copy.
       apply: (target) => {
         change.apply(target)
         for (const [path, node] of target) target.set(path, fresh.get(node) ?? node)

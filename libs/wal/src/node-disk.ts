@@ -31,8 +31,8 @@ const fileMode = 0o600
 const directoryMode = 0o700
 
 /**
- * Descriptors that are open ahead, for a new segment, its folder and the next spare: a log must not end because something
- * else in the process has opened all that there are.
+ * Reserves file descriptors for a new segment, its directory and the next spare, so that the log does not fail when the
+ * rest of the process exhausts the descriptor limit.
  */
 class DescriptorReserve {
   readonly #kept: number[] = []
@@ -48,7 +48,7 @@ class DescriptorReserve {
     for (const descriptor of this.#kept.splice(0)) closeSync(descriptor)
   }
 
-  /** Calls what opens something, once more with each descriptor of the reserve if need be. */
+  /** Calls `open`. On EMFILE or ENFILE it frees a reserved descriptor and retries. */
   use<T>(open: () => T): T {
     for (;;) {
       try {
@@ -61,12 +61,12 @@ class DescriptorReserve {
     }
   }
 
-  /** To be called when something was closed. */
+  /** Tops up the reserve. Call it after closing a file. */
   refill(): void {
     try {
       while (this.#isHeld && this.#kept.length < 3) this.#kept.push(openSync('/dev/null', O_RDONLY))
     } catch {
-      // The next one that is closed makes up for it.
+      // No descriptor is free now; the next `refill` tries again.
     }
   }
 }
@@ -119,7 +119,7 @@ export function createNodeDisk(): Disk {
 }
 
 function openNodeFile(path: string, opened: number, closed: () => void): DiskFile {
-  // Closed it is -1, which every call refuses: the number may soon be another file's.
+  // Set to -1 on close, so that later calls fail instead of hitting a file that reused the number.
   let descriptor = opened
   return {
     path,

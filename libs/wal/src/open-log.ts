@@ -1,6 +1,6 @@
 /**
- * Opens the log of a data directory: makes a new one, or reads what is there, sets a torn tail aside, chooses the snapshot,
- * and refuses what it cannot vouch for. Reading decides, in `read-log.ts`; here is what follows from it.
+ * Opens the log of a data directory. It creates a new log or recovers the existing one: sets a torn tail aside, chooses
+ * the snapshot, and refuses corruption. `read-log.ts` analyses the files; this file acts on the result.
  */
 import { randomBytes as cryptoRandomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
@@ -23,13 +23,13 @@ export type OpenLogOptions = {
   readonly disk?: Disk | undefined
   /** The data directory. Made if it does not exist; its parent must. */
   readonly directory: string
-  /** Whose log a new one is. A log that exists keeps its own, and gives it in `recovered`. */
+  /** The identity for a new log. An existing log keeps its own and returns it in `recovered`. */
   readonly identity: LogIdentity
   /** Size of the segments that are made from now on. */
   readonly segmentSizeBytes?: number | undefined
   /** Random bytes for segment ids. */
   readonly randomBytes?: (count: number) => Uint8Array
-  /** Milliseconds that only grow. */
+  /** A monotonic clock in milliseconds. */
   readonly monotonicMs?: () => number
   /** Told how long each flush took. */
   readonly onSync?: (durationMs: number) => void
@@ -142,17 +142,17 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   return { log, recovered: { identity, isFresh: true, hardState, snapshot: undefined, entries: [], warnings } }
 }
 
-/** Also if the directory was there: whoever made it may have died before its name was durable. */
+/** Syncs the parent even if the directory existed: the process that created it may have died before syncing. */
 function flushParent(disk: Disk, directory: string): void {
   try {
     disk.syncDirectory(dirname(directory))
   } catch (error) {
-    // A service may not read the parent, or sees a read-only one. Then somebody else has made the directory.
+    // A sandboxed service may see the parent as unreadable or read-only. It then did not create the directory itself.
     if (!['EACCES', 'EPERM', 'EINVAL', 'EROFS'].includes(errnoOf(error) ?? '')) throw error
   }
 }
 
-/** A new log is only made where nothing else is. */
+/** Refuses to create a log in a directory that has other content. */
 function refuseForeign(disk: Disk, directory: string): void {
   const foreign = disk
     .list(directory)
@@ -189,7 +189,7 @@ function recoverLog(deps: LogDependencies): Opened {
     throw new WalError('wal/corrupt', what, { hint: corruptHint })
   }
 
-  // From here on things are changed. A process that died just after a rename has left a name that is not durable.
+  // Modifications start here. Sync first: a process that died right after a rename left a name that is not durable.
   disk.syncDirectory(directory)
   disk.syncDirectory(folder)
   warnings.push(...setAsideSnapshots(disk, directory, findings))
@@ -219,7 +219,7 @@ function recoverLog(deps: LogDependencies): Opened {
   }
 }
 
-/** A snapshot is committed state: commit and term are never behind it. */
+/** Raises the hard state to the snapshot's index and term, since a snapshot is committed state. */
 function raise(hardState: Recovered['hardState'], snapshot: SnapshotPosition | undefined): Recovered['hardState'] {
   if (snapshot === undefined) return hardState
   const commit = Math.max(hardState.commit, snapshot.index)
@@ -273,7 +273,7 @@ function setAsideSnapshots(disk: Disk, directory: string, findings: readonly Sna
   return warnings
 }
 
-/** Copies what stands behind the last whole batch to a file of its own, then puts zeros in its place. */
+/** Copies the bytes after the last complete batch to a `.broken` file, then overwrites them with zeros. */
 function setAsideTail(
   disk: Disk,
   folder: string,
@@ -311,11 +311,11 @@ function freeName(disk: Disk, path: string): string {
 }
 
 /**
- * Writes the last flush once more and flushes it. A process that died between write and flush, or on a flush that failed,
- * leaves bytes that can be read and are not on the disk; the kernel may think that they are.
+ * Rewrites the last flush and syncs it. If the previous process died before or during fsync, those bytes are readable
+ * from the page cache but may not be on disk, and the kernel may already consider them clean.
  */
 function flushAgain(file: DiskFile, { walk }: SegmentReading): void {
-  // With the zeros that end a write in a used file: without them, what stood there before looks like damage.
+  // Include the terminating zeros: in a recycled file, the old content would otherwise look like damage.
   const endOffset = Math.min(sectorAfter(walk.endOffset) + headerBytes, walk.info?.sizeBytes ?? walk.endOffset)
   const bytes = new Uint8Array(endOffset - walk.flushOffset)
   const count = file.read(bytes, walk.flushOffset)
@@ -369,7 +369,7 @@ function wideModes(disk: Disk, directory: string): readonly string[] {
   })
 }
 
-/** Failed calls of the disk under one code. */
+/** Converts errno errors to `wal/no-space` or `wal/broken`. */
 function orBroken<T>(what: string, work: () => T): T {
   try {
     return work()

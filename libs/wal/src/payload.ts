@@ -1,21 +1,21 @@
-/** What stands in the payloads of the log's records; docs/formats/log.md has the tables. */
+/** Encodes and decodes the payloads of log records; docs/formats/log.md has the tables. */
 import { assert } from '@cluster/prelude'
 import type { HardState, LogIdentity } from './log-port.ts'
 
-/** What every segment says of itself in its first record. */
+/** The header of a segment, stored in its first record. */
 export type SegmentInfo = {
   /** 16 hex digits, random: no two segments have the same. */
   readonly id: string
-  /** Of the segment before; 16 zeros in the first. */
+  /** The ID of the previous segment; 16 zeros in the first. */
   readonly previousId: string
   /** 1 for the first, counting up. */
   readonly number: number
-  /** The index that the next new entry had when the segment was begun. */
+  /** The index of the next entry at the time when the segment was created. */
   readonly firstIndex: number
   /** Term of the entry before `firstIndex`, 0 for none. */
   readonly previousTerm: number
   readonly sizeBytes: number
-  /** Made of a used file: behind the end may stand anything, not only zeros. */
+  /** The file was recycled, so stale data instead of zeros may follow the end of the log. */
   readonly isRecycled: boolean
   readonly identity: LogIdentity
 }
@@ -52,7 +52,7 @@ export function encodeSegmentInfo(info: SegmentInfo): Uint8Array {
   return bytes
 }
 
-/** Undefined when these bytes are no such payload. */
+/** Returns undefined for a malformed payload. */
 export function decodeSegmentInfo(bytes: Uint8Array): SegmentInfo | undefined {
   if (bytes.length < 56) return undefined
   const view = viewOf(bytes)
@@ -94,7 +94,7 @@ export function encodeHardState(state: HardState): Uint8Array {
   return bytes
 }
 
-/** Undefined when these bytes are no such payload. */
+/** Returns undefined for a malformed payload. */
 export function decodeHardState(bytes: Uint8Array): HardState | undefined {
   if (bytes.length < hardStatePrefixBytes) return undefined
   const view = viewOf(bytes)
@@ -113,7 +113,7 @@ export function encodeSnapshotPosition({ index, term }: SnapshotPosition): Uint8
   return bytes
 }
 
-/** Undefined when these bytes are no such payload. */
+/** Returns undefined for a malformed payload. */
 export function decodeSnapshotPosition(bytes: Uint8Array): SnapshotPosition | undefined {
   if (bytes.length !== 16) return undefined
   const view = viewOf(bytes)
@@ -148,6 +148,6 @@ function textOf(bytes: Uint8Array): string | undefined {
   try {
     return decoder.decode(bytes)
   } catch {
-    return undefined // not UTF-8: the caller says that the payload is damaged
+    return undefined // Invalid UTF-8; the caller reports the payload as damaged.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A log directory read as it stands: segments, what they add up to, and what is wrong. Changes nothing and throws only
- * when the disk does; what to do about a finding is the caller's decision.
+ * Reads a log directory: its segments, the resulting state, and the first problem. It changes nothing and throws only
+ * on disk errors; the caller decides how to handle a problem.
  */
 import { join } from 'node:path'
 import type { Disk } from './disk.ts'
@@ -22,7 +22,7 @@ export type SegmentReading = {
   readonly maxIndex: number
 }
 
-/** What is wrong with the log as a whole: the first finding, after which nothing was read. */
+/** The first problem in the log. Nothing after it was read. */
 export type LogProblem = { readonly path: string } & SegmentProblem
 
 export type LogReading = {
@@ -62,7 +62,7 @@ export function readLog(disk: Disk, directory: string): LogReading {
   return { segments, state, identity, problem }
 }
 
-/** The entries at these positions, in order, each with memory of its own. */
+/** Reads the entries at these positions, in order. Each entry's data is a copy. */
 export function* readEntries(
   disk: Disk,
   segments: readonly { readonly path: string }[],
@@ -90,7 +90,7 @@ export function* readEntries(
 
 const positionUnit = 0x1_0000_0000
 
-/** One buffer that serves one segment after the other. */
+/** A buffer that is reused for each segment. */
 type SegmentMemory = { bytes: Buffer }
 
 function loadSegment(disk: Disk, path: string, memory: SegmentMemory): Buffer {

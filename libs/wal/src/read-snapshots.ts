@@ -1,4 +1,4 @@
-/** The snapshot files of a data directory and which of them are whole. Changes nothing. */
+/** Lists and verifies the snapshot files of a data directory. Changes nothing. */
 import { join } from 'node:path'
 import type { Disk } from './disk.ts'
 import { parseSnapshotName } from './layout.ts'
@@ -7,17 +7,17 @@ import { type SnapshotVerdict, verifySnapshotFile } from './snapshot-file.ts'
 
 export type SnapshotFinding = {
   readonly path: string
-  /** What its name says. */
+  /** The index and term in the file's name. */
   readonly at: SnapshotPosition
   readonly sizeBytes: number
   readonly verdict: SnapshotVerdict
 }
 
-/** Newest first, each read as a whole. No folder counts as an empty one. */
+/** Verifies all snapshots, newest first. A missing directory counts as empty. */
 export const listSnapshotFiles = (disk: Disk, folder: string): readonly SnapshotFinding[] =>
   namedFiles(disk, folder).map((file) => ({ ...file, verdict: verifyNamed(disk, file.path, file.at) }))
 
-/** The newest that is whole and those after it that are not: what a start has to look at, and reading takes its time. */
+/** Verifies snapshots from the newest down to the first valid one. Older ones are skipped, to keep startup fast. */
 export function findNewestSnapshot(disk: Disk, folder: string): readonly SnapshotFinding[] {
   const findings: SnapshotFinding[] = []
   for (const file of namedFiles(disk, folder)) {

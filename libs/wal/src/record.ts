@@ -1,19 +1,19 @@
 /**
- * One record of the log as bytes: a header of 32, a payload, zeros up to a multiple of 8. The format is written down in
- * docs/formats/log.md; this file is the only one that knows offsets within a header.
+ * The encoding of one log record: a 32-byte header, the payload, and zero padding to a multiple of 8. See
+ * docs/formats/log.md; only this file knows the offsets within a header.
  *
- * Both checksums start from a seed made of the segment's random id, and the header's covers the sequence number: a record
- * that an earlier use of the file left behind never passes for one of this.
+ * Both checksums are seeded with the segment's random ID, and the header's also covers the sequence number. So a stale
+ * record in a recycled file never passes as a current one.
  */
 import { crc32 } from './crc32.ts'
 
 export const headerBytes = 32
 /**
- * Every flush begins at a multiple of this, so that no sector holds parts of two: what stands behind a flush and proves
- * that it succeeded is never lost with it, and writing never touches a sector that was promised already.
+ * Every flush starts at a sector boundary, so no sector is shared by two flushes. A write therefore never touches
+ * durable data, and losing a sector cannot also destroy the later record that proves that it was flushed.
  */
 export const sectorBytes = 512
-/** The next multiple of a sector. */
+/** Rounds an offset up to a sector boundary. */
 export const sectorAfter = (offset: number): number => Math.ceil(offset / sectorBytes) * sectorBytes
 /** The first three bytes of every record, and of every segment. */
 export const recordMagic = Uint8Array.of(0xc7, 0x4c, 0x6f)
@@ -29,20 +29,20 @@ const flagBatchEnd = 1
 
 export type RecordHeader = {
   readonly type: number
-  /** Last record of its batch: only with it do the records before count. */
+  /** Marks the last record of a batch. A batch without it is discarded. */
   readonly endsBatch: boolean
   readonly kind: number
   readonly payloadBytes: number
   readonly payloadChecksum: number
   readonly sequence: number
-  /** How many records before it belong to the same flush: `sequence - place` is the first that was not yet durable. */
+  /** The record's position within its flush. `sequence - place` is the first record that was not durable yet. */
   readonly place: number
 }
 
 /** Bytes that a record with so long a payload takes in the file. */
 export const recordBytes = (payloadBytes: number): number => headerBytes + ((payloadBytes + 7) & ~7)
 
-/** Writes the header of the record at `at`, whose payload already stands behind it, and zeros after the payload. */
+/** Writes the header and the padding of the record at `at`. Its payload must already be in place. */
 export function writeHeader(
   bytes: Uint8Array,
   view: DataView,
@@ -92,14 +92,14 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number, seed: 
   }
 }
 
-/** Whether the payload of the record at `at` is whole and passes its checksum. */
+/** Whether the payload of the record at `at` is complete and matches its checksum. */
 export function payloadHolds(bytes: Uint8Array, at: number, header: RecordHeader, seed: number): boolean {
   const payloadAt = at + headerBytes
   const end = payloadAt + header.payloadBytes
   return end <= bytes.length && crc32(bytes, payloadAt, end, seed) === header.payloadChecksum
 }
 
-/** The format version that the record at `at` names, undefined when what stands there is no record at all. */
+/** The format version of the record at `at`; undefined if the magic bytes are missing. */
 export function versionAt(bytes: Uint8Array, at: number): number | undefined {
   if (bytes[at] !== recordMagic[0] || bytes[at + 1] !== recordMagic[1] || bytes[at + 2] !== recordMagic[2]) {
     return undefined
@@ -107,7 +107,7 @@ export function versionAt(bytes: Uint8Array, at: number): number | undefined {
   return bytes[at + 3]
 }
 
-/** Where, from `from` on in steps of 8, the first header of this version passes with this seed; undefined for nowhere. */
+/** Finds the first valid header at an 8-byte-aligned offset from `from` on; undefined if there is none. */
 export function findHeader(
   bytes: Buffer,
   view: DataView,

@@ -1,6 +1,6 @@
 /**
- * The format of a snapshot file, written down in docs/formats/snapshot-file.md: a header, parts with a checksum each, a
- * footer with the whole. Reading is a generator that asks for ranges of bytes: one reader for both kinds of disk.
+ * The snapshot file format (docs/formats/snapshot-file.md): a header, checksummed parts, and a footer with totals. The
+ * reader is a generator that requests byte ranges, so that it serves both the synchronous and the asynchronous disk.
  */
 import { crc32 } from './crc32.ts'
 import type { DiskFile } from './disk.ts'
@@ -18,7 +18,7 @@ const magic = Uint8Array.of(0xc7, 0x4c, 0x6f, 0x53, 0x6e, 0x61, 0x70)
 const partTag = Uint8Array.of(0x50, 0x61, 0x72, 0x74)
 const footerTag = Uint8Array.of(0x46, 0x6f, 0x6f, 0x74)
 
-/** What becomes known while the parts of a file are written or read. */
+/** The running totals while the parts of a file are written or read. */
 export type SnapshotSum = {
   /** Checksum of the header: the seed of all others, so that parts of two files cannot be mixed. */
   readonly seed: number
@@ -40,7 +40,7 @@ export function encodeSnapshotHeader(at: SnapshotPosition): { readonly bytes: Ui
   return { bytes, sum: { seed, parts: 0, contentBytes: 0, checksum: seed } }
 }
 
-/** The header of the next part, and the sum with it. */
+/** Encodes the header of the next part and returns the updated totals. */
 export function encodePartHeader(
   part: Uint8Array,
   sum: SnapshotSum,
@@ -75,21 +75,21 @@ const addPart = (part: Uint8Array, sum: SnapshotSum): SnapshotSum => ({
 /** The checksum of a part's header also covers which part it is. */
 const partSeal = (header: Uint8Array, sum: SnapshotSum): number => crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
-/** What reading asks for. The answer has fewer bytes where the file ends. */
+/** A byte range that the reader requests. The answer is shorter at the end of the file. */
 export type ReadRequest = { readonly position: number; readonly lengthBytes: number }
 
-/** How reading ended: whole, or why not. */
+/** The result of verifying a snapshot file. */
 export type SnapshotVerdict =
   | { readonly kind: 'whole'; readonly at: SnapshotPosition; readonly contentBytes: number; readonly parts: number }
   | { readonly kind: 'damaged'; readonly offset: number; readonly what: string }
   | { readonly kind: 'newer-version'; readonly version: number }
 
-/** Either wants bytes or hands out a part that passed its checksum. */
+/** A step of the reader: a request for bytes, or a verified part. */
 export type SnapshotStep =
   | ({ readonly kind: 'read' } & ReadRequest)
   | { readonly kind: 'part'; readonly part: Uint8Array }
 
-/** Reads a snapshot file from front to end. The answer to `read` is the bytes, to `part` anything. */
+/** Reads and verifies a snapshot file. Resume a `read` step with the bytes, and a `part` step with any value. */
 export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Uint8Array> {
   const header = yield { kind: 'read', position: 0, lengthBytes: snapshotHeaderBytes }
   const damaged = (offset: number, what: string): SnapshotVerdict => ({ kind: 'damaged', offset, what })
@@ -101,7 +101,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
   const version = header[7] ?? 0
   if (!holds && !(version > snapshotVersion)) return damaged(0, 'the header fails its checksum')
   if (version !== snapshotVersion) {
-    // A flipped bit in the version is damage, not the future: with the right one in its place the header passes.
+    // If the checksum passes with our version in place, the version byte is corrupt, not newer.
     header[7] = snapshotVersion
     return crc32(header, 0, 28, 0) === seed
       ? damaged(7, 'the version in the header is damaged')
@@ -142,7 +142,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
 
 const nothing = new Uint8Array(0)
 
-/** Reads the whole file and says whether it is whole. */
+/** Reads the whole file and verifies it. */
 export function verifySnapshotFile(file: DiskFile): SnapshotVerdict {
   const reading = readSnapshotFile()
   let answer: Uint8Array = nothing

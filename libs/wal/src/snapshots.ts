@@ -1,6 +1,6 @@
 /**
- * Snapshots of the state beside the log: written aside, flushed, renamed into place; verified as a whole before anything
- * of them is given. All calls are promises on node:fs's pool: writing one never holds the thread of the log.
+ * Stores snapshots next to the log. Each is written to a temporary file, flushed and renamed into place, and is
+ * verified when read. All calls are asynchronous, so they never block the log's thread.
  */
 import { join } from 'node:path'
 import { assert } from '@cluster/prelude'
@@ -28,7 +28,7 @@ export type OpenSnapshotsOptions = {
   readonly keep?: number | undefined
 }
 
-/** Bytes after which a part of a large snapshot is flushed, so that the last flush is not a long one. */
+/** A large snapshot is flushed after every so many bytes, so that the final fsync stays short. */
 const flushEveryBytes = 8 * 1024 * 1024
 
 /**
@@ -81,7 +81,7 @@ async function createWriter(
     isOver = true
     await file.close().finally(() => disk.unlink(aside))
   }
-  /** A failed writer leaves nothing behind that it can still remove; the failure itself is what is told. */
+  /** Removes the temporary file on failure, and throws the original error. */
   const orAbort = (what: string, work: () => Promise<void>): Promise<void> =>
     guard(`cannot write the snapshot ${path}: ${what}`, async () => {
       try {

@@ -1,6 +1,6 @@
 /**
- * The spare segment: a file of full size, ready before it is needed, because writing into blocks that exist is what makes
- * a flush fast. New ones are filled with zeros in slices, used ones are taken over as they are.
+ * The spare segment: a preallocated file of full size, because fdatasync is fast only when writes go to existing
+ * blocks. A new spare is zero-filled in slices; a recycled segment is used as it is.
  */
 import { join } from 'node:path'
 import type { Disk, DiskFile } from './disk.ts'
@@ -32,7 +32,7 @@ export class Spare {
   readonly #sizeBytes: number
   #state: State
 
-  /** Takes over what an earlier run left in `folder`. */
+  /** Adopts the spare that an earlier run left in `folder`, if any. */
   constructor(disk: Disk, folder: string, sizeBytes: number) {
     this.#disk = disk
     this.#folder = folder
@@ -56,8 +56,8 @@ export class Spare {
   }
 
   /**
-   * Fills it up to this `progress`, and by one slice at least. Ask for no more than is needed: one flush of the whole holds
-   * the thread for a quarter of a second. Whatever fails leaves no half file in the way.
+   * Zero-fills the spare up to `progress`, and by at least one slice. Flushing a whole segment blocks the thread for a
+   * quarter of a second, so request only what is needed. On failure the partial file is removed.
    */
   fillTo(progress: number): void {
     if (this.#state.kind === 'ready') return
@@ -81,12 +81,12 @@ export class Spare {
     }
   }
 
-  /** Takes over a segment that nobody needs any more. False: there is a spare already, or the size is another. */
+  /** Turns a purged segment into the spare. Returns false if there already is one or the size differs. */
   recycle(path: string): boolean {
     if (this.isReady || this.#disk.stat(path)?.sizeBytes !== this.#sizeBytes) return false
     this.#giveUp()
     this.#disk.rename(path, this.#path)
-    // At once: its content is overwritten soon, which must not happen to it under its old name.
+    // Make the rename durable now: the file must not be overwritten while a crash could restore its old name.
     this.#disk.syncDirectory(this.#folder)
     this.#state = { kind: 'ready', isRecycled: true }
     return true
@@ -100,7 +100,7 @@ export class Spare {
     return { file, path: this.#path, isRecycled }
   }
 
-  /** Closes what is open. A half filled file goes. */
+  /** Closes and deletes a partially filled spare. */
   close(): void {
     this.#giveUp()
   }
@@ -136,7 +136,7 @@ export class Spare {
     } finally {
       file.close()
     }
-    // A used one begins with the record of its former life.
+    // A recycled spare still starts with its old first record.
     return { kind: 'ready', isRecycled: versionAt(start, 0) !== undefined || start.some((byte) => byte !== 0) }
   }
 }

@@ -1,9 +1,9 @@
 /**
- * One segment read from front to end: every record up to the last whole batch, and a judgement of what follows it.
+ * Scans one segment up to its last complete batch, and classifies what follows as a torn tail or as corruption.
  *
- * The rule that tells a torn tail from corruption: a flush begins only after the one before it succeeded. So if behind a
- * bad record there is one whose flush began later, the bad record was durable once: corruption. If there is none, the bad
- * record belongs to the last flush, of which nothing was promised: a torn tail.
+ * A flush starts only after the previous one has succeeded. So if a bad record is followed by a record of a later
+ * flush, it was once durable, and this is corruption. Otherwise it belongs to the last flush, which was never
+ * acknowledged: a torn tail.
  */
 
 import { crc32 } from './crc32.ts'
@@ -25,7 +25,7 @@ import {
 
 /** What is wrong with a segment, and where. */
 export type SegmentProblem =
-  /** From `offset` to `endOffset` stands the last write, which is not whole: torn, or damaged before a mark followed it. */
+  /** The last write, from `offset` to `endOffset`, is incomplete: torn, or damaged before a mark followed it. */
   | { readonly kind: 'torn'; readonly offset: number; readonly endOffset: number }
   | { readonly kind: 'corrupt'; readonly offset: number; readonly what: string }
   | { readonly kind: 'newer-version'; readonly offset: number; readonly what: string }
@@ -44,14 +44,14 @@ export type SegmentWalk = {
   readonly problem: SegmentProblem | undefined
 }
 
-/** The seed of the checksums of a segment: the first record has 0, all others this. */
+/** The checksum seed for all records of a segment except the first, which uses 0. */
 export const seedOf = (segmentId: string): number => crc32(Buffer.from(segmentId, 'hex'), 0, 8, 0)
 
 /**
- * Reads a segment.
+ * Scans a segment.
  *
  * @param bytes the whole file
- * @param take gets each record of each whole batch, in order; what it returns is a complaint, and ends the walk
+ * @param take called for each record of each complete batch, in order; returning an error message ends the scan
  */
 export function walkSegment(
   bytes: Buffer,
@@ -80,7 +80,7 @@ export function walkSegment(
       if (header !== undefined && header.place > 0) break
     }
     if (header === undefined || header.sequence !== sequence) break
-    // A newer release goes on in the same segment. Its records must not be taken for a torn write.
+    // A newer release may continue in the same segment. Its records must not be mistaken for a torn write.
     complaint = newerVersionAt(bytes, at)
     if (complaint !== undefined || !payloadHolds(bytes, at, header, recordSeed)) break
     if (header.type > recordTypeMax || header.type === 0) {
@@ -127,7 +127,7 @@ function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {
 function judgeStart(bytes: Buffer): SegmentProblem {
   const newer = newerVersionAt(bytes, 0)
   if (newer !== undefined) {
-    // A flipped bit in the version is damage, not the future: with the right one in its place the record passes.
+    // If the checksum passes with our version in place, the version byte is corrupt, not newer.
     const repaired = Buffer.from(bytes.subarray(0, headerBytes))
     repaired[3] = formatVersion
     if (readHeader(repaired, viewOf(repaired), 0, 0) === undefined) return newer
@@ -144,7 +144,7 @@ function sizeProblem(bytes: Buffer, info: SegmentInfo): SegmentProblem | undefin
   return { kind: 'corrupt', offset: Math.min(bytes.length, info.sizeBytes), what }
 }
 
-/** What stands behind the last whole batch. */
+/** Classifies the bytes after the last complete batch: a clean end, a torn tail or corruption. */
 function judgeTail(
   bytes: Buffer,
   view: DataView,
@@ -166,8 +166,8 @@ function judgeTail(
     from = at + 8
   }
   if (info.isRecycled) {
-    // A used file has remains of its former life behind the end; each write puts zeros behind itself, up to where the
-    // header of the next flush would end.
+    // A recycled file has stale data after the end of the log. A clean end is recognized by the zeros that each write
+    // appends, through the position of the next flush's header.
     if (ownEnd === 0 && isZero(bytes, offset, sectorAfter(offset) + headerBytes)) return undefined
     return { kind: 'torn', offset, endOffset: Math.max(ownEnd, Math.min(bytes.length, offset + 65_536)) }
   }

@@ -18,7 +18,7 @@ export function countingBytes(): (count: number) => Uint8Array {
 
 export type OpenOptions = { readonly segmentSizeBytes?: number; readonly monotonicMs?: () => number }
 
-/** A clock that goes on by being looked at: idling ends. */
+/** A clock that advances on every reading, so that idle timeouts expire. */
 function steppingClock(): () => number {
   let nowMs = 0
   return () => {
@@ -97,9 +97,7 @@ export function logOf(count: number): { readonly disk: MemoryDisk; readonly log:
 /** What a log holds after some batches: entries by index, all known from `base + 1` on. */
 type Version = { readonly base: number; readonly texts: readonly string[]; readonly hardState: HardState }
 
-/**
- * What may be there after a crash: the state of the last flush, or that and any number of the batches after it, in order.
- */
+/** The legal states after a crash: the state of the last flush, plus any prefix of the batches after it. */
 export class Model {
   #versions: Version[] = [{ base: 0, texts: [], hardState: { term: 0, votedFor: undefined, commit: 0 } }]
   #acknowledged = 0
@@ -123,7 +121,7 @@ export class Model {
     this.#acknowledged = this.#versions.length - 1
   }
 
-  /** Undefined when the content is one that may be there, else what is wrong. */
+  /** Returns undefined if the content is a legal state, otherwise an error message. */
   complaint({ hardState, snapshotIndex, entries: found }: Content): string | undefined {
     const fits = this.#versions.slice(this.#acknowledged).some((version) => {
       const expected = version.texts.slice(Math.max(0, snapshotIndex - version.base))

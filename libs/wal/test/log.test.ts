@@ -20,7 +20,7 @@ const segmentsOf = (disk: ReturnType<typeof createMemoryDisk>): readonly string[
   disk.list('/data/log').filter((name) => name.endsWith('.log'))
 
 describe('a new log', () => {
-  it('is empty, keeps whose it is, and is not new the second time', () => {
+  it('is empty, keeps its identity, and is not fresh when reopened', () => {
     const disk = createMemoryDisk()
     const { log, recovered } = open(disk)
     expect(recovered).toMatchObject({ isFresh: true, identity, snapshot: undefined, warnings: [] })
@@ -226,7 +226,7 @@ describe('a disk without room', () => {
     log.close()
     expect(reopen(disk).snapshotIndex).toBe(6)
   })
-  it('says so while less than two segments and a snapshot are free, asking the disk once a second', async () => {
+  it('reports no room while less than two segments and a snapshot are free, checking once a second', async () => {
     const disk = createMemoryDisk()
     let nowMs = 0
     const { log } = open(disk, { monotonicMs: () => nowMs })

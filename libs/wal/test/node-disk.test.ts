@@ -238,7 +238,7 @@ describe('what is closed after a failure is closed once', () => {
     expect([...open().recovered.entries].map(textOf)).toEqual(entries(1, 3, 1).map(textOf))
   })
 
-  it("a closed file is nobody else's", () => {
+  it('a closed file cannot reach a reused descriptor', () => {
     const file = createNodeDisk().open(join(root, 'mine'), 'create')
     file.close()
     const other = openSync(join(root, 'other'), 'w')
