@@ -118,13 +118,7 @@ function diskOf(image: Image): MemoryDisk {
     if (isOff) throw new DiskFailure('EIO', 'the power is cut')
   }
   /** Runs one mutating operation, with the fault that `onOperation` injects, if any. */
-  const operate = <T>(
-    kind: DiskOperation['kind'],
-    path: string,
-    lengthBytes: number,
-    change: (taken: number) => T,
-    onError: () => void = () => undefined,
-  ): T => {
+  const operate: Operate = (kind, path, lengthBytes, change, onError = () => undefined) => {
     ensurePower()
     operations++
     const fault = disk.onOperation({ number: operations, kind, path, lengthBytes })
@@ -154,53 +148,8 @@ function diskOf(image: Image): MemoryDisk {
     if (names.get(parent)?.kind !== 'directory') throw new DiskFailure('ENOENT', parent)
     return parent
   }
-  const usedBytes = (): number => {
-    let used = 0
-    for (const node of new Set(names.values())) used += node.content.length
-    return used
-  }
-
-  const openNode = (path: string, node: Node): DiskFile => {
-    let isOpen = true
-    const ensureOpen = (): void => {
-      ensurePower()
-      if (!isOpen) throw new DiskFailure('EBADF', path)
-    }
-    return {
-      path,
-      read: (target, position) => {
-        ensureOpen()
-        const part = node.content.subarray(position, position + target.length)
-        target.set(part)
-        return part.length
-      },
-      write: (bytes, position) => {
-        ensureOpen()
-        return operate('write', path, bytes.length, (taken) => {
-          const grows = Math.max(0, position + taken - node.content.length)
-          if (grows > 0 && grows > disk.capacityBytes - usedBytes()) throw new DiskFailure('ENOSPC', path)
-          const write = { position, bytes: bytes.slice(0, taken) }
-          node.content = withWrite(node.content, write)
-          node.unsynced.push(write)
-          return taken
-        })
-      },
-      sync: () => {
-        ensureOpen()
-        const flush = (): void => {
-          for (const write of node.unsynced) node.durable = withWrite(node.durable, write)
-          node.unsynced = []
-        }
-        const lose = (): void => {
-          node.unsynced = []
-        }
-        operate('sync', path, 0, flush, lose)
-      },
-      close: () => {
-        isOpen = false
-      },
-    }
-  }
+  const freeBytes = (): number => disk.capacityBytes - usedBytes(image)
+  const openNode = (path: string, node: Node): DiskFile => openFile(path, node, { ensurePower, operate, freeBytes })
 
   const disk: MemoryDisk = {
     onOperation: () => undefined,
@@ -265,7 +214,7 @@ function diskOf(image: Image): MemoryDisk {
     },
     freeBytes: () => {
       ensurePower()
-      return Math.max(0, disk.capacityBytes - usedBytes())
+      return Math.max(0, freeBytes())
     },
     lock: (directory): DiskLock => {
       ensurePower()
@@ -291,6 +240,65 @@ function diskOf(image: Image): MemoryDisk {
     },
   }
   return disk
+}
+
+type Operate = <T>(
+  kind: DiskOperation['kind'],
+  path: string,
+  lengthBytes: number,
+  change: (taken: number) => T,
+  onError?: () => void,
+) => T
+
+/** The parts of a disk that an open file needs. */
+type DiskAccess = { readonly ensurePower: () => void; readonly operate: Operate; readonly freeBytes: () => number }
+
+function openFile(path: string, node: Node, { ensurePower, operate, freeBytes }: DiskAccess): DiskFile {
+  let isOpen = true
+  const ensureOpen = (): void => {
+    ensurePower()
+    if (!isOpen) throw new DiskFailure('EBADF', path)
+  }
+  return {
+    path,
+    read: (target, position) => {
+      ensureOpen()
+      const part = node.content.subarray(position, position + target.length)
+      target.set(part)
+      return part.length
+    },
+    write: (bytes, position) => {
+      ensureOpen()
+      return operate('write', path, bytes.length, (taken) => {
+        const grows = Math.max(0, position + taken - node.content.length)
+        if (grows > 0 && grows > freeBytes()) throw new DiskFailure('ENOSPC', path)
+        const write = { position, bytes: bytes.slice(0, taken) }
+        node.content = withWrite(node.content, write)
+        node.unsynced.push(write)
+        return taken
+      })
+    },
+    sync: () => {
+      ensureOpen()
+      const flush = (): void => {
+        for (const write of node.unsynced) node.durable = withWrite(node.durable, write)
+        node.unsynced = []
+      }
+      const lose = (): void => {
+        node.unsynced = []
+      }
+      operate('sync', path, 0, flush, lose)
+    },
+    close: () => {
+      isOpen = false
+    },
+  }
+}
+
+function usedBytes({ names }: Image): number {
+  let used = 0
+  for (const node of new Set(names.values())) used += node.content.length
+  return used
 }
 
 const newNode = (kind: Node['kind']): Node => ({
