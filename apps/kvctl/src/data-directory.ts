@@ -9,7 +9,7 @@ import { isClusterError } from '@cluster/prelude'
 import { entryDataHeadBytes, entryKind, timeOfEntry } from '@cluster/replica/formats'
 import {
   createNodeDisk,
-  type Finding,
+  type LogFinding,
   type InspectedSnapshot,
   inspectLog,
   type LogEntry,
@@ -73,14 +73,14 @@ export async function restoreSnapshot(directory: string, at: InspectedSnapshot):
 }
 
 export type Checked = {
-  readonly findings: readonly Finding[]
+  readonly findings: readonly LogFinding[]
   /** After the last entry; absent when log and snapshot do not lead there. */
   readonly store?: { readonly index: number; readonly nodeCount: number }
 }
 
 /** Reads everything there is: every entry is understood, the newest snapshot restored, the rest of the log replayed on it. */
 export async function checkDirectory(directory: string, inspection: LogInspection): Promise<Checked> {
-  const findings: Finding[] = [...inspection.findings]
+  const findings: LogFinding[] = [...inspection.findings]
   const found = (path: string, what: string): void => void findings.push({ severity: 'error', path, offset: 0, what })
   const snapshot = inspection.snapshots.find(({ isWhole }) => isWhole)
   let store: Store | undefined

@@ -66,7 +66,7 @@ export const membersOf = ({ voters, outgoing, learners }: Configuration): readon
   sorted(new Set([...voters, ...outgoing, ...learners]))
 
 /** Classifies a change: simple, entering a joint configuration, or leaving one. */
-export function stepOf({ changes, transition = 'auto' }: ConfigurationChange): ChangeStep {
+export function classifyChange({ changes, transition = 'auto' }: ConfigurationChange): ChangeStep {
   if (transition !== 'auto') return { kind: 'enter-joint', autoLeave: transition === 'implicit' }
   if (changes.length === 0) return { kind: 'leave-joint' }
   return changes.length === 1 ? { kind: 'simple' } : { kind: 'enter-joint', autoLeave: true }
@@ -76,7 +76,7 @@ export function stepOf({ changes, transition = 'auto' }: ConfigurationChange): C
 export function changeConfiguration(
   before: Configuration,
   change: ConfigurationChange,
-  step: ChangeStep = stepOf(change),
+  step: ChangeStep = classifyChange(change),
 ): Result<Configuration, RefusedChange> {
   switch (step.kind) {
     case 'simple':

@@ -40,7 +40,7 @@ export class Leadership {
    */
   readonly #termStart: number
   /** Membership changes are refused until this index is applied (etcd's `pendingConfIndex`; §5.1, §5.2). */
-  #changesFrom: number
+  #pendingChangeIndex: number
   #uncommittedBytes = 0
   /** The target of a leadership transfer. Proposals are refused while it is set. */
   #transferee: MemberId | undefined
@@ -60,7 +60,7 @@ export class Leadership {
     members.reset(log.lastIndex + 1)
     this.#append('empty', noData)
     this.#termStart = log.lastIndex
-    this.#changesFrom = log.lastIndex
+    this.#pendingChangeIndex = log.lastIndex
     this.noteDurable()
   }
 
@@ -77,7 +77,7 @@ export class Leadership {
       this.#transferee = undefined
       const isHeard = this.#members.takeQuorumActive()
       if (checkQuorum && !isHeard) return false
-      this.leaveJointByItself()
+      this.autoLeaveJoint()
     }
     if (this.#ticksSinceRound >= heartbeatTicks) this.#beginRound()
     return true
@@ -204,12 +204,12 @@ export class Leadership {
     }
     this.#append(kind, data)
     const { lastIndex } = this.#log
-    if (kind === 'configuration') this.#changesFrom = lastIndex
+    if (kind === 'configuration') this.#pendingChangeIndex = lastIndex
     return { kind: 'appended', index: lastIndex, term: this.#term }
   }
 
   #refusalOf(change: Uint8Array): RefusedProposal | undefined {
-    if (this.#changesFrom > this.#log.applied) return 'change-pending'
+    if (this.#pendingChangeIndex > this.#log.applied) return 'change-pending'
     const after = changeConfiguration(this.#members.configuration, decodeChange(change))
     return after.ok ? undefined : after.error
   }
@@ -223,19 +223,19 @@ export class Leadership {
    * Subtracts committed entries from the uncommitted size. Clamped at 0, because entries of earlier leaders were never
    * added.
    */
-  forgetBytesOf(committed: readonly Entry[]): void {
+  reduceUncommittedSize(committed: readonly Entry[]): void {
     let bytes = this.#uncommittedBytes
     for (const { data } of committed) bytes -= data.length
     this.#uncommittedBytes = Math.max(0, bytes)
   }
 
   /** Proposes leaving an `autoLeave` joint configuration once it is applied and no transfer is in progress (§5.3). */
-  leaveJointByItself(): void {
+  autoLeaveJoint(): void {
     const { configuration } = this.#members
     if (!isJoint(configuration) || !configuration.autoLeave) return
-    if (this.#changesFrom > this.#log.applied || this.#transferee !== undefined) return
+    if (this.#pendingChangeIndex > this.#log.applied || this.#transferee !== undefined) return
     this.#append('configuration', encodeChange({ changes: [] }))
-    this.#changesFrom = this.#log.lastIndex
+    this.#pendingChangeIndex = this.#log.lastIndex
   }
 
   // Transfer (§2.11)

@@ -2,11 +2,11 @@
 import { type Configuration, membersOf } from './configuration.ts'
 import type { MemberId } from './entry.ts'
 import { Progress } from './progress.ts'
-import { bothVotes, majorityIndex, majorityVote, type VoteResult } from './quorum.ts'
+import { jointVote, majorityIndex, majorityVote, type VoteResult } from './quorum.ts'
 import type { RaftSettings } from './settings.ts'
 
 /** A configuration and the index of the entry that established it. */
-type InForce = { readonly index: number; readonly configuration: Configuration }
+type AppliedConfiguration = { readonly index: number; readonly configuration: Configuration }
 
 export class Members {
   readonly #self: MemberId
@@ -21,9 +21,9 @@ export class Members {
   readonly #indexes: number[] = []
 
   /** The configurations since the latest snapshot, each with its entry's index. */
-  #history: readonly InForce[]
+  #history: readonly AppliedConfiguration[]
 
-  constructor(self: MemberId, since: InForce, settings: RaftSettings) {
+  constructor(self: MemberId, since: AppliedConfiguration, settings: RaftSettings) {
     this.#self = self
     this.#settings = settings
     this.#history = [since]
@@ -41,19 +41,19 @@ export class Members {
   }
 
   /** Resets the configuration and its history to those of an installed snapshot. */
-  restore(since: InForce): void {
+  restore(since: AppliedConfiguration): void {
     this.#history = [since]
     this.#use(since.configuration, since.index)
   }
 
   /** Applies a membership change. Replication to new members is probed from `lastIndex + 1`. */
-  change(since: InForce, lastIndex: number): void {
+  change(since: AppliedConfiguration, lastIndex: number): void {
     this.#history = [...this.#history, since]
     this.#use(since.configuration, lastIndex)
   }
 
   /** Drops the configurations before a snapshot. */
-  compact({ index, configuration }: InForce): void {
+  compact({ index, configuration }: AppliedConfiguration): void {
     this.#history = [{ index, configuration }, ...this.#history.filter((since) => since.index > index)]
   }
 
@@ -120,7 +120,7 @@ export class Members {
   }
 
   get election(): VoteResult {
-    return bothVotes(majorityVote(this.#voters.map(voteOf)), majorityVote(this.#outgoing.map(voteOf)))
+    return jointVote(majorityVote(this.#voters.map(voteOf)), majorityVote(this.#outgoing.map(voteOf)))
   }
 
   /**
@@ -128,7 +128,7 @@ export class Members {
    */
   takeQuorumActive(): boolean {
     const isHeard = (progress: Progress): boolean => progress.isActive || progress.member === this.#self
-    const activity = bothVotes(majorityVote(this.#voters.map(isHeard)), majorityVote(this.#outgoing.map(isHeard)))
+    const activity = jointVote(majorityVote(this.#voters.map(isHeard)), majorityVote(this.#outgoing.map(isHeard)))
     for (const progress of this.#progress.values()) progress.isActive = false
     return activity === 'won'
   }

@@ -63,10 +63,10 @@ export class Progress {
    * @returns whether `match` advanced
    */
   acceptedTo(index: number, firstIndex: number): boolean {
-    const isNews = index > this.match
-    if (isNews) this.match = index
+    const hasAdvanced = index > this.match
+    if (hasAdvanced) this.match = index
     this.next = Math.max(this.next, this.match + 1)
-    if (this.state === 'snapshot' && this.match < this.snapshotIndex && this.match + 1 < firstIndex) return isNews
+    if (this.state === 'snapshot' && this.match < this.snapshotIndex && this.match + 1 < firstIndex) return hasAdvanced
     this.isPaused = false
     if (this.state === 'replicate') {
       this.window.freeTo(index)
@@ -75,7 +75,7 @@ export class Progress {
       this.next = this.match + 1
       this.window.clear()
     }
-    return isNews
+    return hasAdvanced
   }
 
   /** Records that an append with these entries was sent. */

@@ -35,7 +35,7 @@ export function majorityVote(votes: readonly (boolean | undefined)[]): VoteResul
 }
 
 /** The outcome where both halves of a joint configuration must agree. */
-export function bothVotes(one: VoteResult, other: VoteResult): VoteResult {
+export function jointVote(one: VoteResult, other: VoteResult): VoteResult {
   if (one === 'lost' || other === 'lost') return 'lost'
   return one === 'won' ? other : 'pending'
 }

@@ -91,7 +91,7 @@ export class RaftLog {
    * The election restriction: whether a log with this last entry is at least as up-to-date as ours (docs/rules/raft.md
    * §2.3).
    */
-  isCompleteIn(lastIndex: number, lastTerm: number): boolean {
+  isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
 

@@ -116,7 +116,7 @@ export class Raft {
     this.#votedFor = this.#handedHardState.votedFor
     this.#log = restoreLog(snapshot, this.#handedHardState, entries, applied ?? snapshot.index)
     this.#members = new Members(id, snapshot, this.#settings)
-    for (let index = snapshot.index + 1; index <= this.#log.applied; index += 1) this.#putInForce(index)
+    for (let index = snapshot.index + 1; index <= this.#log.applied; index += 1) this.#applyMembershipChange(index)
     this.#role = { kind: 'follower', leader: undefined, term: this.#term }
     this.#handedRole = this.#role
     // Start read IDs at a random value, so that a late answer to the previous process matches no read of this one
@@ -131,7 +131,7 @@ export class Raft {
   tick(): void {
     this.#ticks += 1
     if (this.#leadership !== undefined) {
-      if (!this.#leadership.tick() || this.#hasHangingDisk) this.#follow(this.#term, undefined)
+      if (!this.#leadership.tick() || this.#hasStalledDisk) this.#becomeFollower(this.#term, undefined)
       return
     }
     // Time out forwarded reads whose request or answer was lost.
@@ -153,7 +153,7 @@ export class Raft {
    * A leader with a stalled disk must step down, or its heartbeats would block a new election (§3.17). A sole voter
    * stays.
    */
-  get #hasHangingDisk(): boolean {
+  get #hasStalledDisk(): boolean {
     const since = this.#log.oldestWriteTick ?? this.#ticks
     return this.#ticks - since > this.#settings.electionTicks && !this.#members.isSoleVoter
   }
@@ -272,9 +272,9 @@ export class Raft {
     }
     switch (type) {
       case 'request-pre-vote':
-        return !this.#protectsLeader
+        return !this.#hasLeaderLease
       case 'request-vote':
-        if (this.#protectsLeader && !message.isTransfer) return false
+        if (this.#hasLeaderLease && !message.isTransfer) return false
         break
       case 'pre-vote':
         // A granted pre-vote carries the future term that we asked about, so we do not enter it yet.
@@ -283,11 +283,11 @@ export class Raft {
       case 'append-entries':
       case 'heartbeat':
       case 'install-snapshot':
-        this.#follow(term, from)
+        this.#becomeFollower(term, from)
         return true
       default:
     }
-    this.#follow(term, undefined)
+    this.#becomeFollower(term, undefined)
     return true
   }
 
@@ -295,7 +295,7 @@ export class Raft {
    * The leader lease of CheckQuorum: a leader, or a follower that heard from one recently, ignores vote requests
    * (§2.6).
    */
-  get #protectsLeader(): boolean {
+  get #hasLeaderLease(): boolean {
     const { checkQuorum, electionTicks } = this.#settings
     const isHeard = this.#leadership !== undefined || this.#ticksWithoutLeader < electionTicks
     return checkQuorum && this.#role.leader !== undefined && isHeard
@@ -318,7 +318,7 @@ export class Raft {
     switch (message.type) {
       case 'append-entries':
         this.#hearLeader(message.from)
-        this.#takeEntries(message)
+        this.#handleAppendEntries(message)
         break
       case 'append-accepted':
         this.#leadership?.noteAccepted(message)
@@ -335,7 +335,7 @@ export class Raft {
         break
       case 'install-snapshot':
         this.#hearLeader(message.from)
-        this.#takeSnapshot(message)
+        this.#handleInstallSnapshot(message)
         break
       case 'request-vote':
         this.#answerRequestVote(message)
@@ -360,12 +360,12 @@ export class Raft {
 
   #hearLeader(leader: MemberId): void {
     assert(this.#leadership === undefined, `one leader a term, not ${this.id} and ${leader}`)
-    if (this.#role.leader !== leader) this.#follow(this.#term, leader)
+    if (this.#role.leader !== leader) this.#becomeFollower(this.#term, leader)
     this.#ticksWithoutLeader = 0
   }
 
   /** Becomes a follower, in this term or a later one. */
-  #follow(term: number, leader: MemberId | undefined): void {
+  #becomeFollower(term: number, leader: MemberId | undefined): void {
     // A vote request does not reset the timer: a candidate with a stale log could otherwise delay elections forever
     // (§2.4).
     if (leader !== undefined || this.#leadership !== undefined) this.#restartElectionTimer()
@@ -410,7 +410,7 @@ export class Raft {
   }
 
   #askForPreVotes(): void {
-    this.#stand('pre-candidate')
+    this.#becomeCandidate('pre-candidate')
     const { lastIndex, lastTerm } = this.#log
     const term = this.#term + 1
     for (const to of this.#otherVoters) {
@@ -421,20 +421,20 @@ export class Raft {
   #askForVotes(isTransfer: boolean): void {
     this.#enterTerm(this.#term + 1)
     this.#votedFor = this.id
-    this.#stand('candidate')
+    this.#becomeCandidate('candidate')
     const { lastIndex, lastTerm } = this.#log
     const question = { type: 'request-vote', from: this.id, term: this.#term, lastIndex, lastTerm, isTransfer } as const
     for (const to of this.#otherVoters) this.#outbox.sendAfterSync.push({ ...question, to })
   }
 
-  #stand(kind: 'pre-candidate' | 'candidate'): void {
+  #becomeCandidate(kind: 'pre-candidate' | 'candidate'): void {
     this.#restartElectionTimer()
     this.#become(kind, undefined)
     this.#members.forgetVotes()
     this.#ownVoteNumber = 0
   }
 
-  get #isStanding(): boolean {
+  get #isCampaigning(): boolean {
     return this.#role.kind === 'candidate' || this.#role.kind === 'pre-candidate'
   }
 
@@ -445,10 +445,10 @@ export class Raft {
   #noteVote({ type, from, term, isGranted, commit, commitTerm }: Vote | PreVote): void {
     const log = this.#log
     const isSameLog = log.termAt(commit) === commitTerm
-    if (!isGranted && this.#isStanding && isSameLog && log.hasChange(log.committed, commit)) {
+    if (!isGranted && this.#isCampaigning && isSameLog && log.hasChange(log.committed, commit)) {
       // We missed a committed membership change and are asking the wrong voters. There may be no leader to tell us.
       log.commitTo(commit)
-      this.#follow(this.#term, undefined)
+      this.#becomeFollower(this.#term, undefined)
     }
     const isAsked = this.#role.kind === (type === 'vote' ? 'candidate' : 'pre-candidate')
     if (isAsked && term >= this.#term) this.#countVote(from, isGranted)
@@ -459,13 +459,13 @@ export class Raft {
     if (progress === undefined) return
     progress.vote ??= isGranted
     const result = this.#members.election
-    if (result === 'lost') this.#follow(this.#term, undefined)
+    if (result === 'lost') this.#becomeFollower(this.#term, undefined)
     if (result !== 'won') return
     if (this.#role.kind === 'pre-candidate') this.#askForVotes(false)
-    else this.#lead()
+    else this.#becomeLeader()
   }
 
-  #lead(): void {
+  #becomeLeader(): void {
     this.#become('leader', this.id)
     this.#leadership = new Leadership({
       id: this.id,
@@ -485,7 +485,7 @@ export class Raft {
   }
 
   #answerRequestVote({ from, lastIndex, lastTerm }: RequestVote): void {
-    const isGranted = this.#mayVoteFor(from) && this.#log.isCompleteIn(lastIndex, lastTerm)
+    const isGranted = this.#mayVoteFor(from) && this.#log.isUpToDate(lastIndex, lastTerm)
     if (isGranted) {
       this.#votedFor = from
       this.#ticksWithoutLeader = 0
@@ -495,7 +495,7 @@ export class Raft {
 
   #answerRequestPreVote({ from, term, lastIndex, lastTerm }: RequestPreVote): void {
     const mayVote = term > this.#term || this.#mayVoteFor(from)
-    const isGranted = mayVote && this.#log.isCompleteIn(lastIndex, lastTerm)
+    const isGranted = mayVote && this.#log.isUpToDate(lastIndex, lastTerm)
     this.#answerCandidate('pre-vote', from, isGranted ? term : this.#term, isGranted)
   }
 
@@ -508,7 +508,7 @@ export class Raft {
   // The follower
 
   /** Handles AppendEntries (§3.5, §3.6). */
-  #takeEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
+  #handleAppendEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
     const log = this.#log
     if (previousIndex < log.committed) {
       this.#accept(from, log.committed)
@@ -540,7 +540,7 @@ export class Raft {
   }
 
   /** Handles InstallSnapshot (§6.6). */
-  #takeSnapshot({ from, snapshot }: InstallSnapshot): void {
+  #handleInstallSnapshot({ from, snapshot }: InstallSnapshot): void {
     const log = this.#log
     const { index, term } = snapshot
     // Install one snapshot at a time; the leader retries afterwards (§6.8).
@@ -580,24 +580,24 @@ export class Raft {
     const entries = this.#log.takeUnwritten(number, this.#ticks)
     const committed = this.#log.takeCommitted(this.#settings.appendBytesMax)
     const { term, votedFor, commit } = this.#handedHardState
-    const isPromise = term !== this.#term || votedFor !== this.#votedFor
-    const isNewState = isPromise || commit !== this.#log.committed
+    const hasNewTermOrVote = term !== this.#term || votedFor !== this.#votedFor
+    const isNewState = hasNewTermOrVote || commit !== this.#log.committed
     const isWrite = isNewState || entries.length > 0 || snapshot !== undefined
     if (!isWrite && committed.length === 0 && outbox.isEmpty && this.#role === this.#handedRole) return undefined
 
     this.#readyNumber = number
     if (this.#installing?.readyNumber === 0) this.#installing.readyNumber = number
-    if (this.#isStanding && this.#ownVoteNumber === 0) this.#ownVoteNumber = number
+    if (this.#isCampaigning && this.#ownVoteNumber === 0) this.#ownVoteNumber = number
     if (isNewState) {
       this.#handedHardState = { term: this.#term, votedFor: this.#votedFor, commit: this.#log.committed }
     }
     this.#handedRole = this.#role
-    this.#leadership?.forgetBytesOf(committed)
+    this.#leadership?.reduceUncommittedSize(committed)
     const persist = {
       snapshot,
       entries,
       hardState: isNewState ? this.#handedHardState : undefined,
-      sync: isPromise || entries.length > 0 || snapshot !== undefined,
+      sync: hasNewTermOrVote || entries.length > 0 || snapshot !== undefined,
     }
     const { sendNow, sendAfterSync, reads } = outbox.take()
     return { number, persist, sendNow, sendAfterSync, committed, reads, role: this.#role }
@@ -621,18 +621,18 @@ export class Raft {
       this.#log.appliedTo(this.#installing.snapshot.index)
       this.#installing = undefined
     }
-    if (this.#isStanding && this.#ownVoteNumber > 0 && number >= this.#ownVoteNumber) this.#countVote(this.id, true)
+    if (this.#isCampaigning && this.#ownVoteNumber > 0 && number >= this.#ownVoteNumber) this.#countVote(this.id, true)
     this.#leadership?.noteDurable()
   }
 
   /** Reports that the state machine has applied all entries up to `index`. Membership changes take effect here. */
   applied(index: number): void {
-    for (let at = this.#log.applied + 1; at <= index; at += 1) this.#putInForce(at)
+    for (let at = this.#log.applied + 1; at <= index; at += 1) this.#applyMembershipChange(at)
     this.#log.appliedTo(index)
-    this.#leadership?.leaveJointByItself()
+    this.#leadership?.autoLeaveJoint()
   }
 
-  #putInForce(index: number): void {
+  #applyMembershipChange(index: number): void {
     const entry = this.#log.entryAt(index)
     if (entry?.kind !== 'configuration') return
     const after = changeConfiguration(this.#members.configuration, decodeChange(entry.data))
@@ -640,7 +640,7 @@ export class Raft {
     if (!after.ok) return
     this.#members.change({ index, configuration: after.value }, this.#log.lastIndex)
     const isRemoved = !this.#members.isVoter(this.id) && this.#settings.stepDownOnRemoval
-    if (this.#leadership !== undefined && isRemoved) this.#follow(this.#term, undefined)
+    if (this.#leadership !== undefined && isRemoved) this.#becomeFollower(this.#term, undefined)
     this.#leadership?.noteChange()
   }
 

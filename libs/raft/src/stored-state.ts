@@ -20,7 +20,7 @@ export function restoreLog(
   if (first !== undefined && first.index > snapshot.index + 1) {
     throw damaged(`the log begins at ${first.index}, the snapshot ends at ${snapshot.index}`)
   }
-  const { base, kept } = behind(snapshot, entries)
+  const { base, kept } = entriesToKeep(snapshot, entries)
   const last = kept[kept.length - 1] ?? base
   const committed = Math.max(hardState.commit, snapshot.index)
   if (committed > last.index) throw damaged(`entry ${committed} was committed, the log ends at ${last.index}`)
@@ -35,7 +35,7 @@ export function restoreLog(
  * Keeps the entries before the snapshot's index if the log matches the snapshot; otherwise the snapshot replaced the
  * log.
  */
-function behind(
+function entriesToKeep(
   { index, term }: Snapshot,
   entries: readonly Entry[],
 ): { readonly base: { readonly index: number; readonly term: number }; readonly kept: readonly Entry[] } {

@@ -13,7 +13,7 @@ import {
   encodeSnapshotPosition,
   viewOf,
 } from './payload.ts'
-import { findHeader, headerBytes, markBatchEnd, payloadHolds, readHeader, recordBytes, writeHeader } from './record.ts'
+import { findHeader, headerBytes, markBatchEnd, isPayloadValid, readHeader, recordBytes, writeHeader } from './record.ts'
 
 const safe = fc.maxSafeNat()
 const hex = fc.uint8Array({ minLength: 8, maxLength: 8 }).map((bytes) => Buffer.from(bytes).toString('hex'))
@@ -56,7 +56,7 @@ it('§8.2 reads back every record, with no other seed, and none with a flipped b
         const header = readHeader(bytes, view, 0, seed)
         const { length: payloadBytes } = payload
         expect(header).toMatchObject({ type, kind, sequence, place, endsBatch, payloadBytes })
-        expect(header !== undefined && payloadHolds(bytes, 0, header, seed)).toBe(true)
+        expect(header !== undefined && isPayloadValid(bytes, 0, header, seed)).toBe(true)
         expect(readHeader(bytes, view, 0, (seed + 1) >>> 0)).toBeUndefined()
         expect(
           findHeader(
@@ -69,7 +69,7 @@ it('§8.2 reads back every record, with no other seed, and none with a flipped b
         const bit = flipped % ((headerBytes + payload.length) * 8)
         bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7))
         const damaged = readHeader(bytes, view, 0, seed)
-        expect(damaged !== undefined && payloadHolds(bytes, 0, damaged, seed)).toBe(false)
+        expect(damaged !== undefined && isPayloadValid(bytes, 0, damaged, seed)).toBe(false)
       },
     ),
   )

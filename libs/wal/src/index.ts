@@ -12,7 +12,7 @@ export { type OpenSnapshotsOptions, openSnapshots } from './snapshots.ts'
 // Read-only inspection of a directory that another process may have open.
 
 export {
-  type Finding,
+  type LogFinding,
   type InspectedSegment,
   type InspectedSnapshot,
   inspectLog,

@@ -5,7 +5,7 @@ import { errnoOf, WalError } from './errors.ts'
 import { logDirectory, parseSegmentName, snapshotDirectory } from './layout.ts'
 import type { HardState, LogEntry, LogIdentity } from './log-port.ts'
 import type { SnapshotPosition } from './payload.ts'
-import { type LogProblem, type LogReading, readEntries, readLog } from './read-log.ts'
+import { type LogProblem, type LogScan, readEntries, readLog } from './read-log.ts'
 import { listSnapshotFiles } from './read-snapshots.ts'
 
 export type InspectedSegment = {
@@ -29,7 +29,7 @@ export type InspectedSnapshot = {
 }
 
 /** A problem in a data directory. With an `error`, `openLog` would refuse it; with a `warning`, it would repair it. */
-export type Finding = {
+export type LogFinding = {
   readonly severity: 'warning' | 'error'
   readonly path: string
   /** Byte in the file. */
@@ -51,7 +51,7 @@ export type LogInspection = {
   /** All entries that are there, also those that a snapshot covers. Each iteration reads the files again. */
   readonly entries: Iterable<LogEntry>
   /** Empty when all is well. */
-  readonly findings: readonly Finding[]
+  readonly findings: readonly LogFinding[]
 }
 
 /** How often to retry when a running server purges a segment during the read. */
@@ -70,7 +70,7 @@ export function inspectLog(disk: Disk, directory: string): LogInspection {
       hint: 'name the data directory: the one that contains the folders log and snapshots',
     })
   }
-  const { reading, snapshots } = readPatiently(disk, directory)
+  const { reading, snapshots } = readWithRetry(disk, directory)
   const { state } = reading
   return {
     identity: reading.identity,
@@ -101,10 +101,10 @@ export function inspectLog(disk: Disk, directory: string): LogInspection {
   }
 }
 
-function readPatiently(
+function readWithRetry(
   disk: Disk,
   directory: string,
-): { readonly reading: LogReading; readonly snapshots: ReturnType<typeof listSnapshotFiles> } {
+): { readonly reading: LogScan; readonly snapshots: ReturnType<typeof listSnapshotFiles> } {
   for (let attempt = 1; ; attempt++) {
     try {
       // Read the snapshots first: any entries that are purged meanwhile are covered by a newer snapshot.
@@ -116,7 +116,7 @@ function readPatiently(
   }
 }
 
-function describeProblem(problem: LogProblem): Finding {
+function describeProblem(problem: LogProblem): LogFinding {
   const { path, offset } = problem
   return problem.kind === 'torn'
     ? {
@@ -128,7 +128,7 @@ function describeProblem(problem: LogProblem): Finding {
     : { severity: 'error', path, offset, what: problem.what }
 }
 
-function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFiles>[number]['verdict']): Finding[] {
+function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFiles>[number]['verdict']): LogFinding[] {
   switch (verdict.kind) {
     case 'whole':
       return []
@@ -142,12 +142,12 @@ function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFi
 /** Checks that the newest valid snapshot and the log leave no gap and reach the commit index. */
 function describeReach(
   directory: string,
-  { problem, state, segments }: LogReading,
+  { problem, state, segments }: LogScan,
   snapshots: ReturnType<typeof listSnapshotFiles>,
-): readonly Finding[] {
+): readonly LogFinding[] {
   const whole: SnapshotPosition | undefined = snapshots.find(({ verdict }) => verdict.kind === 'whole')?.at
   const { baseIndex } = state.terms
-  const found = (path: string, what: string): Finding => ({ severity: 'error', path, offset: 0, what })
+  const found = (path: string, what: string): LogFinding => ({ severity: 'error', path, offset: 0, what })
   if (problem !== undefined && problem.kind !== 'torn') return []
   if ((whole?.index ?? 0) < baseIndex) {
     return [found(segments[0]?.path ?? directory, `begins after entry ${baseIndex}, to which no whole snapshot leads`)]

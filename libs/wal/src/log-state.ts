@@ -48,7 +48,7 @@ export class TermRuns {
   }
 
   /** Whether the log matches the snapshot's index and term, so that the entries after it stay valid. */
-  leadsTo({ index, term }: SnapshotPosition): boolean {
+  matchesSnapshot({ index, term }: SnapshotPosition): boolean {
     if (index === this.baseIndex) return this.baseTerm === undefined || this.baseTerm === term
     if (index < this.baseIndex) return true // The snapshot predates the log, which has superseded it.
     return this.termOf(index) === term
@@ -91,7 +91,7 @@ export class LogState {
   /** Takes a snapshot record. */
   putSnapshot(snapshot: SnapshotPosition): void {
     this.snapshot = snapshot
-    if (this.terms.leadsTo(snapshot)) return
+    if (this.terms.matchesSnapshot(snapshot)) return
     this.terms.reset(snapshot.index, snapshot.term)
     this.positions.length = 0
   }

@@ -18,7 +18,7 @@ import { logDirectory, parseSnapshotName, segmentName, snapshotDirectory, snapsh
 import type { HardState, Log, LogEntry } from './log-port.ts'
 import type { TermRuns } from './log-state.ts'
 import { encodeSegmentInfo, hexOf, type SegmentInfo, type SnapshotPosition } from './payload.ts'
-import { headerBytes, recordBytes, sectorAfter, sectorBytes } from './record.ts'
+import { headerBytes, recordBytes, alignToSector, sectorBytes } from './record.ts'
 import { Spare } from './spare.ts'
 import { seedOf } from './walk.ts'
 
@@ -76,7 +76,7 @@ export function addSegmentStart(
  * In a recycled file, each write is followed by zeros through the next flush's header position, to mark the end of the
  * log.
  */
-const zerosAfter = (end: number): number => sectorAfter(end) + headerBytes - end
+const zerosAfter = (end: number): number => alignToSector(end) + headerBytes - end
 
 /** Writes all of it or throws: a short write is a failure like any other. */
 export function writeAll(file: DiskFile, bytes: Uint8Array, position: number): void {
@@ -187,7 +187,7 @@ export class DurableLog implements Log {
     assert(keepAfterIndex <= snapshot.index, 'what is released is covered by the snapshot')
     const snapshotPath = join(snapshotDirectory(this.#deps.directory), snapshotName(snapshot))
     const isThere = this.#deps.disk.stat(snapshotPath) !== undefined
-    const leads = this.#terms.leadsTo(snapshot)
+    const leads = this.#terms.matchesSnapshot(snapshot)
     // Newer snapshots have already replaced this one while the disk was slow. Their own `release` follows.
     if (leads && !isThere && this.#hasSnapshotAfter(snapshot.index)) return
     assert(isThere, `the snapshot ${snapshotPath} is there before its release`)
@@ -450,11 +450,11 @@ export class DurableLog implements Log {
 
   /** The offset of the next batch: directly after the last one, or at a new sector if it starts a flush. */
   get #nextOffset(): number {
-    return this.#place === 0 ? sectorAfter(this.#offset) : this.#offset
+    return this.#place === 0 ? alignToSector(this.#offset) : this.#offset
   }
 
   #fits(bytes: number, marginBytes = segmentMarginBytes): boolean {
-    return sectorAfter(this.#nextOffset + bytes) + marginBytes <= this.#info.sizeBytes
+    return alignToSector(this.#nextOffset + bytes) + marginBytes <= this.#info.sizeBytes
   }
 
   /** The capacity of an empty segment in bytes. */
@@ -463,7 +463,7 @@ export class DurableLog implements Log {
       this.#infoBytes +
       Math.max(hardStateRecordBytes(this.#hardState), hardStateRecordBytes(hardState ?? this.#hardState)) +
       snapshotRecordBytes
-    return this.#deps.segmentSizeBytes - sectorAfter(startBytes) - segmentMarginBytes - sectorBytes
+    return this.#deps.segmentSizeBytes - alignToSector(startBytes) - segmentMarginBytes - sectorBytes
   }
 
   #measureRoom(): { readonly checkedMs: number; readonly freeBytes: number } {

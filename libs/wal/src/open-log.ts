@@ -14,9 +14,9 @@ import type { Log, LogEntry, LogIdentity, Recovered } from './log-port.ts'
 import { LogState } from './log-state.ts'
 import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
-import { type LogProblem, type LogReading, readEntries, readLog, type SegmentReading } from './read-log.ts'
+import { type LogProblem, type LogScan, readEntries, readLog, type SegmentScan } from './read-log.ts'
 import { findNewestSnapshot, type SnapshotFinding } from './read-snapshots.ts'
-import { headerBytes, recordType, sectorAfter, sectorBytes } from './record.ts'
+import { headerBytes, recordType, alignToSector, sectorBytes } from './record.ts'
 import { fillZeros } from './spare.ts'
 
 export type OpenLogOptions = {
@@ -60,7 +60,7 @@ export function openLog({
       `segmentSizeBytes: a multiple of ${sectorBytes} from ${segmentSizeBytesMin}, not ${segmentSizeBytes}`,
     )
   }
-  return orBroken(`cannot open the log in ${directory}`, () => {
+  return withWalErrors(`cannot open the log in ${directory}`, () => {
     makeDirectory(disk, directory)
     const lock = disk.lock(directory)
     try {
@@ -180,7 +180,7 @@ function recoverLog(deps: LogDependencies): Opened {
   const findings = findNewestSnapshot(disk, snapshotDirectory(directory))
   const snapshot = chooseSnapshot(directory, findings, reading)
   const { state } = reading
-  const positions = state.terms.leadsTo(snapshot ?? { index: 0, term: 0 })
+  const positions = state.terms.matchesSnapshot(snapshot ?? { index: 0, term: 0 })
     ? state.positionsAfter(snapshot?.index ?? 0)
     : []
   const lastIndex = Math.max(state.terms.baseIndex + state.positions.length, snapshot?.index ?? 0)
@@ -208,10 +208,10 @@ function recoverLog(deps: LogDependencies): Opened {
       hardState: state.hardState,
       snapshot: snapshot ?? state.snapshot,
     })
-    if (snapshot !== undefined && !state.terms.leadsTo(snapshot)) log.adopt(snapshot)
+    if (snapshot !== undefined && !state.terms.matchesSnapshot(snapshot)) log.adopt(snapshot)
     const entries = readOnce(disk, reading.segments, positions, log)
     const { identity } = reading
-    const hardState = raise(state.hardState, snapshot)
+    const hardState = advanceToSnapshot(state.hardState, snapshot)
     return { log, recovered: { identity, isFresh: false, hardState, snapshot, entries, warnings } }
   } catch (error) {
     cleanUp(() => file.close())
@@ -220,7 +220,7 @@ function recoverLog(deps: LogDependencies): Opened {
 }
 
 /** Raises the hard state to the snapshot's index and term, since a snapshot is committed state. */
-function raise(hardState: Recovered['hardState'], snapshot: SnapshotPosition | undefined): Recovered['hardState'] {
+function advanceToSnapshot(hardState: Recovered['hardState'], snapshot: SnapshotPosition | undefined): Recovered['hardState'] {
   if (snapshot === undefined) return hardState
   const commit = Math.max(hardState.commit, snapshot.index)
   return snapshot.term > hardState.term
@@ -232,7 +232,7 @@ function raise(hardState: Recovered['hardState'], snapshot: SnapshotPosition | u
 function chooseSnapshot(
   directory: string,
   findings: readonly SnapshotFinding[],
-  { state }: LogReading,
+  { state }: LogScan,
 ): SnapshotPosition | undefined {
   const newer = findings.find(({ verdict }) => verdict.kind === 'newer-version')
   if (newer?.verdict.kind === 'newer-version') {
@@ -278,7 +278,7 @@ function setAsideTail(
   disk: Disk,
   folder: string,
   file: DiskFile,
-  segment: SegmentReading,
+  segment: SegmentScan,
   { offset, endOffset }: { readonly offset: number; readonly endOffset: number },
 ): string {
   const remains = new Uint8Array(endOffset - offset)
@@ -314,9 +314,9 @@ function freeName(disk: Disk, path: string): string {
  * Rewrites the last flush and syncs it. If the previous process died before or during fsync, those bytes are readable
  * from the page cache but may not be on disk, and the kernel may already consider them clean.
  */
-function flushAgain(file: DiskFile, { walk }: SegmentReading): void {
+function flushAgain(file: DiskFile, { walk }: SegmentScan): void {
   // Include the terminating zeros: in a recycled file, the old content would otherwise look like damage.
-  const endOffset = Math.min(sectorAfter(walk.endOffset) + headerBytes, walk.info?.sizeBytes ?? walk.endOffset)
+  const endOffset = Math.min(alignToSector(walk.endOffset) + headerBytes, walk.info?.sizeBytes ?? walk.endOffset)
   const bytes = new Uint8Array(endOffset - walk.flushOffset)
   const count = file.read(bytes, walk.flushOffset)
   if (count !== bytes.length) throw new Error(`short read: ${count} of ${bytes.length} bytes from ${file.path}`)
@@ -326,7 +326,7 @@ function flushAgain(file: DiskFile, { walk }: SegmentReading): void {
 
 function* readOnce(
   disk: Disk,
-  segments: readonly SegmentReading[],
+  segments: readonly SegmentScan[],
   positions: readonly number[],
   log: DurableLog,
 ): Generator<LogEntry> {
@@ -370,7 +370,7 @@ function wideModes(disk: Disk, directory: string): readonly string[] {
 }
 
 /** Converts errno errors to `wal/no-space` or `wal/broken`. */
-function orBroken<T>(what: string, work: () => T): T {
+function withWalErrors<T>(what: string, work: () => T): T {
   try {
     return work()
   } catch (cause) {

@@ -11,7 +11,7 @@ import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefix
 import { headerBytes, type RecordHeader, recordType } from './record.ts'
 import { type SegmentProblem, type SegmentWalk, walkSegment } from './walk.ts'
 
-export type SegmentReading = {
+export type SegmentScan = {
   readonly name: string
   readonly path: string
   readonly number: number
@@ -25,17 +25,17 @@ export type SegmentReading = {
 /** The first problem in the log. Nothing after it was read. */
 export type LogProblem = { readonly path: string } & SegmentProblem
 
-export type LogReading = {
-  readonly segments: readonly SegmentReading[]
+export type LogScan = {
+  readonly segments: readonly SegmentScan[]
   readonly state: LogState
   readonly identity: LogIdentity | undefined
   readonly problem: LogProblem | undefined
 }
 
 /** Reads every segment in a directory, oldest first. */
-export function readLog(disk: Disk, directory: string): LogReading {
+export function readLog(disk: Disk, directory: string): LogScan {
   const state = new LogState()
-  const segments: SegmentReading[] = []
+  const segments: SegmentScan[] = []
   const files = disk.list(directory).flatMap((name) => {
     const parsed = parseSegmentName(name)
     return parsed === undefined ? [] : [{ name, path: join(directory, name), ...parsed }]
@@ -150,7 +150,7 @@ function takeRecord(
 
 /** Why this segment does not continue the one before it. */
 function followProblem(
-  before: SegmentReading | undefined,
+  before: SegmentScan | undefined,
   walk: SegmentWalk,
   number: number,
   identity: LogIdentity | undefined,

@@ -14,7 +14,7 @@ export const headerBytes = 32
  */
 export const sectorBytes = 512
 /** Rounds an offset up to a sector boundary. */
-export const sectorAfter = (offset: number): number => Math.ceil(offset / sectorBytes) * sectorBytes
+export const alignToSector = (offset: number): number => Math.ceil(offset / sectorBytes) * sectorBytes
 /** The first three bytes of every record, and of every segment. */
 export const recordMagic = Uint8Array.of(0xc7, 0x4c, 0x6f)
 /** The version of the format that this build writes, and the newest that it reads. */
@@ -93,7 +93,7 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number, seed: 
 }
 
 /** Whether the payload of the record at `at` is complete and matches its checksum. */
-export function payloadHolds(bytes: Uint8Array, at: number, header: RecordHeader, seed: number): boolean {
+export function isPayloadValid(bytes: Uint8Array, at: number, header: RecordHeader, seed: number): boolean {
   const payloadAt = at + headerBytes
   const end = payloadAt + header.payloadBytes
   return end <= bytes.length && crc32(bytes, payloadAt, end, seed) === header.payloadChecksum

@@ -19,7 +19,7 @@ const partTag = Uint8Array.of(0x50, 0x61, 0x72, 0x74)
 const footerTag = Uint8Array.of(0x46, 0x6f, 0x6f, 0x74)
 
 /** The running totals while the parts of a file are written or read. */
-export type SnapshotSum = {
+export type SnapshotTotals = {
   /** Checksum of the header: the seed of all others, so that parts of two files cannot be mixed. */
   readonly seed: number
   readonly parts: number
@@ -28,7 +28,7 @@ export type SnapshotSum = {
   readonly checksum: number
 }
 
-export function encodeSnapshotHeader(at: SnapshotPosition): { readonly bytes: Uint8Array; readonly sum: SnapshotSum } {
+export function encodeSnapshotHeader(at: SnapshotPosition): { readonly bytes: Uint8Array; readonly sum: SnapshotTotals } {
   const bytes = new Uint8Array(snapshotHeaderBytes)
   const view = viewOf(bytes)
   bytes.set(magic, 0)
@@ -43,8 +43,8 @@ export function encodeSnapshotHeader(at: SnapshotPosition): { readonly bytes: Ui
 /** Encodes the header of the next part and returns the updated totals. */
 export function encodePartHeader(
   part: Uint8Array,
-  sum: SnapshotSum,
-): { readonly bytes: Uint8Array; readonly sum: SnapshotSum } {
+  sum: SnapshotTotals,
+): { readonly bytes: Uint8Array; readonly sum: SnapshotTotals } {
   const bytes = new Uint8Array(partHeaderBytes)
   const view = viewOf(bytes)
   bytes.set(partTag, 0)
@@ -54,7 +54,7 @@ export function encodePartHeader(
   return { bytes, sum: addPart(part, sum) }
 }
 
-export function encodeFooter(sum: SnapshotSum): Uint8Array {
+export function encodeFooter(sum: SnapshotTotals): Uint8Array {
   const bytes = new Uint8Array(footerBytes)
   const view = viewOf(bytes)
   bytes.set(footerTag, 0)
@@ -65,7 +65,7 @@ export function encodeFooter(sum: SnapshotSum): Uint8Array {
   return bytes
 }
 
-const addPart = (part: Uint8Array, sum: SnapshotSum): SnapshotSum => ({
+const addPart = (part: Uint8Array, sum: SnapshotTotals): SnapshotTotals => ({
   seed: sum.seed,
   parts: sum.parts + 1,
   contentBytes: sum.contentBytes + part.length,
@@ -73,7 +73,7 @@ const addPart = (part: Uint8Array, sum: SnapshotSum): SnapshotSum => ({
 })
 
 /** The checksum of a part's header also covers which part it is. */
-const partSeal = (header: Uint8Array, sum: SnapshotSum): number => crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
+const partSeal = (header: Uint8Array, sum: SnapshotTotals): number => crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
 /** A byte range that the reader requests. The answer is shorter at the end of the file. */
 export type ReadRequest = { readonly position: number; readonly lengthBytes: number }
@@ -109,7 +109,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
   }
   const [index, term] = [numberAt(view, 8), numberAt(view, 16)]
   if (index === undefined || term === undefined) return damaged(8, 'index or term beyond 2^53')
-  let sum: SnapshotSum = { seed, parts: 0, contentBytes: 0, checksum: seed }
+  let sum: SnapshotTotals = { seed, parts: 0, contentBytes: 0, checksum: seed }
   for (let position = snapshotHeaderBytes; ; ) {
     const next = yield { kind: 'read', position, lengthBytes: footerBytes }
     if (footerTag.every((byte, at) => next[at] === byte)) {

@@ -12,14 +12,14 @@ import {
   findHeader,
   formatVersion,
   headerBytes,
-  payloadHolds,
+  isPayloadValid,
   type RecordHeader,
   readHeader,
   recordBytes,
   recordMagic,
   recordType,
   recordTypeMax,
-  sectorAfter,
+  alignToSector,
   versionAt,
 } from './record.ts'
 
@@ -60,10 +60,10 @@ export function walkSegment(
   const view = viewOf(bytes)
   const first = readHeader(bytes, view, 0, 0)
   const info =
-    first !== undefined && first.type === recordType.segment && payloadHolds(bytes, 0, first, 0)
+    first !== undefined && first.type === recordType.segment && isPayloadValid(bytes, 0, first, 0)
       ? decodeSegmentInfo(bytes.subarray(headerBytes, headerBytes + first.payloadBytes))
       : undefined
-  if (first === undefined || info === undefined) return unreadable(judgeStart(bytes))
+  if (first === undefined || info === undefined) return unreadable(classifyStart(bytes))
   const seed = seedOf(info.id)
   const firstSequence = first.sequence
   let [sequence, at] = [firstSequence, 0]
@@ -75,14 +75,14 @@ export function walkSegment(
     let header = readHeader(bytes, view, at, recordSeed)
     if (header?.sequence !== sequence && batch.length === 0) {
       // A new flush begins in a sector of its own.
-      at = sectorAfter(at)
+      at = alignToSector(at)
       header = readHeader(bytes, view, at, recordSeed)
       if (header !== undefined && header.place > 0) break
     }
     if (header === undefined || header.sequence !== sequence) break
     // A newer release may continue in the same segment. Its records must not be mistaken for a torn write.
     complaint = newerVersionAt(bytes, at)
-    if (complaint !== undefined || !payloadHolds(bytes, at, header, recordSeed)) break
+    if (complaint !== undefined || !isPayloadValid(bytes, at, header, recordSeed)) break
     if (header.type > recordTypeMax || header.type === 0) {
       const what = `record type ${header.type}, which version ${formatVersion} does not have`
       complaint = { kind: 'newer-version', offset: at, what }
@@ -109,7 +109,7 @@ export function walkSegment(
     endOffset: batchAt,
     flushOffset,
     lastType,
-    problem: sizeProblem(bytes, info) ?? complaint ?? judgeTail(bytes, view, batchAt, batchSequence, seed, info),
+    problem: sizeProblem(bytes, info) ?? complaint ?? classifyTail(bytes, view, batchAt, batchSequence, seed, info),
   }
 }
 
@@ -124,7 +124,7 @@ function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {
 }
 
 /** Why the first record cannot be read: damage, a newer version, or no log at all. */
-function judgeStart(bytes: Buffer): SegmentProblem {
+function classifyStart(bytes: Buffer): SegmentProblem {
   const newer = newerVersionAt(bytes, 0)
   if (newer !== undefined) {
     // If the checksum passes with our version in place, the version byte is corrupt, not newer.
@@ -145,7 +145,7 @@ function sizeProblem(bytes: Buffer, info: SegmentInfo): SegmentProblem | undefin
 }
 
 /** Classifies the bytes after the last complete batch: a clean end, a torn tail or corruption. */
-function judgeTail(
+function classifyTail(
   bytes: Buffer,
   view: DataView,
   offset: number,
@@ -168,7 +168,7 @@ function judgeTail(
   if (info.isRecycled) {
     // A recycled file has stale data after the end of the log. A clean end is recognized by the zeros that each write
     // appends, through the position of the next flush's header.
-    if (ownEnd === 0 && isZero(bytes, offset, sectorAfter(offset) + headerBytes)) return undefined
+    if (ownEnd === 0 && isZero(bytes, offset, alignToSector(offset) + headerBytes)) return undefined
     return { kind: 'torn', offset, endOffset: Math.max(ownEnd, Math.min(bytes.length, offset + 65_536)) }
   }
   if (isZero(bytes, offset)) return undefined

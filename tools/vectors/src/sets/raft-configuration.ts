@@ -5,7 +5,7 @@ import {
   changeConfiguration,
   emptyConfiguration,
   membersOf,
-  stepOf,
+  classifyChange,
 } from '@cluster/raft'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
@@ -43,7 +43,7 @@ function compareSteps(recorded: RecordedCase): readonly Difference[] {
   })
 }
 
-function recordedStep(step: RecordedCase): ReturnType<typeof stepOf> {
+function recordedStep(step: RecordedCase): ReturnType<typeof classifyChange> {
   switch (textIn(step, 'do')) {
     case 'enterJoint':
       return { kind: 'enter-joint', autoLeave: step['autoLeave'] === true }
@@ -73,7 +73,7 @@ const learnersRecorded = (step: RecordedCase): Readonly<Record<string, boolean>>
   )
 
 function compareTransition(recorded: RecordedCase): readonly Difference[] {
-  const step = stepOf({ changes: changesIn(recorded), transition: transitionIn(recorded) })
+  const step = classifyChange({ changes: changesIn(recorded), transition: transitionIn(recorded) })
   return [
     ...differences(recordedStep(recorded).kind, step.kind, 'do'),
     ...differences(recorded['autoLeave'], step.kind === 'enter-joint' && step.autoLeave, 'autoLeave'),

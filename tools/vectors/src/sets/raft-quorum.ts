@@ -1,5 +1,5 @@
 /** Recorded from the core of etcd: who acknowledged what → what is committed; votes → how the election stands. */
-import { bothVotes, majorityIndex, majorityVote } from '@cluster/raft'
+import { jointVote, majorityIndex, majorityVote } from '@cluster/raft'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
@@ -35,5 +35,5 @@ function compareCommitted(recorded: RecordedCase): readonly Difference[] {
 function compareVotes(recorded: RecordedCase): readonly Difference[] {
   const half = (name: string) =>
     majorityVote(ofVoters(recorded, name, 'votes').map((vote) => (typeof vote === 'boolean' ? vote : undefined)))
-  return differences(recorded['result'], bothVotes(half('voters'), half('outgoing')), 'result')
+  return differences(recorded['result'], jointVote(half('voters'), half('outgoing')), 'result')
 }
