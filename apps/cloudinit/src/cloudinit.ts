@@ -88,7 +88,9 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     gunzip: (bytes) => gunzipSync(bytes),
   })
   // Without one of its values, the document would be half-applied.
-  const findings = plan.findings.map((found): CloudConfigFinding => (found.losesValue ? { ...found, severity: 'error' } : found))
+  const findings = plan.findings.map(
+    (found): CloudConfigFinding => (found.losesValue ? { ...found, severity: 'error' } : found),
+  )
   if (mode === 'validate') {
     for (const finding of findings) io.stdout.write(`${findingText(finding)}\n`)
     return findings.length === 0 ? 0 : 1

@@ -9,10 +9,10 @@ import { isClusterError } from '@cluster/prelude'
 import { entryDataHeadBytes, entryKind, timeOfEntry } from '@cluster/replica/formats'
 import {
   createNodeDisk,
-  type LogFinding,
   type InspectedSnapshot,
   inspectLog,
   type LogEntry,
+  type LogFinding,
   type LogInspection,
   openSnapshots,
 } from '@cluster/wal'

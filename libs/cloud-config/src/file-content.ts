@@ -12,11 +12,7 @@ export type Gunzip = (packed: Uint8Array) => Uint8Array
 /**
  * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
  */
-export function decodeFiles(
-  { config, places }: ParsedConfig,
-  gunzip: Gunzip | undefined,
-  report: Report,
-): CloudConfig {
+export function decodeFiles({ config, places }: ParsedConfig, gunzip: Gunzip | undefined, report: Report): CloudConfig {
   const files = config.write_files?.map((file) => {
     const { content, encoding, ...others } = file
     const decoded = decodeContent(file, gunzip)

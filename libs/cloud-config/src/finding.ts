@@ -39,7 +39,7 @@ export type CloudConfigFinding = {
   readonly kind: FindingKind
   /** The same text as coreos-cloudinit's, if it reports this problem too. */
   readonly message: string
-  /** What to do, as an imperative. */
+  /** How to fix the problem, as an imperative. */
   readonly remedy: string
   /**
    * A value in the document is dropped. coreos-cloudinit only warns about that; callers may want to treat it as an

@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { describeStep, type CloudConfigFinding, planCloudConfig } from './index.ts'
+import { type CloudConfigFinding, describeStep, planCloudConfig } from './index.ts'
 
 const findingsOf = (lines: string): readonly Pick<CloudConfigFinding, 'line' | 'severity' | 'kind'>[] =>
   planCloudConfig(`#cloud-config\n${lines}`).findings.map(({ line, severity, kind }) => ({ line, severity, kind }))

@@ -36,7 +36,7 @@ export type Machine = {
 
 export type Plan = {
   readonly kind: UserDataKind
-  /** What the document sets, as far as it could be read. */
+  /** The parsed document, as far as it could be read. */
   readonly config: CloudConfig
   /** Sorted by line. */
   readonly findings: readonly CloudConfigFinding[]

@@ -12,12 +12,12 @@ export {
   type GoJson,
   goString,
   goStrings,
-  type UnmarshalTypeError,
   parseFirstGoJson,
   parseGoJson,
   plainValue,
   readGoFields,
   renderUnmarshalTypeError,
+  type UnmarshalTypeError,
 } from './parse-json.ts'
 export { cleanGoPath, renderGoRedirect } from './path.ts'
 export { goQuote, goQuoteBytes, goQuoteRune } from './quote.ts'

@@ -125,7 +125,7 @@ describe('many keys and large values', () => {
     store.watch('/1/d', { isRecursive: true, isStream: true, fromIndex: 0 }, () => woken.push(store.index))
     set(store, path, 'deep')
     expect([store.nodeCount, store.valueOf(path), woken]).toEqual([100_002, 'deep', [1]])
-    // In the log a read costs nothing but the way to its node: a replay reads for nobody.
+    // A `get` in the log must only look up its node: during replay, no client reads the listing.
     const outcome = store.apply({ kind: 'get', path: '/1', isRecursive: true, isSorted: false }, at)
     expect(outcome).toMatchObject({ kind: 'listing', isComplete: false })
     remove(store, '/1/d')

@@ -3,7 +3,7 @@
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
 import { hasFleetUnitType, hashOptions, matchGlob, type UnitOption } from '@cluster/unit-file'
-import { type LocalFile, filesService } from './files-unit.ts'
+import { filesService, type LocalFile } from './files-unit.ts'
 import { type ClusterUnits, folderKey, optionsOf, problemsInCluster, settingOf } from './in-cluster.ts'
 import type { QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
@@ -157,7 +157,8 @@ function withFiles(
   const users = new Set<string>()
   const units = services.map((service) => {
     // A container also restarts when the files that its image is built from change.
-    if (localPathsOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need))) return service
+    if (localPathsOf(service, placeOf(set)).length === 0 && !service.needs.some((need) => users.has(need)))
+      return service
     users.add(service.name)
     return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
   })

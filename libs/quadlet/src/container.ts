@@ -1,7 +1,7 @@
 /** `.container` → `podman run`. Rules: docs/rules/quadlet.md §2, §4. */
 import { containerName } from './names.ts'
 import { absolutePath, image, mount, networks, reference, volumes } from './references.ts'
-import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, argumentsOf } from './rows.ts'
+import { argumentsOf, logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace } from './rows.ts'
 import {
   add,
   addDefault,
@@ -9,11 +9,11 @@ import {
   has,
   isTrue,
   lastArgs,
-  lines,
-  serviceValue,
   lastValue,
+  lines,
   podman,
   refuse,
+  serviceValue,
   set,
   type Unit,
   warn,
@@ -25,7 +25,8 @@ const table: readonly Row[] = [
   ...logOptions,
   {
     keys: ['CgroupsMode'],
-    words: (unit) => (lastValue(unit, 'CgroupsMode') === '' ? ['--cgroups=split'] : ['--cgroups', lastValue(unit, 'CgroupsMode')]),
+    words: (unit) =>
+      lastValue(unit, 'CgroupsMode') === '' ? ['--cgroups=split'] : ['--cgroups', lastValue(unit, 'CgroupsMode')],
   },
   row('text', 'Entrypoint', '--entrypoint='),
   ...rows(

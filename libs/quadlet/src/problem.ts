@@ -1,4 +1,4 @@
-/** What can be wrong with a Quadlet file. */
+/** The errors and warnings for Quadlet files. */
 
 /** Machine-readable error kinds. Unlike a {@link QuadletWarning}, an error means that no service is generated. */
 export type QuadletErrorKind =

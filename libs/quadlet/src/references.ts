@@ -2,7 +2,7 @@
 import { serviceName } from './names.ts'
 import type { Row } from './rows.ts'
 import type { Line } from './sections.ts'
-import { add, lines, lastValue, quoteWord, refuse, type Unit, warn } from './unit.ts'
+import { add, lastValue, lines, quoteWord, refuse, type Unit, warn } from './unit.ts'
 
 /** Resolves a reference to another Quadlet file and adds a dependency on its service. */
 export function reference(unit: Unit, at: string | Line, name: string, dependency = 'Requires'): Unit | undefined {

@@ -1,5 +1,5 @@
 /** Building blocks for the tables that map Quadlet keys to podman arguments. */
-import { args, has, isTrue, lines, lastValue, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
+import { args, has, isTrue, lastValue, lines, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
 
 /** One table row: the keys that it handles, and the podman arguments that it produces. */
 export type Row = { readonly keys: readonly string[]; readonly words: (unit: Unit) => readonly string[] }
@@ -39,7 +39,8 @@ export const rows = (kind: ValueKind, table: string): readonly Row[] =>
 
 const dashed = (key: string): string => key.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase()
 
-export const argumentsOf = (unit: Unit, table: readonly Row[]): readonly string[] => table.flatMap((one) => one.words(unit))
+export const argumentsOf = (unit: Unit, table: readonly Row[]): readonly string[] =>
+  table.flatMap((one) => one.words(unit))
 
 type Definition = Omit<UnitType, 'keys'> & { readonly table: readonly Row[]; readonly further: string }
 

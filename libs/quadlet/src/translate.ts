@@ -8,9 +8,9 @@ import { unitTypes } from './types.ts'
 import {
   add,
   lines,
-  serviceValue,
   refuse,
   report,
+  serviceValue,
   type TranslateOptions,
   type Unit,
   type UnitType,

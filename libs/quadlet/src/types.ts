@@ -2,17 +2,17 @@
 import { addNotifyType, checkKillMode, container, startsWithPod } from './container.ts'
 import { podName, resourceName, serviceName } from './names.ts'
 import { absolutePath, folderOf, image, networks, volumes } from './references.ts'
-import { logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace, argumentsOf } from './rows.ts'
+import { argumentsOf, logOptions, podmanArgs, type Row, row, rows, unitType, userNamespace } from './rows.ts'
 import {
   add,
   addDefault,
   has,
   isTrue,
-  serviceValue,
   lastValue,
   podman,
   quoteWord,
   refuse,
+  serviceValue,
   set,
   type Unit,
   type UnitType,

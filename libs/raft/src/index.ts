@@ -15,5 +15,5 @@ export { firstSnapshot, type Snapshot } from './snapshot.ts'
 
 // For sibling packages, which test individual rules against recorded results.
 
-export { changeConfiguration, decodeChange, emptyConfiguration, membersOf, classifyChange } from './configuration.ts'
+export { changeConfiguration, classifyChange, decodeChange, emptyConfiguration, membersOf } from './configuration.ts'
 export { jointVote, majorityIndex, majorityVote } from './quorum.ts'

@@ -64,7 +64,7 @@ export type RaftStatus = {
   readonly configuration: Configuration
   /** Messages that were dropped because they cannot be for this member. */
   readonly misdirected: number
-  /** What a leader knows of each other member; empty elsewhere. */
+  /** The leader's replication progress for each other member; empty on other members. */
   readonly peers: readonly {
     readonly member: MemberId
     readonly match: number

@@ -25,7 +25,7 @@ export class Chaos {
   readonly #applied: string[] = []
   readonly #leaders = new Map<number, string>()
   readonly #commits = new Map<string, number>()
-  /** What was committed somewhere when a read was asked for. */
+  /** The highest index that any member had applied when each read was requested. */
   readonly #reads = new Map<string, number>()
   /** For the test that the same seed does the same. */
   readonly transcript: string[] = []

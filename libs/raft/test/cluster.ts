@@ -66,7 +66,7 @@ export class Cluster {
     return this.machine(id)
   }
 
-  /** Cuts members off from everybody else, in both directions. */
+  /** Partitions these members from the others, in both directions. */
   isolate(...ids: readonly string[]): void {
     this.isLost = ({ from, to }) => ids.includes(from) !== ids.includes(to)
   }

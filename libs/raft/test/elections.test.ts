@@ -52,7 +52,7 @@ describe('§2.1 timeouts', () => {
   )
 })
 
-describe('§2.2 who may campaign', () => {
+describe('§2.2 eligibility to campaign', () => {
   it('neither a learner nor a non-member', () => {
     const cluster = new Cluster('a')
     cluster.elect('a').raft.proposeChange({ changes: [{ kind: 'add-learner', member: 'b' }] })

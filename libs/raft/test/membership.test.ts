@@ -190,7 +190,7 @@ it('a candidate that missed a membership change learns of it from the one that r
 })
 
 describe('§6 snapshots', () => {
-  /** b slept while the others went on and forgot. */
+  /** A cluster in which b was down while the others committed and compacted. */
   function withSleeper(): { readonly cluster: Cluster; readonly a: Machine; readonly b: Machine } {
     const cluster = new Cluster('abc')
     const [a, b] = [cluster.elect('a'), cluster.machine('b')]
@@ -267,7 +267,7 @@ describe('§6 snapshots', () => {
     expect(configurationAt(a.raft.status.applied)).toMatchObject({ voters: ['a'], outgoing: [] })
   })
 
-  it('§6.8 trap 8: while one is installed another one is refused, and nobody campaigns', () => {
+  it('§6.8 trap 8: while one is installed another one is refused, and the member does not campaign', () => {
     const { cluster, a, b } = withSleeper()
     b.start()
     const send = (): void => {

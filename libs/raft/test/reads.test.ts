@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { Cluster } from './cluster.ts'
 import { command } from './machine.ts'
 
-/** What members answered to reads, in order. */
+/** Collects the members' read results, in order. */
 function listen(cluster: Cluster): readonly ReadState[] {
   const reads: ReadState[] = []
   for (const machine of cluster.machines.values()) machine.onRead = (read) => reads.push(read)

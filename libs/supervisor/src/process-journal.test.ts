@@ -57,7 +57,7 @@ it('follows through rotations without losing or repeating a line', async () => {
   for await (const { timeMs } of readProcessJournal({ directory, unit, follow: true, signal: stop.signal })) {
     times.push(timeMs)
     if (timeMs === 60) stop.abort()
-    // the next one is written when this one was read: no more than one rotation behind
+    // Write the next entry only after this one was read, so that the reader is at most one rotation behind.
     else writer.write(entry(timeMs + 1))
   }
   writer.close()

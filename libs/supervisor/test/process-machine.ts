@@ -57,7 +57,7 @@ export async function createProcessWorld(): Promise<ProcessWorld> {
       return manager
     },
     close: async () => {
-      // one that is left open by a test that failed would start its supervisor anew
+      // A manager that a failed test left open would restart its supervisor.
       for (const manager of managers) await manager[Symbol.asyncDispose]()
       await Promise.all(directories.map((directory) => endProcessSupervisor({ directory, clock: systemClock })))
       await rm(root, { recursive: true, force: true })

@@ -51,7 +51,7 @@ async function until(
     units.list().then(
       (all) => all.get(name),
       (error: unknown) => {
-        // between two supervisors
+        // The old supervisor is gone and the new one is not up yet.
         if (isClusterError(error, 'systemd/unavailable')) return undefined
         throw error
       },
@@ -315,7 +315,7 @@ ExecStopPost=/bin/sh -c 'echo "stop-post $SERVICE_RESULT $EXIT_CODE $EXIT_STATUS
   expect(result).toBe('exit-code')
   await heard(machine, 'a.service', 'stop-post')
   const printed = await printedBy(machine, 'a.service')
-  // the first two come at the same time as those of others, the third is the shell's, of the sleep in it
+  // The first two lines race with other output; the third is the shell's message about its killed `sleep`.
   const others = ['start', 'post', 'Terminated']
   expect(printed.filter((line) => !others.includes(line))).toEqual([
     'condition',
@@ -483,7 +483,7 @@ it('units that cannot come up are told apart as under systemd, or refused with t
     const seen = await until(units, name, (runtime) => diagnose(name, text, runtime)?.kind === kind)
     expect(diagnose(name, text, seen)?.line ?? '', name).toContain(line)
   }
-  // what was given up is tried again when somebody asks for it
+  // An explicit start works even after the unit has hit its start limit.
   const before = await look(units, 'contract-why-again.service')
   await units.start('contract-why-again.service')
   await until(units, 'contract-why-again.service', (runtime) => runtime.invocationId !== before.invocationId)
@@ -586,7 +586,7 @@ it('refuses a folder in which others may write', async () => {
   await chmod(directory, 0o700)
 })
 
-it('nobody else gets to the supervisor, whatever the umask and the folder', async () => {
+it('other users cannot reach the supervisor, whatever the umask and the folder', async () => {
   const directory = await world.newDirectory()
   await chmod(directory, 0o755)
   const mask = process.umask(0)

@@ -1,4 +1,4 @@
-// What it does with a real systemd is in test/run-contract.ts; here is what it does without one.
+// Tests of the D-Bus manager without a systemd. test/run-contract.ts tests it against a real one.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'

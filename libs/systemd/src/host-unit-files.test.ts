@@ -33,7 +33,7 @@ it('ignores our own symlink and dangling symlinks', async () => {
   await link('run/a.service', join(root, 'ours/a.service'))
   await link('etc/a.service', '/nonexistent')
   expect(await ownerOf('a.service')).toBeUndefined()
-  // what ours covers is still the machine's
+  // A host file that our symlink shadows still counts.
   await file('lib/a.service')
   expect(await ownerOf('a.service')).toEqual({ path: '/lib/a.service', isMask: false })
 })

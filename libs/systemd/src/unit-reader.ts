@@ -202,7 +202,7 @@ const notThere = (name: string): ListedUnit => ({
   subState: 'dead',
 })
 
-/** The result of a job whose end nobody heard, from what became of the unit. */
+/** Infers a job's result from the unit's state, when its `JobRemoved` signal was missed. */
 function endSeen(kind: JobKind, activeState: string): string {
   const activity = activityOf(activeState)
   if (kind === 'stop') return hasEnded(activeState) ? 'done' : 'failed'

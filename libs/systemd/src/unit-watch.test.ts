@@ -82,7 +82,7 @@ it('a unit is read once; looking at it again, and news that change nothing we re
   for (let look = 0; look < 5; look += 1) {
     await watch.add([name])
     await watch.settled()
-    // another unit was loaded that stands after this one
+    // systemd sends such signals when a unit with After= on this one is loaded.
     tell(serviceInterface, { StatusText: '' })
     tell(unitInterface, { ActiveState: 'inactive', SubState: 'dead', StateChangeTimestamp: BigInt(look) })
   }

@@ -1,4 +1,4 @@
-/** What only a real systemd can show: links, slow stops, a bus that goes away, systemd re-executing itself. */
+/** Cases that need a real systemd: symlinks, slow stops, loss of the bus, and daemon-reexec. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -184,7 +184,7 @@ export const dbusCases: readonly DbusCase[] = [
         await until(units, 'contract-cut.service', 'running', isRunning)
         const before = await mainPidOf(units, 'contract-cut.service')
         await bus.cut()
-        // what is known already is told until the loss is noticed, which is a matter of milliseconds
+        // `list` answers from its cache until the disconnect is noticed, a few milliseconds later.
         while ((await units.list().catch(hasCode('systemd/unavailable'))) !== true) await setImmediate()
         await untilChanged(units, 'contract-cut.service', bus.mend)
         strictEqual(await mainPidOf(units, 'contract-cut.service'), before)
@@ -203,7 +203,7 @@ export const dbusCases: readonly DbusCase[] = [
       await units.load('contract-reexec.service', sleeper)
       await units.reload()
       await units.start('contract-reexec.service')
-      // with the end of its job told, the next news is that of the new connection
+      // Wait for the job to end, so that the next change comes from the reconnect.
       await until(
         units,
         'contract-reexec.service',
@@ -271,7 +271,7 @@ export const dbusCases: readonly DbusCase[] = [
         })
       await ask('AddMatch', "type='signal',sender='org.freedesktop.systemd1'")
       for (let look = 0; look < 20; look += 1) await units.list()
-      // whatever systemd had to say of it is here before this answer
+      // systemd sends all pending signals about the unit before it answers this call.
       await systemctl('is-active', 'contract-run.service')
       await ask('GetId')
       bus.close()
@@ -370,7 +370,7 @@ export const dbusCases: readonly DbusCase[] = [
       try {
         await run('systemctl', ['daemon-reload'])
         const seen = await until(units, name, 'taken', ({ takenBy }) => takenBy === path)
-        // what we started goes on, and is still ours
+        // The process that we started keeps running and is still reported as ours.
         deepStrictEqual([seen.loadState, seen.mainPid, seen.invocationId], ['error', ours.mainPid, ours.invocationId])
         await run('systemctl', ['restart', name])
         await until(units, name, 'out of our hands', ({ activeState }) => activeState === 'inactive')
@@ -452,7 +452,7 @@ export const dbusCases: readonly DbusCase[] = [
         const seen = await until(units, name, `known as ${kind}`, (runtime) => why(runtime)?.kind === kind)
         ok(why(seen)?.line?.includes(line) ?? line === '', `${name}: ${JSON.stringify(why(seen))}`)
       }
-      // what was given up is tried again when somebody asks for it
+      // An explicit start works even after the unit has hit its start limit.
       const again = 'contract-why-again.service'
       const before = (await units.list()).get(again)
       await units.start(again)

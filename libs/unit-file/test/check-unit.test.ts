@@ -1,4 +1,4 @@
-/** one answer, whoever is asked. What `checkUnit` refuses, lint calls an error, in the same words. */
+/** Lint must report an error, with the same message, for every unit that `checkUnit` rejects. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
@@ -8,13 +8,13 @@ import { realUnits } from './real-units.ts'
 
 const nameOf = ({ path }: LintFile): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** What lint says of a unit that a cluster refuses; nothing where that is an error in the same words. */
+/** Describes how lint disagrees about a rejected unit; empty if it reports the same error. */
 function otherAnswer(file: LintFile): readonly string[] {
   const checked = checkUnit(nameOf(file), [file])
   if (checked.ok) return []
   const { kind, message } = checked.error
   const errors = lintUnits([file]).filter(({ severity }) => severity === 'error')
-  // of a name systemd says more
+  // For an invalid name, lint gives systemd's more detailed message.
   const isSame = errors.some((error) => error.message === message || (kind === 'bad-name' && error.id === 'UF106'))
   return isSame ? [] : [`${file.path}: ${message} | ${errors.map((error) => error.message)}`]
 }

@@ -70,14 +70,14 @@ describe('places', () => {
 
 describe('a value is judged by the kind of its fault', () => {
   it.each([
-    // words such as “path” and “invalid syntax” once decided
+    // Regression: words such as “path” and “invalid syntax” in a value once changed the finding.
     ['Service', 'KillMode=foopath', 'UF025', 10],
     ['Service', 'UMask=path', 'UF026', 7],
     ['Service', 'Environment=pathless', 'UF029', 13],
     ['Service', 'ManagedOOMSwap=yes', 'UF025', 16],
     ['Service', 'ReadWritePaths="/a', 'UF030', 16],
     ['Service', 'EnvironmentFile=unit.env', 'UF028', 17],
-    // of a list the word at fault is shown, quoted or not
+    // In a list, the finding points at the offending word, quoted or not.
     ['Service', 'SuccessExitStatus=1 b', 'UF026', 21],
     ['Service', 'Environment=A=1 "B C"', 'UF029', 18],
   ])('[%s] %s: %s at column %i', (section, line, id, column) => {

@@ -171,7 +171,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
   it('keeps a unit in the list whose file cannot be read', async () => {
     await writeFile(join(folder, 'a.service'), text)
     await chmod(join(folder, 'a.service'), 0)
-    // the one who may read everything reads this too
+    // root can read the file despite its mode.
     const mayRead = await readFile(join(folder, 'a.service')).then(
       () => true,
       () => false,

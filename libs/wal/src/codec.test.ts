@@ -13,7 +13,15 @@ import {
   encodeSnapshotPosition,
   viewOf,
 } from './payload.ts'
-import { findHeader, headerBytes, markBatchEnd, isPayloadValid, readHeader, recordBytes, writeHeader } from './record.ts'
+import {
+  findHeader,
+  headerBytes,
+  isPayloadValid,
+  markBatchEnd,
+  readHeader,
+  recordBytes,
+  writeHeader,
+} from './record.ts'
 
 const safe = fc.maxSafeNat()
 const hex = fc.uint8Array({ minLength: 8, maxLength: 8 }).map((bytes) => Buffer.from(bytes).toString('hex'))

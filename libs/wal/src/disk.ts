@@ -10,7 +10,7 @@ export interface DiskFile {
   read(target: Uint8Array, position: number): number
   /** Writes at `position`, which may enlarge the file. Returns how many bytes were taken: fewer is a short write. */
   write(bytes: Uint8Array, position: number): number
-  /** What was written is durable when this returns (fdatasync: with the size, without the times). */
+  /** Makes all writes durable, including the file size but not timestamps (fdatasync). */
   sync(): void
   /** Idempotent, because the descriptor number may have been reused after the first call. */
   close(): void

@@ -12,10 +12,10 @@ export { type OpenSnapshotsOptions, openSnapshots } from './snapshots.ts'
 // Read-only inspection of a directory that another process may have open.
 
 export {
-  type LogFinding,
   type InspectedSegment,
   type InspectedSnapshot,
   inspectLog,
+  type LogFinding,
   type LogInspection,
 } from './inspect-log.ts'
 export { createNodeDisk } from './node-disk.ts'

@@ -18,11 +18,11 @@ import { logDirectory, parseSnapshotName, segmentName, snapshotDirectory, snapsh
 import type { HardState, Log, LogEntry } from './log-port.ts'
 import type { TermRuns } from './log-state.ts'
 import { encodeSegmentInfo, hexOf, type SegmentInfo, type SnapshotPosition } from './payload.ts'
-import { headerBytes, recordBytes, alignToSector, sectorBytes } from './record.ts'
+import { alignToSector, headerBytes, recordBytes, sectorBytes } from './record.ts'
 import { Spare } from './spare.ts'
 import { seedOf } from './walk.ts'
 
-/** What stays free at the end of a segment: a sector for a "synced" record and one for an "end" record. */
+/** The space reserved at the end of a segment: one sector for a "synced" record and one for an "end" record. */
 export const segmentMarginBytes = 2 * sectorBytes
 const markAfterIdleMs = 100
 const roomCheckEveryMs = 1000

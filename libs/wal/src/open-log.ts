@@ -16,7 +16,7 @@ import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogScan, readEntries, readLog, type SegmentScan } from './read-log.ts'
 import { findNewestSnapshot, type SnapshotFinding } from './read-snapshots.ts'
-import { headerBytes, recordType, alignToSector, sectorBytes } from './record.ts'
+import { alignToSector, headerBytes, recordType, sectorBytes } from './record.ts'
 import { fillZeros } from './spare.ts'
 
 export type OpenLogOptions = {
@@ -220,7 +220,10 @@ function recoverLog(deps: LogDependencies): Opened {
 }
 
 /** Raises the hard state to the snapshot's index and term, since a snapshot is committed state. */
-function advanceToSnapshot(hardState: Recovered['hardState'], snapshot: SnapshotPosition | undefined): Recovered['hardState'] {
+function advanceToSnapshot(
+  hardState: Recovered['hardState'],
+  snapshot: SnapshotPosition | undefined,
+): Recovered['hardState'] {
   if (snapshot === undefined) return hardState
   const commit = Math.max(hardState.commit, snapshot.index)
   return snapshot.term > hardState.term

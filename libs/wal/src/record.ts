@@ -20,7 +20,7 @@ export const recordMagic = Uint8Array.of(0xc7, 0x4c, 0x6f)
 /** The version of the format that this build writes, and the newest that it reads. */
 export const formatVersion = 1
 
-/** What a record is. Numbers are part of the format. */
+/** The record types. The numbers are part of the format. */
 export const recordType = { segment: 1, entry: 2, hardState: 3, snapshot: 4, synced: 5, end: 6 } as const
 /** The highest record type that this version of the format has. */
 export const recordTypeMax = 6

@@ -28,7 +28,10 @@ export type SnapshotTotals = {
   readonly checksum: number
 }
 
-export function encodeSnapshotHeader(at: SnapshotPosition): { readonly bytes: Uint8Array; readonly sum: SnapshotTotals } {
+export function encodeSnapshotHeader(at: SnapshotPosition): {
+  readonly bytes: Uint8Array
+  readonly sum: SnapshotTotals
+} {
   const bytes = new Uint8Array(snapshotHeaderBytes)
   const view = viewOf(bytes)
   bytes.set(magic, 0)

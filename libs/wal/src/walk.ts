@@ -9,6 +9,7 @@
 import { crc32 } from './crc32.ts'
 import { decodeSegmentInfo, type SegmentInfo, viewOf } from './payload.ts'
 import {
+  alignToSector,
   findHeader,
   formatVersion,
   headerBytes,
@@ -19,7 +20,6 @@ import {
   recordMagic,
   recordType,
   recordTypeMax,
-  alignToSector,
   versionAt,
 } from './record.ts'
 

@@ -106,7 +106,7 @@ async function runUntil(
   }
 }
 
-/** What opening after the crash finds is allowed, can be continued, and is found again. */
+/** Checks that recovery finds a legal state, that the log can continue from it, and that it survives reopening. */
 function check(disk: MemoryDisk, model: Model, story: string): void {
   const { log, recovered } = open(disk, { segmentSizeBytes: 4096 })
   const content = contentOf(recovered)

@@ -3,9 +3,9 @@
 import {
   type ClusterUnits,
   draftQuadlet,
-  type LocalFile,
   finishQuadlet,
   folderOfUnit,
+  type LocalFile,
   type QuadletDraft,
   type QuadletFile,
   type QuadletProblem,

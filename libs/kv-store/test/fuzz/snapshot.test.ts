@@ -32,7 +32,7 @@ fuzz(import.meta.url, {
       const restore = createRestore()
       restore.add(Buffer.from(input, 'latin1'))
       const store = restore.finish()
-      // What was taken is a store like any other.
+      // A store that was restored without an error must work like any other.
       const reading = store.read('/', { isRecursive: true, isSorted: true })
       if (reading.kind === 'listing') while (!reading.isComplete) reading.next()
       store.apply({ kind: 'sync', timeMs: 1e15 }, { index: 0, timeMs: 1e15 })

@@ -282,7 +282,7 @@ describe('a oneshot', () => {
 })
 
 describe('restarts', () => {
-  it('come after their pause, with another invocation, unless somebody stops it', () => {
+  it('come after RestartSec=, with another invocation, unless a stop is requested', () => {
     const host = createHost(rulesWith({ ExecStart: 1 }, { restart: 'always' }))
     host.start()
     host.mainEnds(exited(0))
@@ -305,7 +305,7 @@ describe('restarts', () => {
     host.wait(100)
     host.mainEnds(exited(1))
     host.wait(100)
-    // as with systemd, what is told is how the last run ended
+    // As with systemd, the result is that of the last invocation.
     expect(host.now()).toEqual(['failed', 'exit-code'])
     host.start()
     expect(host.now()).toEqual(['failed', 'exit-code'])

@@ -33,7 +33,7 @@ describe('reading by the rules of a cluster', () => {
   it('a comment line within a continued value is left out, and the value goes on', () => {
     const text = '[Service]\nExecStart=/bin/echo run \\\n  --name web \\\n# -p 80:80\n  --last\nRestart=no\n'
     expect(valuesOf(text)).toEqual(['/bin/echo run \\\n  --name web \\\n  --last', 'no'])
-    // where fleet 1.0 reads past it, it stays: hashes are made with it
+    // A comment that fleet 1.0 includes in the value is kept, because it is part of the hash.
     expect(valuesOf('[S]\nA=a \\\n# c \\\n b\n')).toEqual(['a \\\n# c \\\n b'])
     expect(valuesOf('[S]\nA=a \\\n  # last\n\nB=b\n')).toEqual(['a \\\n', 'b'])
   })

@@ -8,8 +8,8 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedRawWords, splitWords } from '../syntax/words.ts'
 import { checkFleetUnitName, parseFleetName } from './fleet-name.ts'
 import {
-  findRequirementConflict,
   type FleetRequirements,
+  findRequirementConflict,
   fleetKeys,
   isFleetTrue,
   metadataPair,

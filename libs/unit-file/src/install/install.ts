@@ -19,9 +19,9 @@ import {
   type InstallFailure,
   type InstallInfo,
   isInstalled,
-  nameForSpecifiers,
   locateUnit,
   lookupOnlyContext,
+  nameForSpecifiers,
   traverse,
 } from './install-info.ts'
 

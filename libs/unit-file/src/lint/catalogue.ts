@@ -1,7 +1,7 @@
 /**
- * The catalogue of lint findings: what there is, how bad it is, and whether `systemd-analyze verify` of systemd 252 says
- * it too. Ids are never reused. A bad and a good example of each: libs/testing/support/lint-examples.ts. Rules:
- * docs/rules/unit-lint.md; those from UF114 are about what fleet makes of several units.
+ * The catalogue of lint findings, each with its severity and whether `systemd-analyze verify` of systemd 252 reports it
+ * too. IDs are never reused. A bad and a good example of each: libs/testing/support/lint-examples.ts. Rules:
+ * docs/rules/unit-lint.md. Those from UF114 on concern several units in a cluster.
  */
 
 /** `error`: refused, ignored or never works. `warning`: likely not what was meant. `info`: style or advice. */
@@ -11,7 +11,7 @@ export type LintSeverity = 'error' | 'warning' | 'info'
 export type CatalogueEntry = {
   readonly id: string
   readonly severity: LintSeverity
-  /** What `systemd-analyze verify` does about the same unit: nothing, a line and exit status 0, a line and 1. */
+  /** How `systemd-analyze verify` treats the same unit: no output, a warning with exit status 0, or a failure. */
   readonly verify: 'silent' | 'warns' | 'fails'
   readonly title: string
 }

@@ -6,7 +6,7 @@ import { escapedWords, splitWords } from '../syntax/words.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
 import { countRunOptions, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
-import type { RuleFinding, LintContext } from './finding.ts'
+import type { LintContext, RuleFinding } from './finding.ts'
 import {
   dependenciesOf,
   isOn,
@@ -18,9 +18,9 @@ import {
   valuesOf,
 } from './linted-unit.ts'
 import { fix, insertBelow, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
-import type { LintRule } from './rule.ts'
 import { knownSpecifiers, placedSpecifiers } from './placed-specifiers.ts'
 import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from './placed-words.ts'
+import type { LintRule } from './rule.ts'
 
 const commandsOf = ({ assignments }: LintedFile): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')

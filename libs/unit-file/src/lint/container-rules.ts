@@ -4,8 +4,8 @@ import { type ContainerRun, containerRuns, isContainerClient, runOption } from '
 import type { RuleFinding } from './finding.ts'
 import { type LintedAssignment, type LintedUnit, settingOf } from './linted-unit.ts'
 import { fix, insertBelow } from './place.ts'
-import type { LintRule } from './rule.ts'
 import { placedCommands, wordRange } from './placed-words.ts'
+import type { LintRule } from './rule.ts'
 
 const commandsOf = ({ assignments }: LintedUnit): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')

@@ -2,7 +2,7 @@
 import { isUnitName, parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { plainRawWords } from '../syntax/words.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
-import type { RuleFinding, LintContext, LintFix } from './finding.ts'
+import type { LintContext, LintFix, RuleFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
   dependenciesOf,
@@ -16,8 +16,8 @@ import {
 } from './linted-unit.ts'
 import { dependsOn, type OrderEdge, orderOf } from './order.ts'
 import { fix, insertBelow, keyRange, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
-import type { LintedSet, LintRule } from './rule.ts'
 import { placedWords, wordRange } from './placed-words.ts'
+import type { LintedSet, LintRule } from './rule.ts'
 
 /** Targets that people name without their suffix. */
 const wellKnownTargets = new Set(

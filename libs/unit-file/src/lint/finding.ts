@@ -25,7 +25,7 @@ export type LintFinding = {
   readonly range: LintRange
   /** What is wrong, quoting the file as it is written. */
   readonly message: string
-  /** What to do. */
+  /** How to fix the problem. */
   readonly remedy: string
   readonly fix?: LintFix | undefined
 }

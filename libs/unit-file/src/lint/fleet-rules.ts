@@ -4,19 +4,19 @@ import { type FleetRequirements, fleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { optionOf } from '../fleet/read-options.ts'
 import { sizeProblems } from '../fleet/read-unit.ts'
-import { checkRequirements, readRequirements, hasAtMostOne } from '../fleet/requirements.ts'
+import { checkRequirements, hasAtMostOne, readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { ownSection } from '../systemd/read-systemd.ts'
 import { containerRuns, runOption } from '../values/container-run.ts'
 import { containsUnit, triggerOf } from './dependency-rules.ts'
-import type { RuleFinding, LintContext } from './finding.ts'
+import type { LintContext, RuleFinding } from './finding.ts'
 import { dependenciesOf, isOn, type LintedFile, type LintedUnit, lastOf, serviceTypeOf } from './linted-unit.ts'
-import { suggestWord } from './suggest-word.ts'
 import { dependsOn } from './order.ts'
 import { fix, insertBelow, keyRange, replaceRange, startOfFile, valueRange } from './place.ts'
 import type { LintedSet, LintRule } from './rule.ts'
+import { suggestWord } from './suggest-word.ts'
 
 /** An assignment in [X-Fleet], and its file. */
 type Requirement = { readonly block: AssignmentBlock; readonly path: string }
@@ -164,7 +164,10 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
     const lines = [`BindsTo=${written}`, ...(ordered.has(loaded) ? [] : [`After=${written}`])]
     const peer = set.units.find((other) => other.loadedName === loaded)
     const isPossible =
-      peer !== undefined && staysActive(peer) && path === unit.main?.path && !dependsOn(set, loaded, unit.loadedName ?? '')
+      peer !== undefined &&
+      staysActive(peer) &&
+      path === unit.main?.path &&
+      !dependsOn(set, loaded, unit.loadedName ?? '')
     yield {
       id: 'UF118',
       range: valueRange(block),
@@ -237,7 +240,10 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
 }
 
 /** The units of a MachineOf= cycle through `start`, if there is one. */
-function findMachineOfCycle(start: LintedUnit, byName: ReadonlyMap<string, LintedUnit>): readonly LintedUnit[] | undefined {
+function findMachineOfCycle(
+  start: LintedUnit,
+  byName: ReadonlyMap<string, LintedUnit>,
+): readonly LintedUnit[] | undefined {
   const seen = new Set<LintedUnit>()
   const walk: { readonly unit: LintedUnit; readonly way: readonly LintedUnit[] }[] = [{ unit: start, way: [start] }]
   for (let step = walk.pop(); step !== undefined; step = walk.pop()) {

@@ -8,11 +8,11 @@ import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedWords } from '../syntax/words.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import { scriptOf } from './command-rules.ts'
-import type { RuleFinding, LintFix, LintRange } from './finding.ts'
+import type { LintFix, LintRange, RuleFinding } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
 import { keyRange, rangeIn, replaceRange, valueRange } from './place.ts'
-import type { LintRule } from './rule.ts'
 import { type PlacedWord, placedCommands, placedWords } from './placed-words.ts'
+import type { LintRule } from './rule.ts'
 
 const names: Readonly<Record<string, string>> = {
   '\u00a0': 'a no-break space',

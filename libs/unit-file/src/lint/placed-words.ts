@@ -1,6 +1,6 @@
 /** Splits a value into words, each with its unquoted text, raw text and position. */
 import type { AssignmentBlock } from '../syntax/source.ts'
-import { skipSeparators, firstWord, relaxedWords, type WordSyntax } from '../syntax/words.ts'
+import { firstWord, relaxedWords, skipSeparators, type WordSyntax } from '../syntax/words.ts'
 import type { LintRange } from './finding.ts'
 import { valueRange } from './place.ts'
 

@@ -1,6 +1,6 @@
 /** The type of a lint rule: the findings that it can report, and whether it checks a file, a unit or all units. */
 import type { LintId } from './catalogue.ts'
-import type { RuleFinding, LintContext } from './finding.ts'
+import type { LintContext, RuleFinding } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
 
 /** All units among the files. */

@@ -8,7 +8,7 @@ import { ownSection } from '../systemd/read-systemd.ts'
 import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
 import type { UnitRefusal } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
-import type { RuleFinding, LintContext } from './finding.ts'
+import type { LintContext, RuleFinding } from './finding.ts'
 import {
   installTargetsOf,
   isOn,
@@ -21,8 +21,8 @@ import {
   valuesOf,
 } from './linted-unit.ts'
 import { fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange, valueRange } from './place.ts'
-import type { LintRule } from './rule.ts'
 import { placedSpecifiers } from './placed-specifiers.ts'
+import type { LintRule } from './rule.ts'
 
 /** The finding for a unit that systemd refuses to load. */
 type Verdict = {

@@ -1,6 +1,6 @@
 /** The grammar of a file: UF001 to UF020. */
 
-import { truncateForMessage, type TextProblem, textProblems } from '../fleet/text-problems.ts'
+import { type TextProblem, textProblems, truncateForMessage } from '../fleet/text-problems.ts'
 import { unitTypes } from '../names/unit-name.ts'
 import { byteLength, isValidUtf8 } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-options.ts'
@@ -14,10 +14,9 @@ import {
 } from '../syntax/source.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import type { LintId } from './catalogue.ts'
-import type { RuleFinding, LintContext, LintFix, LintRange } from './finding.ts'
+import type { LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
 import { isNewerKey, keySince } from './keys-since.ts'
 import { isValidValue, type LintedFile, type LintedUnit } from './linted-unit.ts'
-import { suggestWord } from './suggest-word.ts'
 import { nameOfCharacter } from './lookalike-rules.ts'
 import {
   fix,
@@ -32,6 +31,7 @@ import {
   valueRange,
 } from './place.ts'
 import type { LintRule } from './rule.ts'
+import { suggestWord } from './suggest-word.ts'
 
 const isBlank = (text: string): boolean => /^[ \t\n\r]*$/.test(text)
 

@@ -125,7 +125,7 @@ const typeTraits = {
 /** The kind of value that a key takes. */
 export type OptionType = keyof typeof typeTraits
 
-/** What is known about one key of one section. */
+/** The type and parsing rules of one key in one section. */
 export type KnownOption = {
   readonly type: OptionType
   readonly split?: OptionSplit | undefined
@@ -485,6 +485,6 @@ export const isRemovedOption = (section: string, key: string): boolean => remove
 /** Section → key → what is known about it. */
 export const knownOptions: ReadonlyMap<string, ReadonlyMap<string, KnownOption>> = readGroups()
 
-/** What is known about a key, or `undefined` for one that systemd 252 does not have in that section. */
+/** Looks up a key; `undefined` if systemd 252 does not have it in that section. */
 export const knownOption = (section: string, key: string): KnownOption | undefined =>
   knownOptions.get(section)?.get(key)

@@ -7,7 +7,7 @@ export type UnitTreeEntry =
   | { readonly path: string; readonly content: string | Uint8Array }
   | { readonly path: string; readonly link: string }
 
-/** What is at a path; `null-device` is what a masked unit leads to. */
+/** A node of the tree. `null-device` is `/dev/null`, the target of a masked unit. */
 export type UnitTreeNode =
   | { readonly kind: 'file'; readonly content: string | Uint8Array }
   | { readonly kind: 'link'; readonly target: string }

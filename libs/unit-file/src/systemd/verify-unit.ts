@@ -20,7 +20,10 @@ export type VerifyResult = {
 }
 
 type Settings = ReadonlyMap<string, readonly string[]>
-export type UnitToVerify = { readonly settings: Settings; readonly commands: ReadonlyMap<string, readonly ExecCommand[]> }
+export type UnitToVerify = {
+  readonly settings: Settings
+  readonly commands: ReadonlyMap<string, readonly ExecCommand[]>
+}
 
 /** The service's `Type=`, or its default. */
 export function serviceType({ settings, commands }: UnitToVerify): string {

@@ -10,7 +10,7 @@ import type { ExecCommand } from './exec-line.ts'
 /** Variables by name. */
 export type Environment = ReadonlyMap<string, string>
 
-/** What an environment file holds. */
+/** A parsed environment file. */
 export type EnvironmentFile = {
   /** Valid assignments, a later one in place of an earlier one of the same name. */
   readonly environment: Environment

@@ -2,7 +2,7 @@
 import type { Result } from '@cluster/prelude'
 import { simplifyPath } from '../names/path-text.ts'
 import { byteLength } from '../syntax/byte-text.ts'
-import { skipSeparators, escapedWords, firstWord, relaxedWords, type Word } from '../syntax/words.ts'
+import { escapedWords, firstWord, relaxedWords, skipSeparators, type Word } from '../syntax/words.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
 
 /** The flags of a command's prefixes, in the order in which D-Bus lists them. */

@@ -9,13 +9,13 @@ import {
   ignored,
   invalidSyntax,
   kept,
+  type ParsedValue,
   type Reader,
   type Readers,
   readPath,
   readWords,
   unresolved,
   type ValueInput,
-  type ParsedValue,
   warning,
 } from './value-reading.ts'
 

@@ -12,6 +12,7 @@ import {
   ignored,
   invalidSyntax,
   kept,
+  type ParsedValue,
   type Reader,
   type Readers,
   readAnyPath,
@@ -19,7 +20,6 @@ import {
   readWords,
   unresolved,
   type ValueInput,
-  type ParsedValue,
   warning,
 } from './value-reading.ts'
 

@@ -8,13 +8,13 @@ import {
   ignored,
   invalidSyntax,
   kept,
+  type ParsedValue,
   type Reader,
   type Readers,
   readPath,
   readWords,
   refused,
   unresolved,
-  type ParsedValue,
   warning,
 } from './value-reading.ts'
 

@@ -25,6 +25,7 @@ import {
   ignored,
   invalidSyntax,
   kept,
+  type ParsedValue,
   type Reader,
   type Readers,
   readPath,
@@ -33,7 +34,6 @@ import {
   refused,
   unresolved,
   type ValueInput,
-  type ParsedValue,
   warning,
 } from './value-reading.ts'
 

@@ -12,7 +12,7 @@ import { processReaders } from './read-process-value.ts'
 import { resourceReaders } from './read-resource-value.ts'
 import { sandboxReaders } from './read-sandbox-value.ts'
 import { textReaders } from './read-text-value.ts'
-import { expanded, ignored, kept, type Readers, type ValueInput, type ParsedValue } from './value-reading.ts'
+import { expanded, ignored, kept, type ParsedValue, type Readers, type ValueInput } from './value-reading.ts'
 
 /** Parses a value with the parser for its key's type. */
 export function readValue(input: ValueInput): ParsedValue {

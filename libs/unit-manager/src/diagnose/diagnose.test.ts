@@ -128,7 +128,7 @@ const rows: readonly Row[] = [
       'allow more in SystemCallFilter=',
     ],
   ],
-  // a process that never became the program
+  // Process setup failed before execve.
   [
     service('ExecStart=/usr/bin/%p-%i --x'),
     exited(203),
@@ -434,7 +434,7 @@ const rows: readonly Row[] = [
       'give your unit another name, or remove that one from the machine',
     ],
   ],
-  // no failures, but worth a word
+  // Not failures, but still explained.
   [
     web,
     started('done', { wasStopped: true }),

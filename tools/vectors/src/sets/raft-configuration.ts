@@ -3,9 +3,9 @@ import {
   type Configuration,
   type ConfigurationChange,
   changeConfiguration,
+  classifyChange,
   emptyConfiguration,
   membersOf,
-  classifyChange,
 } from '@cluster/raft'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
