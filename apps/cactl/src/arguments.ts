@@ -40,7 +40,7 @@ export function keyTypeIn(flags: FlagValues): KeyType {
 const keyTypes: readonly KeyType[] = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096']
 
 /** The error for an existing file, worded as in etcd-ca. Commands throw it before they prompt for a passphrase. */
-export const hasExisted = (what: string): PkiError =>
+export const alreadyExistsError = (what: string): PkiError =>
   new PkiError('pki/exists', `${what} has existed!`, { hint: 'choose another name or depot, or move the files away' })
 
 /** A subject with the country and organization from the flags, and `name` as the common name. */

@@ -9,7 +9,10 @@ import type { Context } from './context.ts'
 export const isServer = (name: string): boolean => /^https:\/\//i.test(name)
 
 /** The certificate that the argument names, followed by the rest of its chain. */
-export async function readNamed({ depot }: Context, name: string): Promise<readonly [Certificate, ...Certificate[]]> {
+export async function resolveCertificateChain(
+  { depot }: Context,
+  name: string,
+): Promise<readonly [Certificate, ...Certificate[]]> {
   if (isServer(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
   if (name === 'ca') return [await depot.readAuthorityCertificate()]
   try {

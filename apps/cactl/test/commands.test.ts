@@ -7,7 +7,7 @@ import {
   createAuthority,
   createIntermediate,
   readCertificate,
-  readCfsslAnswer,
+  readCfsslOutput,
   readRevocationLists,
   renderKey,
 } from '@cluster/pki'
@@ -26,7 +26,7 @@ const done = (stdout: string, stderr = '') => ({ exit: 0, stdout, stderr })
 const openssl = (...args: readonly string[]): string =>
   execFileSync('openssl', args, { cwd: folder, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
 
-it('goes the way that users of etcd-ca know, up to a server that wants client certificates', async () => {
+it('the etcd-ca workflow produces certificates that work for mutual TLS', async () => {
   expect(await cactl('init')).toEqual(done('Created ca/key\nCreated ca/crt\n'))
   expect(await cactl('new-cert -ip 127.0.0.1 core-01')).toEqual(done('Created core-01/key\nCreated core-01/csr\n'))
   expect((await cactl('status')).stdout).toContain('core-01: Unsigned\n')
@@ -64,7 +64,7 @@ it('goes the way that users of etcd-ca know, up to a server that wants client ce
   server.close()
 })
 
-describe('what is there stays', () => {
+describe('existing files are not overwritten', () => {
   it.each([
     ['init', 'CA has existed!'],
     ['new-cert core-01', 'Certificate request has existed!'],
@@ -138,7 +138,7 @@ describe('a depot that etcd-ca made', () => {
     expect(exported.stdout).toContain('BEGIN PRIVATE KEY')
   })
 
-  it('cannot shut anybody out before it has a new authority', async () => {
+  it('cannot revoke a certificate before its CA is rotated', async () => {
     const revoked = await cactl('revoke core-01', surroundings)
     expect(revoked).toMatchObject({ exit: 1, stdout: 'Revoked 1 certificate of core-01\n' })
     expect(revoked.stderr).toContain('replace it by a new one')
@@ -149,7 +149,7 @@ describe('a depot that etcd-ca made', () => {
   })
 })
 
-describe('files of others', () => {
+describe('files from other tools', () => {
   it('an authority and a request of OpenSSL are taken over', async () => {
     openssl(
       'req',
@@ -218,7 +218,7 @@ describe('files of others', () => {
     await cactl('init')
     await cactl(`new-cert --csr-json ${csr} web`)
     expect(await cactl(`sign --config ${config} --profile www web`)).toMatchObject({ exit: 0 })
-    const answer = readCfsslAnswer((await cactl('export --output json --insecure web')).stdout)
+    const answer = readCfsslOutput((await cactl('export --output json --insecure web')).stdout)
     expect(answer.key).toContain('BEGIN PRIVATE KEY')
     expect(readCertificate(answer.cert).extensions).toMatchObject({
       extKeyUsage: ['server'],
@@ -240,7 +240,7 @@ describe('a machine', () => {
     expect(await cactl('verify --purpose client --name 10.0.0.1 core-01')).toEqual(done('core-01: OK\n'))
   })
 
-  it('is shut out with all its certificates, and may come back with a new key', async () => {
+  it('is revoked with all its certificates, and can return with a new key', async () => {
     await cactl('renew core-01')
     expect(await cactl('revoke --reason keyCompromise core-01')).toMatchObject({
       exit: 0,
@@ -316,7 +316,7 @@ it('a new authority takes over in three steps, each with what to do before the n
   expect(await cactl('verify core-01')).toEqual(done('core-01: OK\n'))
 })
 
-it('nothing is made for wrong words', async () => {
+it('invalid arguments create no files', async () => {
   for (const line of [
     'new-cert',
     'new-cert ../x',

@@ -11,7 +11,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true }))
 
-it('the audit log has every change, and cannot be flooded by those who are refused', () => {
+it('the audit log records every change, and denied requests cannot flood it', () => {
   const path = join(folder, 'audit.log')
   let nowMs = 0
   const audit = createAuditLog(path, { nowMs: () => nowMs }, silentLogger)
@@ -37,7 +37,7 @@ it('the audit log has every change, and cannot be flooded by those who are refus
 const fullBytes = 10 * 2 ** 20
 const changeBy = (user: string) => ({ user, method: 'DELETE', path: '/a', status: 204, rule: 'an admin may' })
 
-it('a full audit log makes way for a new one, and the tenth before it is dropped', () => {
+it('a full audit log is rotated, and only nine old files are kept', () => {
   const path = join(folder, 'audit.log')
   const audit = createAuditLog(path, { nowMs: () => 0 }, silentLogger)
   for (let count = 1; count <= 12; count++) {
@@ -50,7 +50,7 @@ it('a full audit log makes way for a new one, and the tenth before it is dropped
   expect(names.map((name) => statSync(join(folder, name)).mode & 0o777)).toEqual(names.map(() => 0o600))
 })
 
-it('a link, as /dev/stdout is one, stays where it is', () => {
+it('a symbolic link such as /dev/stdout is not rotated', () => {
   const [path, target] = [join(folder, 'link'), join(folder, 'target')]
   symlinkSync(target, path)
   const audit = createAuditLog(path, { nowMs: () => 0 }, silentLogger)

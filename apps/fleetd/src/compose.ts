@@ -18,17 +18,17 @@ import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
 import {
-  accessOf,
+  advertisedClientUrls,
+  browserAccessOf,
   chooseListeners,
   chooseStoreListener,
   listenerTls,
   parseListener,
-  publishedUrls,
   serveApi,
   type Wiring,
 } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
-import { isOnlyAgent } from './machine-role.ts'
+import { hasAgentRole } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
 import { createRecordFile } from './record-file.ts'
 import { choosePeer, type StorePeers } from './store-peers.ts'
@@ -78,7 +78,7 @@ export async function composeFleetd(
   const wiring = { ...context, log, audit }
   // Before the store opens: it may wait for members that need the join endpoint to get new certificates.
   const trust = await trustModule?.openTrust(config, id, wiring)
-  const isAgent = await isOnlyAgent(config)
+  const isAgent = await hasAgentRole(config)
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
@@ -198,12 +198,12 @@ async function openKv(
     const listen = chooseStoreListener(config)
     // Users' certificates are refused, because the store does not enforce the API's roles.
     const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
-    const access = accessOf(config)
+    const access = browserAccessOf(config)
     const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
     const hostName = config.hostName === '' ? hostname() : config.hostName
     // "fleetctl machine revoke" finds the store member of a machine by this name.
     const name = config.trustDir === '' ? hostName : machine
-    const clientUrls = await publishedUrls(listen, config)
+    const clientUrls = await advertisedClientUrls(listen, config)
     const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
     const whole = { directory, listen, clientUrls, tls, access, peers, name, isForcedNewCluster }
     const settings = { ...whole, prefix: config.etcdKeyPrefix, audit, signal, programFolder, metrics, log, onClose }

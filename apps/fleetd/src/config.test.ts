@@ -1,7 +1,7 @@
 import { readConfig } from '@cluster/daemon'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
-import { brakeOf, checkConfig, declaration, type FleetdConfig, idleOptions, probeMsOf } from './config.ts'
+import { brakeOf, checkConfig, declaration, type FleetdConfig, ineffectiveOptionWarnings, probeMsOf } from './config.ts'
 
 const read = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<FleetdConfig> => {
   // A file that is not there, so that the machine's own configuration plays no part.
@@ -96,8 +96,8 @@ describe('the configuration', () => {
   })
 
   it('says what is given and does nothing', async () => {
-    expect(idleOptions(await read([]))).toEqual([])
-    expect(idleOptions(await read(['--enable-grpc', '--verify-units']))).toHaveLength(2)
+    expect(ineffectiveOptionWarnings(await read([]))).toEqual([])
+    expect(ineffectiveOptionWarnings(await read(['--enable-grpc', '--verify-units']))).toHaveLength(2)
   })
 
   it('has units run by systemd and the store elsewhere, unless told otherwise', async () => {
@@ -108,7 +108,7 @@ describe('the configuration', () => {
       ['A', '1'],
       ['B', 'http://x:1/y'],
     ])
-    expect(idleOptions(other)).toEqual([])
+    expect(ineffectiveOptionWarnings(other)).toEqual([])
   })
 
   it('keeps one store, here or elsewhere', async () => {
@@ -127,6 +127,6 @@ describe('the configuration', () => {
     [['--process-environment=A=1'], 'process_environment'],
     [['--store-dir=/x', '--etcd-username=root'], 'etcd_username'],
   ])('%j has an option without effect: %s', async (argv, name) => {
-    expect(idleOptions(await read(argv))).toEqual([expect.stringContaining(name)])
+    expect(ineffectiveOptionWarnings(await read(argv))).toEqual([expect.stringContaining(name)])
   })
 })

@@ -284,7 +284,7 @@ export function brakeOf({
 }
 
 /** Warnings about options that are set but have no effect. */
-export function idleOptions(config: FleetdConfig): readonly string[] {
+export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string[] {
   const isProcess = config.unitManager === 'process'
   const given = [
     config.disableWatches && 'disable_watches: fleetd always watches the store',

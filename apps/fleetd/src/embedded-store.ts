@@ -11,7 +11,7 @@ import { systemClock } from '@cluster/prelude/system'
 import { createAgentGate } from '@cluster/trust'
 import { overlayPrefix } from './config.ts'
 import { createStoreMembers } from './store-members.ts'
-import { membershipOf, rememberPeers, type StorePeers, withFleetRemedy } from './store-peers.ts'
+import { membershipOf, persistPeerUrls, type StorePeers, withFleetdHint } from './store-peers.ts'
 
 export type EmbeddedStoreSettings = {
   readonly directory: string
@@ -98,10 +98,10 @@ export async function openEmbeddedStore({
     meter: metrics.meter,
     clock: systemClock,
     renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
-    onFatal: (error) => fail(withFleetRemedy(error, directory, peers?.own)),
-  }).catch((error: Error) => Promise.reject(withFleetRemedy(error, directory, peers?.own)))
+    onFatal: (error) => fail(withFleetdHint(error, directory, peers?.own)),
+  }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
   onClose('store', () => store.close(200))
-  if (peers !== undefined) void rememberPeers(directory, store.members, waiting)
+  if (peers !== undefined) void persistPeerUrls(directory, store.members, waiting)
   log.info('the store is open in this process', { directory, url: store.url })
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
   // `fleetctl status`.

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { describeMachine } from './compose.ts'
-import { chooseListeners, chooseStoreListener, publishedUrls } from './listeners.ts'
+import { advertisedClientUrls, chooseListeners, chooseStoreListener } from './listeners.ts'
 
 const choose = (listen: readonly string[], insecureAllowNetwork = false, environment: Record<string, string> = {}) =>
   chooseListeners({ listen, insecureAllowNetwork }, { environment, pid: 7 })
@@ -60,7 +60,7 @@ it('the embedded store is not served to the network, unless that is asked for by
 
 it('the embedded store that listens everywhere is published where other machines reach it', async () => {
   const published = (storeListen: string) =>
-    publishedUrls(chooseStoreListener({ storeListen, insecureAllowNetwork: true }), { publicIp: '10.1.2.3' })
+    advertisedClientUrls(chooseStoreListener({ storeListen, insecureAllowNetwork: true }), { publicIp: '10.1.2.3' })
   expect(await published('0.0.0.0:2379')).toEqual(['http://10.1.2.3:2379'])
   expect(await published('10.1.2.9:2379')).toBeUndefined()
 })

@@ -100,7 +100,7 @@ const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =
   )
 
 /** The Host header check of all listeners. No cross-origin browser requests are allowed. */
-export const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
+export const browserAccessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
   settings: { hosts: 'host_whitelist' },
@@ -110,7 +110,7 @@ export const accessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>)
  * The advertised client URL of an embedded store that listens on a wildcard address, which other machines cannot
  * connect to. Undefined for other listeners.
  */
-export async function publishedUrls(
+export async function advertisedClientUrls(
   listen: FleetdListener | undefined,
   { publicIp }: Pick<FleetdConfig, 'publicIp'>,
 ): Promise<readonly string[] | undefined> {
@@ -132,7 +132,7 @@ export async function serveApi(
   }
   for (const { isSecure, ...listen } of listeners) {
     const tls = isSecure && (await listenerTls(config, { clientAuth: config.clientAuth }))
-    const listener = await serve(api, { listen, tls, access: accessOf(config), log })
+    const listener = await serve(api, { listen, tls, access: browserAccessOf(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }

@@ -19,17 +19,17 @@ afterEach(() => rm(folder, { recursive: true }))
 const choose = (options: Partial<Parameters<typeof chooseMachineId>[0]>, path = systemPath): Promise<string> =>
   chooseMachineId({ machineId: '', stateDir: '', unitManager: 'systemd', ...options }, path, join(folder, 'fallback'))
 
-describe('a machine is known by', () => {
-  it('the identity of its computer', async () => {
+describe('the machine ID is', () => {
+  it('/etc/machine-id by default', async () => {
     expect(await choose({})).toBe(ofComputer)
     expect(await choose({ unitManager: 'process' })).toBe(ofComputer)
   })
 
-  it('the one that is configured, before all others', async () => {
+  it('machine_id, if that is configured', async () => {
     expect(await choose({ machineId: given, stateDir: join(folder, 'state') })).toBe(given)
   })
 
-  it('one of its own that it keeps, so that a computer can have several', async () => {
+  it('generated and kept in state_dir, so that one host can run several fleetd', async () => {
     const one = await choose({ stateDir: join(folder, 'one') })
     const other = await choose({ stateDir: join(folder, 'deep', 'other') })
     expect(one).toMatch(/^[0-9a-f]{32}$/)
@@ -37,13 +37,13 @@ describe('a machine is known by', () => {
     expect(await choose({ stateDir: join(folder, 'one') })).toBe(one)
   })
 
-  it('the same one for two that make it at the same time', async () => {
+  it('the same for two processes that generate it concurrently', async () => {
     const stateDir = join(folder, 'state')
     const [one, other] = await Promise.all([choose({ stateDir }), choose({ stateDir })])
     expect(one).toBe(other)
   })
 
-  it('one of its own where the computer has none, unless systemd runs its units', async () => {
+  it('generated if the host has none, unless systemd runs the units', async () => {
     const missing = join(folder, 'missing')
     const own = await choose({ unitManager: 'process' }, missing)
     expect(await choose({ unitManager: 'process' }, missing)).toBe(own)
@@ -51,7 +51,7 @@ describe('a machine is known by', () => {
   })
 })
 
-it('a damaged identity, or a folder that cannot be, is an error that names it', async () => {
+it('a damaged machine ID or an unusable directory is an error that names the path', async () => {
   await writeFile(systemPath, 'garbage')
   await expect(choose({ stateDir: folder })).rejects.toThrow(systemPath)
   await expect(choose({ stateDir: systemPath })).rejects.toMatchObject({ code: 'fleet/local-record' })

@@ -12,7 +12,7 @@ import type { FleetdConfig } from './config.ts'
  *
  * @throws DaemonError `daemon/bad-config` if an agent is configured as a server; HttpError `http/tls-file`
  */
-export async function isOnlyAgent(config: FleetdConfig): Promise<boolean> {
+export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config
   if (certFile === '' || keyFile === '' || (config.trustDir === '' && !config.disableEngine)) return false
   const { cert = '' } = await readTlsFiles({ certFile, keyFile })

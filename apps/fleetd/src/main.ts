@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { createLogger, exitCodeOf, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
 import { describeError } from '@cluster/prelude'
 import { composeFleetd, describeMachine } from './compose.ts'
-import { checkConfig, declaration, type FleetdConfig, idleOptions } from './config.ts'
+import { checkConfig, declaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 
 const input = { argv: process.argv.slice(2), environment: process.env }
 
@@ -26,7 +26,7 @@ async function main(): Promise<void> {
   const { values: config, warnings, file } = configuration
   const log = await createLogger({ name: 'fleetd', level: levelOf(config), format: config.logFormat })
   log.info('fleetd starts', { version: declaration.version, configuration: file ?? 'none' })
-  for (const warning of [...warnings, ...idleOptions(config)]) log.warn('configuration', { warning })
+  for (const warning of [...warnings, ...ineffectiveOptionWarnings(config)]) log.warn('configuration', { warning })
 
   await runDaemon({
     name: 'fleetd',

@@ -25,7 +25,7 @@ it.each([
   expect(() => choosePeer({ peers, peerAddress }, addresses)).toThrow(words)
 })
 
-it('the founders of a store can start one after the other: the second does not join the first, which waits for it', async () => {
+it('bootstrapping members can start one after the other without waiting for each other', async () => {
   const port = await freePort()
   const found = [`http://127.0.0.1:${port}`, 'http://127.0.0.2:2380']
   const [first = '', own = ''] = found
@@ -53,7 +53,7 @@ it('the founders of a store can start one after the other: the second does not j
   expect(await joinsWhen([first, own, 'http://127.0.0.3:2380'])).toBe(3)
 })
 
-it('one that joins waits while the others are away, know its old self, or do not know it; and says each once', async () => {
+it('a joining member waits while its peers are down, list its old identity, or do not list it, and logs each state once', async () => {
   const [port, own] = [await freePort(), 'http://127.0.0.2:2380']
   const listed = (id: number, name: string): string => JSON.stringify([{ id, name, peerURLs: [own] }])
   const answers = ['', '', listed(1, 'before'), '[]', '[]', listed(2, '')]

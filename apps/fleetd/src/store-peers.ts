@@ -85,7 +85,7 @@ const peersFile = (directory: string) => createRecordFile(`${resolve(directory)}
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
  * cluster ID.
  */
-export async function rememberPeers(
+export async function persistPeerUrls(
   directory: string,
   members: EmbeddedMembers,
   { log, clock, signal }: Waiting,
@@ -136,7 +136,7 @@ const replaceIt = (own: string): string =>
   `on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
 
 /** Replaces hints of the store that name kvd's flags and commands with their equivalents for fleetd. */
-export function withFleetRemedy(error: Error, directory: string, own = 'MACHINE'): Error {
+export function withFleetdHint(error: Error, directory: string, own = 'MACHINE'): Error {
   if (!isClusterError(error)) return error
   const remedies: Readonly<Record<string, string>> = {
     'kv-server/lost-log': `delete ${directory}; ${replaceIt(own)}`,

@@ -7,7 +7,14 @@ import { systemClock as clock, systemRandom as random } from '@cluster/prelude/s
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
 import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
 import type { FleetdConfig } from './config.ts'
-import { accessOf, chooseStoreListener, listenerTls, parseListener, publishedUrls, type Wiring } from './listeners.ts'
+import {
+  advertisedClientUrls,
+  browserAccessOf,
+  chooseStoreListener,
+  listenerTls,
+  parseListener,
+  type Wiring,
+} from './listeners.ts'
 
 export type Trust = Pick<TrustManager, 'renewUntil'> & {
   readonly run: (kv: Kv, signal: AbortSignal) => Promise<void>
@@ -63,10 +70,10 @@ async function serveJoins(
   const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
   if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
   if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)
-  const [url = config.storeListen] = (await publishedUrls(chooseStoreListener(config), config)) ?? []
+  const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
   const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
   const tls = await listenerTls(config, { clientAuth: 'none' })
-  const listener = await serve(handler, { listen, tls, access: accessOf(config), log })
+  const listener = await serve(handler, { listen, tls, access: browserAccessOf(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createFailedLogins, sourceOf } from './failed-logins.ts'
+import { createFailedLogins, rateLimitKeyOf } from './failed-logins.ts'
 
 it('the wait begins with the tenth failure, doubles up to five minutes, and is forgotten after two hours', () => {
   const failed = createFailedLogins()
@@ -26,4 +26,4 @@ it.each([
   ['2001:db8::3:4:5:6', '2001:db8:0:0'],
   ['2001::2:3:4:5:6', '2001:0:0:2'],
   ['::1', '0:0:0:0'],
-])('%s counts as %s', (address, source) => expect(sourceOf(address)).toBe(source))
+])('%s counts as %s', (address, source) => expect(rateLimitKeyOf(address)).toBe(source))

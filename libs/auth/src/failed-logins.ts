@@ -44,7 +44,7 @@ export function createFailedLogins(keysMax = 10_000): FailedLogins {
  * The rate-limit key of a remote address. IPv6 addresses are reduced to their /64, because one client usually controls
  * a whole /64.
  */
-export function sourceOf(address: string): string {
+export function rateLimitKeyOf(address: string): string {
   if (/^(::ffff:)?[\d.]*$/.test(address)) return address.replace('::ffff:', '')
   const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter((group) => group !== ''))
   const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0')

@@ -27,7 +27,7 @@ describe('a role of fleet', () => {
     expect(allowed('agent:m2')).toEqual(['read'])
   })
 
-  it('that is none gives no rights, and says why', () => {
+  it('that is invalid grants nothing, and the reason is reported', () => {
     for (const role of [
       '',
       'root',

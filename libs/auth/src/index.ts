@@ -4,11 +4,11 @@
  * machine may do in the store.
  * @packageDocumentation
  */
-export { createAgentRoom } from './agent-room.ts'
+export { createAgentQuota } from './agent-quota.ts'
 export { type Credentials, parseAuthorization } from './credentials.ts'
 export { type Decision, decide, type Principal, type Rules } from './decide.ts'
 export { type EtcdV2Access, etcdV2Rules, principalOf } from './etcd-v2.ts'
-export { createFailedLogins, type FailedLogins, sourceOf } from './failed-logins.ts'
+export { createFailedLogins, type FailedLogins, rateLimitKeyOf } from './failed-logins.ts'
 export { type FleetAccess, fleetRoleProblem, fleetRules } from './fleet.ts'
 export type { KeyAccess, Patterns, Permissions } from './permission.ts'
 export { type Role, type RoleChange, type RoleRefusal, updateRole } from './role.ts'
@@ -18,4 +18,4 @@ export { type User, type UserChange, type UserRefusal, updateUser } from './user
 // For servers that store users and roles as etcd does.
 
 export { defaultGuestRole, guestName, rootName, rootRole, withRootRole } from './etcd-v2.ts'
-export { type DuplicatePattern, isEmpty, noPermissions } from './permission.ts'
+export { type DuplicatePattern, hasNoPatterns, noPermissions } from './permission.ts'

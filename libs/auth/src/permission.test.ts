@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import {
   coversTree,
   grant,
-  isEmpty,
+  hasNoPatterns,
   isSameList,
   matchesKey,
   noPermissions,
@@ -73,7 +73,7 @@ describe('permissions', () => {
     [{ read: [], write: [] }, true],
     [{ read: [''], write: null }, false],
     [{ read: null, write: ['/a'] }, false],
-  ])('%j is empty: %s', (given, empty) => expect(isEmpty(given)).toBe(empty))
+  ])('%j is empty: %s', (given, empty) => expect(hasNoPatterns(given)).toBe(empty))
 
   it('after a grant are sorted, each once, and empty lists instead of none', () => {
     const granted = grant({ read: ['/c', '/a', '/c'], write: null }, { read: ['/b'], write: null })

@@ -42,7 +42,7 @@ export function permittingPattern(permissions: Permissions, access: KeyAccess): 
 }
 
 /** Whether the permissions contain no pattern. */
-export function isEmpty(permissions: Permissions | undefined): boolean {
+export function hasNoPatterns(permissions: Permissions | undefined): boolean {
   return (permissions?.read?.length ?? 0) === 0 && (permissions?.write?.length ?? 0) === 0
 }
 

@@ -17,7 +17,7 @@ function statusOf(address: ListenAddress, asked: Asked, access: BrowserAccess = 
   return createBrowserGuard(address, address, isTls, access)((name) => fields.get(name))?.status ?? 200
 }
 
-describe('a name that was made to point here', () => {
+describe('a DNS rebinding attempt', () => {
   it.each([
     ['127.0.0.1:2379', 200],
     ['127.1', 200],
@@ -44,12 +44,12 @@ describe('a name that was made to point here', () => {
     expect(guard((name) => (name === 'host' ? 'core1:2379' : undefined))).toBeUndefined()
   })
 
-  it('is refused on a socket that somebody forwards, but not what stands for nothing', () => {
+  it('is refused on a forwarded unix socket, but placeholder host names are accepted', () => {
     expect(statusOf(socket, { host: 'domain-sock' })).toBe(200)
     expect(statusOf(socket, { host: 'evil.example:49153' })).toBe(403)
   })
 
-  it('is taken on the network, where machines have more names than they know of, unless told otherwise', () => {
+  it('is accepted on a network listener unless hostsEverywhere is set', () => {
     expect(statusOf(network, { host: 'etcd.corp:2379' })).toBe(200)
     expect(statusOf(network, { host: 'etcd.corp:2379' }, { hosts: ['n1'], hostsEverywhere: true })).toBe(403)
     expect(statusOf(network, { host: 'n1:2379' }, { hosts: ['n1'], hostsEverywhere: true })).toBe(200)

@@ -4,7 +4,7 @@
  * no `Origin`, and use one of the listener's own names as `Host`.
  */
 import { isLocalOnly, type ListenAddress } from './address.ts'
-import { type Refusal, refusal } from './parse-head.ts'
+import { type ErrorResponse, refusal } from './parse-head.ts'
 
 /** The allowed values of the `Host` and `Origin` headers. */
 export type BrowserAccess = {
@@ -25,7 +25,7 @@ export type BrowserAccess = {
  * Checks a request's headers, which it reads by lower-case name. Returns the error response, or undefined if the
  * request is allowed.
  */
-export type BrowserGuard = (field: (name: string) => string | undefined) => Refusal | undefined
+export type BrowserGuard = (field: (name: string) => string | undefined) => ErrorResponse | undefined
 
 /**
  * Creates the check for one listener:
@@ -75,14 +75,14 @@ const nameOf = (host: string): string => host.toLowerCase().replace(/:\d*$/, '')
 const isOwnName = (name: string): boolean =>
   name.startsWith('[') || /(^|\.)(\d+|0x[0-9a-f]*)$/.test(name) || /(^|\.)localhost$/.test(name)
 
-const unknownHost = (name: string, setting: string): Refusal =>
+const unknownHost = (name: string, setting: string): ErrorResponse =>
   refusal(
     403,
     'Forbidden: unknown Host',
     `this server does not accept the host name ${name}: use its IP address or localhost, or add the name to ${setting}`,
   )
 
-const foreignPage = (origin: string, { origins }: { readonly origins?: string }): Refusal =>
+const foreignPage = (origin: string, { origins }: { readonly origins?: string }): ErrorResponse =>
   refusal(
     403,
     'Forbidden: request of a web page',

@@ -4,19 +4,19 @@ import { processLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
 /** A connection of any listener, as seen by the connection limit. */
-export type Guest = {
+export type EvictableConnection = {
   /**
    * Closes the connection if it is idle, or if its client's liveness cannot be observed, and it has received nothing
    * since the last call. Returns whether it was closed.
    */
-  leaveIfSilent(): boolean
+  evictIfIdle(): boolean
 }
 
 /**
  * The most connections that one eviction scans, so that a full server does not scan all of them for each new
  * connection.
  */
-const looksMax = 4096
+const scannedMax = 4096
 
 export class Capacity {
   /** The maximum number of concurrent connections. */
@@ -24,7 +24,7 @@ export class Capacity {
   readonly handshakesMax: number
   readonly incoming: MemoryBudget
   readonly outgoing: MemoryBudget
-  readonly #guests = new Set<Guest>()
+  readonly #connections = new Set<EvictableConnection>()
 
   constructor(limits: Partial<Record<keyof typeof processLimits | 'descriptorsMax', number>> = {}) {
     const { descriptorsMax = fileDescriptorsMax() ?? Number.POSITIVE_INFINITY } = limits
@@ -37,34 +37,34 @@ export class Capacity {
   }
 
   get connectionCount(): number {
-    return this.#guests.size
+    return this.#connections.size
   }
 
-  enter(guest: Guest): void {
-    this.#guests.add(guest)
+  enter(connection: EvictableConnection): void {
+    this.#connections.add(connection)
   }
 
-  leave(guest: Guest): void {
-    this.#guests.delete(guest)
+  leave(connection: EvictableConnection): void {
+    this.#connections.delete(connection)
   }
 
   /** Evicts an idle connection of any listener. Returns false if none was found. */
-  makeRoom(): boolean {
-    return closeSilent(this.#guests)
+  evictIdleConnection(): boolean {
+    return evictOneIdle(this.#connections)
   }
 }
 
 /** Closes one idle connection, trying the oldest first. Returns false if none was found. */
-export function closeSilent(guests: Set<Guest>): boolean {
+export function evictOneIdle(connections: Set<EvictableConnection>): boolean {
   // Bound the loop: connections that are moved to the end of the set would be visited again.
-  let looks = Math.min(guests.size, looksMax)
-  for (const guest of guests) {
-    if (looks === 0) return false
-    looks--
-    if (guest.leaveIfSilent()) return true
+  let scansLeft = Math.min(connections.size, scannedMax)
+  for (const connection of connections) {
+    if (scansLeft === 0) return false
+    scansLeft--
+    if (connection.evictIfIdle()) return true
     // Move it to the end, so that the next eviction starts with other connections.
-    guests.delete(guest)
-    guests.add(guest)
+    connections.delete(connection)
+    connections.add(connection)
   }
   return false
 }

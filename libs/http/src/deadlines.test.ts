@@ -27,7 +27,7 @@ it('calls once, never early, at most two ticks late', () => {
   expect(waiter.calls).toBe(1)
 })
 
-it('forgets who stopped waiting and starts again for who asks again', () => {
+it('drops stopped deadlines, and restarts a deadline that is set again', () => {
   const deadlines = new Deadlines<Waiter>(10)
   const [one, two] = [new Waiter(), new Waiter()]
   deadlines.start(one, 20)
@@ -41,7 +41,7 @@ it('forgets who stopped waiting and starts again for who asks again', () => {
   expect([one.calls, two.calls]).toEqual([0, 1])
 })
 
-it('keeps no timer while nobody waits', () => {
+it('runs no timer without a deadline', () => {
   const deadlines = new Deadlines<Waiter>(10)
   const waiter = new Waiter()
   deadlines.start(waiter, 20)

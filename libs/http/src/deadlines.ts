@@ -2,13 +2,13 @@
  * Timeouts for many connections on one coarse timer. They fire slightly late, but no connection needs its own timer.
  */
 
-export type Overdue = { onDeadline(): void }
+export type DeadlineHandler = { onDeadline(): void }
 
 /**
  * Holds at most one deadline per waiter. The timer runs only while there is a deadline, and does not keep the process
  * alive.
  */
-export class Deadlines<Waiter extends Overdue> {
+export class Deadlines<Waiter extends DeadlineHandler> {
   readonly #tickMs: number
   readonly #dueTicks = new Map<Waiter, number>()
   #tick = 0

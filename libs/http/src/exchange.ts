@@ -42,7 +42,7 @@ export interface Exchange {
    * Starts a response of unknown length, and sends its head at once. The body is chunked; for HTTP/1.0 it ends with the
    * connection.
    */
-  stream(status: number, head: string): AnswerStream
+  stream(status: number, head: string): ResponseStream
   /**
    * Calls back once if the client disconnects, or the listener is force-closed, before the response is complete. If
    * that has already happened, the callback runs in a microtask. Later output is silently dropped.
@@ -53,7 +53,7 @@ export interface Exchange {
   onGone(callback: () => void): void
 }
 
-export interface AnswerStream {
+export interface ResponseStream {
   /**
    * Returns false if the write buffer is above the high-water mark. The chunk is still queued; wait for `onDrain`
    * before writing more.

@@ -6,20 +6,20 @@
 import type { Socket } from 'node:net'
 import { assert, type Logger } from '@cluster/prelude'
 import type { BrowserGuard } from './browser-guard.ts'
-import type { Capacity, Guest } from './capacity.ts'
+import type { Capacity, EvictableConnection } from './capacity.ts'
 import type { Deadlines } from './deadlines.ts'
-import type { AnswerStream, Exchange, ExchangeHandler, ExchangeLimits } from './exchange.ts'
+import type { Exchange, ExchangeHandler, ExchangeLimits, ResponseStream } from './exchange.ts'
 import type { HttpHeaders, HttpPeer } from './handler.ts'
 import type { MemoryHolder } from './memory-budget.ts'
 import {
   badRequest,
+  type ErrorResponse,
   fieldOf,
   type HeaderBlock,
   headTooLong,
   isTokenByte,
   parseHeaderBlock,
   parseRequestLine,
-  type Refusal,
   type RequestLine,
   refusalOf,
   requestTooSlow,
@@ -28,7 +28,7 @@ import {
 import { peerOf } from './peer.ts'
 import type { RefusalLog } from './refusal-log.ts'
 import { BodyBytes, ChunkedReader, noBytes } from './request-body.ts'
-import { dateHeader, latin1Of, mayHaveBody, refusalText, statusLine } from './write-answer.ts'
+import { dateHeader, latin1Of, mayHaveBody, refusalText, statusLine } from './write-response.ts'
 
 /** The state that all connections of a listener share. */
 export type ConnectionContext = {
@@ -80,7 +80,7 @@ type Incoming = {
   leftBytes: number
 }
 
-export class Connection implements Guest {
+export class Connection implements EvictableConnection {
   readonly #socket: Socket
   readonly #context: ConnectionContext
   #peer: HttpPeer | undefined
@@ -91,7 +91,7 @@ export class Connection implements Guest {
   #isOwnInput = false
   /** The number of unread bytes that were already scanned without finding the end of the head. */
   #scannedBytes = 0
-  #isLineForgiven = false
+  #hasSkippedEmptyLine = false
   #block: HeaderBlock | undefined
   #incoming: Incoming | undefined
   #exchange: FastExchange | undefined
@@ -104,8 +104,8 @@ export class Connection implements Guest {
   #inputHolder: MemoryHolder | undefined
   #outputHolder: MemoryHolder | undefined
   /** Whether data has arrived since the last idle check. */
-  #wasHeard = true
-  #silentLooks = 0
+  #hasReceived = true
+  #idleChecks = 0
   #phase: Phase = 'none'
   #isAdvancing = false
   #isBlocked = false
@@ -145,7 +145,7 @@ export class Connection implements Guest {
   // --- input
 
   #onData(chunk: Buffer): void {
-    this.#wasHeard = true
+    this.#hasReceived = true
     if (this.#isEnding || this.#isDiscarding) {
       this.#discardedBytes += chunk.length
       if (this.#discardedBytes > lingerBytesMax) this.destroy()
@@ -180,7 +180,7 @@ export class Connection implements Guest {
     const heldBytes = (this.#input?.length ?? 0) + (this.#incoming?.body.heldBytes ?? 0) + this.#heldHeadBytes
     const { incoming } = this.#context.capacity
     if (heldBytes > 0) {
-      this.#inputHolder ??= { giveWay: () => this.#giveInputAway() }
+      this.#inputHolder ??= { evict: () => this.#evictInput() }
       incoming.hold(this.#inputHolder, heldBytes)
     } else if (this.#inputHolder !== undefined) {
       incoming.leave(this.#inputHolder)
@@ -188,7 +188,7 @@ export class Connection implements Guest {
     }
   }
 
-  #giveInputAway(): void {
+  #evictInput(): void {
     this.#context.refusals.add('too many large requests at once', this.#socket.remoteAddress)
     if (this.#exchange === undefined && !this.#isBlocked) this.#refuse(tooMuchIncoming)
     else this.destroy()
@@ -277,8 +277,8 @@ export class Connection implements Guest {
     // RFC 9112 §2.2: one empty line before a request is ignored.
     if (input[from] === 0x0d) {
       if (this.#to - from < 2) return false
-      if (input[from + 1] !== 0x0a || this.#isLineForgiven) return this.#refuse(badRequest)
-      this.#isLineForgiven = true
+      if (input[from + 1] !== 0x0a || this.#hasSkippedEmptyLine) return this.#refuse(badRequest)
+      this.#hasSkippedEmptyLine = true
       this.#from += 2
       return true
     }
@@ -309,7 +309,7 @@ export class Connection implements Guest {
    * Scans new input for the end of the head, and returns the head's size once it is complete. It rejects early a first
    * byte that cannot start a method, and a line that ends in a bare LF.
    */
-  #scanForEnd(input: Buffer): number | Refusal | undefined {
+  #scanForEnd(input: Buffer): number | ErrorResponse | undefined {
     const { headSizeBytesMax } = this.#context.limits
     if (!isTokenByte(input[this.#from] ?? 0)) return badRequest
     for (;;) {
@@ -333,7 +333,7 @@ export class Connection implements Guest {
     return this.#takeHead(input, line, block, this.#from + headBytes)
   }
 
-  #blockOf(input: Buffer, text: string, from: number, to: number): HeaderBlock | Refusal {
+  #blockOf(input: Buffer, text: string, from: number, to: number): HeaderBlock | ErrorResponse {
     const recent = this.#context.recentBlocks
     for (const block of recent) {
       if (block.text.length === to - from && text.startsWith(block.text, from)) return block
@@ -354,23 +354,23 @@ export class Connection implements Guest {
     return block
   }
 
-  #takeHead(input: Buffer, line: RequestLine | Refusal, block: HeaderBlock, headEnd: number): boolean {
+  #takeHead(input: Buffer, line: RequestLine | ErrorResponse, block: HeaderBlock, headEnd: number): boolean {
     if (line.kind === 'refusal') return this.#refuse(line)
     const refusal = refusalOf(line, block)
     if (refusal !== undefined) return this.#refuse(refusal)
     this.#from = headEnd
     this.#scannedBytes = 0
-    this.#isLineForgiven = false
+    this.#hasSkippedEmptyLine = false
     const lengthBytes = block.contentLengthBytes
-    if (lengthBytes <= 0 && !block.isChunked) return this.#handOut(line, block, noBytes, false)
+    if (lengthBytes <= 0 && !block.isChunked) return this.#dispatch(line, block, noBytes, false)
     const { bodySizeBytesMax, bodyTimeoutMs } = this.#context.limits
     if (lengthBytes > 0 && lengthBytes <= this.#to - headEnd && lengthBytes <= bodySizeBytesMax) {
       this.#from = headEnd + lengthBytes
-      return this.#handOut(line, block, input.subarray(headEnd, headEnd + lengthBytes), false)
+      return this.#dispatch(line, block, input.subarray(headEnd, headEnd + lengthBytes), false)
     }
     if (block.expects === 'continue' && line.minorVersion === 1) {
       // With Expect: 100-continue, an oversized body is rejected before the client sends it.
-      if (lengthBytes > bodySizeBytesMax) return this.#handOut(line, block, noBytes, true)
+      if (lengthBytes > bodySizeBytesMax) return this.#dispatch(line, block, noBytes, true)
       this.#output += 'HTTP/1.1 100 Continue\r\n\r\n'
     }
     const chunked = block.isChunked ? new ChunkedReader() : undefined
@@ -396,10 +396,10 @@ export class Connection implements Guest {
     }
     if (!isWhole && !body.isCut) return false
     this.#incoming = undefined
-    return this.#handOut(line, block, body.whole(), body.isCut)
+    return this.#dispatch(line, block, body.whole(), body.isCut)
   }
 
-  #handOut(line: RequestLine, block: HeaderBlock, body: Uint8Array, isBodyCut: boolean): boolean {
+  #dispatch(line: RequestLine, block: HeaderBlock, body: Uint8Array, isBodyCut: boolean): boolean {
     if (this.#phase !== 'none') this.#stopWaiting()
     if (isBodyCut) {
       this.#isDiscarding = true
@@ -455,7 +455,7 @@ export class Connection implements Guest {
     this.#flush()
     this.#socket.write(bytes)
     this.#socket.uncork()
-    this.#lookWhetherBlocked(bytes)
+    this.#checkBackpressure(bytes)
   }
 
   /** Writes the last part of a response in pieces. Nothing else is written until it is done. */
@@ -470,7 +470,7 @@ export class Connection implements Guest {
       const rest: Buffer = this.#rest
       this.#rest = rest.length > pieceBytes ? rest.subarray(pieceBytes) : undefined
       this.#socket.write(rest.subarray(0, pieceBytes))
-      this.#lookWhetherBlocked(rest)
+      this.#checkBackpressure(rest)
     }
   }
 
@@ -479,25 +479,25 @@ export class Connection implements Guest {
     if (output === '') return
     this.#output = ''
     this.#socket.write(output, 'latin1')
-    this.#lookWhetherBlocked()
+    this.#checkBackpressure()
   }
 
   /**
    * Starts backpressure if the write buffer is too full. @param written bytes that other connections may be sending
    * too; the budget counts them once
    */
-  #lookWhetherBlocked(written?: Uint8Array): void {
+  #checkBackpressure(written?: Uint8Array): void {
     const { writeHighWaterBytes, stallTimeoutMs } = this.#context.limits
     if (this.#isBlocked || this.#socket.writableLength <= writeHighWaterBytes) return
     this.#isBlocked = true
     this.#wait('stall', stallTimeoutMs)
     this.#socket.once('drain', () => this.#onDrain())
-    this.#outputHolder ??= { giveWay: () => this.#giveOutputAway() }
+    this.#outputHolder ??= { evict: () => this.#evictOutput() }
     const ownBytes = Math.max(0, this.#socket.writableLength - (written?.length ?? 0))
     this.#context.capacity.outgoing.hold(this.#outputHolder, ownBytes, written)
   }
 
-  #giveOutputAway(): void {
+  #evictOutput(): void {
     this.#context.refusals.add('too many answers that are not read', this.#socket.remoteAddress)
     this.destroy()
   }
@@ -520,14 +520,14 @@ export class Connection implements Guest {
   }
 
   /** Sends an error response and closes. Returns true, which the parse loop takes as progress. */
-  #refuse(refusal: Refusal): true {
+  #refuse(refusal: ErrorResponse): true {
     this.#output += refusalText(refusal)
     this.#end()
     return true
   }
 
   /** Rejects a new connection before its first request. */
-  turnAway(refusal: Refusal): void {
+  reject(refusal: ErrorResponse): void {
     this.#refuse(refusal)
   }
 
@@ -579,18 +579,18 @@ export class Connection implements Guest {
     if (this.#isIdle) this.destroy()
   }
 
-  leaveIfSilent(): boolean {
-    const isSilent = (this.#isIdle || this.#phase === 'ahead' || this.#phase === 'linger') && !this.#wasHeard
-    this.#wasHeard = false
+  evictIfIdle(): boolean {
+    const isSilent = (this.#isIdle || this.#phase === 'ahead' || this.#phase === 'linger') && !this.#hasReceived
+    this.#hasReceived = false
     if (isSilent) this.destroy()
     return isSilent
   }
 
   /** Called at each idle check. Closes the connection after this many consecutive checks without activity. */
-  closeAfterLooks(looks: number): void {
-    this.#silentLooks = this.#wasHeard || !this.#isIdle ? 0 : this.#silentLooks + 1
-    this.#wasHeard = false
-    if (this.#silentLooks >= looks) this.destroy()
+  closeAfterIdleChecks(checks: number): void {
+    this.#idleChecks = this.#hasReceived || !this.#isIdle ? 0 : this.#idleChecks + 1
+    this.#hasReceived = false
+    if (this.#idleChecks >= checks) this.destroy()
   }
 
   destroy(): void {
@@ -621,7 +621,7 @@ export class Connection implements Guest {
 const ignore = (): void => undefined
 
 /** A request in progress, and the state of its response. */
-class FastExchange implements Exchange, AnswerStream {
+class FastExchange implements Exchange, ResponseStream {
   readonly method: string
   readonly target: string
   body: Uint8Array
@@ -679,7 +679,7 @@ class FastExchange implements Exchange, AnswerStream {
     else this.#connection.finish(whole, body, isKept)
   }
 
-  stream(status: number, head: string): AnswerStream {
+  stream(status: number, head: string): ResponseStream {
     if (this.#state === 'gone') return this
     assert(this.#state === 'open', 'an exchange is answered once')
     this.#state = 'streaming'

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createHttpClient, readText } from './index.ts'
 
-it('a client that stood still reads what has come meanwhile, and does not blame the server', async () => {
+it('a client whose event loop stalled reads the pending response instead of timing out', async () => {
   const socketPath = `${tmpdir()}/${randomUUID()}.sock`
   const server = createServer().listen(socketPath)
   await once(server, 'listening')

@@ -78,10 +78,10 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
   // that.
   const plain = { keepAlive: true, servername: '' }
   const lookedUp = new Map<string, readonly string[]>()
-  const http: Way = { request: httpRequest, agent: new HttpAgent(plain), lookedUp }
+  const http: Transport = { request: httpRequest, agent: new HttpAgent(plain), lookedUp }
   // Imported lazily: the TLS code adds a few milliseconds to start-up.
   let https: Promise<HttpsAgents> | undefined
-  const secureWay = async (): Promise<Way> => {
+  const httpsTransport = async (): Promise<Transport> => {
     https ??= import('./secure.ts').then(({ openHttpsAgents }) => openHttpsAgents(tls, log))
     return { ...(await https).current(), lookedUp }
   }
@@ -89,13 +89,13 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
     fetch: async (request) => {
       const url = parseUrl(request.url)
       const isTls = url.protocol === 'https:' && request.socketPath === undefined
-      const way = isTls ? await secureWay() : http
-      const sent = await send(way, url, request)
+      const transport = isTls ? await httpsTransport() : http
+      const sent = await send(transport, url, request)
       if (sent.kind === 'answered') return sent.response
       const method = request.method ?? 'GET'
       // The server closed an idle connection just as it was reused. Only idempotent reads are retried.
       if (sent.wasReused && sent.error.code === 'http/connection-reset' && (method === 'GET' || method === 'HEAD')) {
-        const again = await send(way, url, request)
+        const again = await send(transport, url, request)
         if (again.kind === 'answered') return again.response
         throw again.error
       }
@@ -110,7 +110,7 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
 }
 
 /** The request function and the connection pool for one URL scheme. */
-type Way = {
+type Transport = {
   readonly request: typeof httpRequest
   readonly agent: HttpAgent | HttpsAgent
   /** Addresses by host. */
@@ -121,7 +121,7 @@ type Way = {
 const hostsMax = 100
 
 /** Records the IP addresses that the host of a new connection resolves to. */
-function noteAddresses(socket: Socket, host: string, { lookedUp }: Way): void {
+function noteAddresses(socket: Socket, host: string, { lookedUp }: Transport): void {
   const found: string[] = []
   const note = (address: string): void => {
     found.push(address)
@@ -138,7 +138,7 @@ type Sent =
   | { readonly kind: 'answered'; readonly response: FetchResponse }
   | { readonly kind: 'failed'; readonly error: HttpError; readonly wasReused: boolean }
 
-function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
+function send(transport: Transport, url: URL, request: FetchRequest): Promise<Sent> {
   const {
     method = 'GET',
     headers = [],
@@ -161,14 +161,14 @@ function send(way: Way, url: URL, request: FetchRequest): Promise<Sent> {
       ...(request.tunnel === undefined ? {} : { socket: request.tunnel }),
     }
     const target = socketPath === undefined ? url : new URL(`http://localhost${url.pathname}${url.search}`)
-    const outgoing: NodeRequest = way.request(target, { ...options, agent: way.agent })
+    const outgoing: NodeRequest = transport.request(target, { ...options, agent: transport.agent })
     const isTls = url.protocol === 'https:' && socketPath === undefined
     let isConnected = false
     outgoing.on('socket', (socket) => {
       // A reused socket is already connected. Adding listeners to it would leak one per request.
       if (outgoing.reusedSocket) isConnected = true
       else {
-        if (socketPath === undefined) noteAddresses(socket, hostOf(url), way)
+        if (socketPath === undefined) noteAddresses(socket, hostOf(url), transport)
         socket.once(isTls ? 'secureConnect' : 'connect', () => {
           isConnected = true
         })

@@ -170,7 +170,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
  * How often the server's certificate is verified again. One interval plus one failed handshake must fit into the five
  * seconds in which a revoked peer is disconnected.
  */
-const judgeEveryMs = 1000
+const reverifyIntervalMs = 1000
 
 /**
  * A stream can outlive the certificates that it was opened with. When ours has changed or the server's is no longer
@@ -188,18 +188,22 @@ function followCertificates(
   const look = async (): Promise<void> => {
     const options = current()
     const isRefused = options.checkServerIdentity?.(hostOf(url), theirs) !== undefined
-    const next = isRefused || options.cert !== ours ? await greet(url, options, timeoutMs) : undefined
+    const next = isRefused || options.cert !== ours ? await probeHandshake(url, options, timeoutMs) : undefined
     if (next !== undefined) ours = options.cert
     if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
     else if (isRefused) socket.destroy()
     if (!socket.destroyed) timer.refresh()
   }
-  const timer = setTimeout(() => void look(), judgeEveryMs).unref()
+  const timer = setTimeout(() => void look(), reverifyIntervalMs).unref()
   socket.once('close', () => clearTimeout(timer))
 }
 
 /** Makes a handshake on a new connection. Returns the server's certificate if both sides accept each other. */
-const greet = (url: string, options: ConnectionOptions, timeoutMs: number): Promise<PeerCertificate | undefined> =>
+const probeHandshake = (
+  url: string,
+  options: ConnectionOptions,
+  timeoutMs: number,
+): Promise<PeerCertificate | undefined> =>
   new Promise((resolve) => {
     const signal = AbortSignal.timeout(timeoutMs)
     const request = httpsRequest(url, { ...options, method: 'HEAD', agent: false, signal }, ({ socket }) => {

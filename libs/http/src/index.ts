@@ -15,11 +15,11 @@ export {
 export type { BrowserAccess } from './browser-guard.ts'
 export { HttpError, type HttpErrorCode, wasNotSent } from './errors.ts'
 export type {
-  AnswerStream,
   Exchange,
   ExchangeHandler,
   ExchangeLimits,
   ExchangeServeOptions,
+  ResponseStream,
 } from './exchange.ts'
 export {
   createHttpClient,

@@ -38,13 +38,13 @@ function tryListen(server: Server, listen: ListenAddress): Promise<void> {
       resolve()
     })
     if (listen.kind === 'tcp') server.listen({ host: listen.host, port: listen.port, backlog })
-    else if (listen.kind === 'unix') listenClosed(server, listen.path)
+    else if (listen.kind === 'unix') listenOwnerOnly(server, listen.path)
     else server.listen({ fd: listen.fd })
   })
 }
 
 /** Creates the unix socket with mode 0600, so that other users cannot connect before its final mode is set. */
-function listenClosed(server: Server, path: string): void {
+function listenOwnerOnly(server: Server, path: string): void {
   // Worker threads share the process's umask, and cannot change it.
   const mask = isMainThread ? process.umask(0o177) : undefined
   try {
@@ -62,7 +62,7 @@ async function removeStaleSocket(path: string): Promise<void> {
       hint: 'move it away, or choose another path',
     })
   }
-  if (await somebodyAnswers(path)) {
+  if (await isSocketInUse(path)) {
     throw new HttpError('http/address-in-use', `another process listens on ${path}`, {
       hint: 'stop it, or choose another path',
     })
@@ -70,7 +70,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   await unlink(path)
 }
 
-const somebodyAnswers = (path: string): Promise<boolean> =>
+const isSocketInUse = (path: string): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect({ path })
     socket.once('connect', () => {

@@ -5,11 +5,11 @@ describe('a budget of memory for all clients', () => {
   const start = (sizeBytesMax: number) => {
     const budget = new MemoryBudget(sizeBytesMax)
     const gone: string[] = []
-    const holder = (name: string): MemoryHolder => ({ giveWay: () => gone.push(name) })
+    const holder = (name: string): MemoryHolder => ({ evict: () => gone.push(name) })
     return { budget, gone, holder }
   }
 
-  it('is kept by those who have held something for the longest time', () => {
+  it('evicts the holders that have held memory longest', () => {
     const { budget, gone, holder } = start(100)
     const [first, second, third] = [holder('first'), holder('second'), holder('third')]
     budget.hold(first, 40)
@@ -26,7 +26,7 @@ describe('a budget of memory for all clients', () => {
     expect([budget.sizeBytes, gone]).toEqual([0, ['first', 'third', 'second']])
   })
 
-  it('counts once what many share', () => {
+  it('counts a shared buffer once', () => {
     const { budget, gone, holder } = start(100)
     const [event, other] = [new Uint8Array(60), new Uint8Array(60)]
     const readers = Array.from({ length: 5 }, (_, at) => holder(`reader ${at}`))

@@ -3,7 +3,7 @@
 /** A connection or request that holds memory for a client. */
 export type MemoryHolder = {
   /** Releases the memory, and disconnects the client if necessary. The budget has already removed the holder. */
-  giveWay(): void
+  evict(): void
 }
 
 type Held = { readonly ownBytes: number; readonly shared: ArrayBufferLike | undefined }
@@ -46,7 +46,7 @@ export class MemoryBudget {
       const [slowest] = this.#held.keys()
       if (slowest === undefined) return
       this.leave(slowest)
-      slowest.giveWay()
+      slowest.evict()
     }
   }
 

@@ -5,7 +5,7 @@
  */
 
 /** An error response that the listener sends without calling the handler. The connection closes after it. */
-export type Refusal = {
+export type ErrorResponse = {
   readonly kind: 'refusal'
   readonly status: number
   /** The reason phrase, which is also the body: `Bad Request: malformed Host header`. */
@@ -41,7 +41,7 @@ export type HeaderBlock = {
   readonly expects: 'nothing' | 'continue' | 'unknown'
 }
 
-export const refusal = (status: number, reason: string, remedy?: string): Refusal =>
+export const refusal = (status: number, reason: string, remedy?: string): ErrorResponse =>
   remedy === undefined ? { kind: 'refusal', status, reason } : { kind: 'refusal', status, reason, remedy }
 
 /** The response to input that cannot be parsed. */
@@ -103,7 +103,7 @@ export const isTokenByte = (byte: number): boolean => ((kinds[byte] ?? 0) & toke
  * @returns an error response for a malformed line, a target that is not a path, a bad percent escape in the path, or a
  *   version other than 1.0 and 1.1
  */
-export function parseRequestLine(text: string, from: number, to: number): RequestLine | Refusal {
+export function parseRequestLine(text: string, from: number, to: number): RequestLine | ErrorResponse {
   const methodEnd = text.indexOf(' ', from)
   if (methodEnd <= from || methodEnd > to) return badRequest
   const targetEnd = text.indexOf(' ', methodEnd + 1)
@@ -117,7 +117,7 @@ export function parseRequestLine(text: string, from: number, to: number): Reques
   return { kind: 'line', method, target, minorVersion }
 }
 
-function minorVersionOf(text: string, from: number, to: number): 0 | 1 | Refusal {
+function minorVersionOf(text: string, from: number, to: number): 0 | 1 | ErrorResponse {
   if (to - from !== 8) return badRequest
   if (text.startsWith('HTTP/1.1', from)) return 1
   if (text.startsWith('HTTP/1.0', from)) return 0
@@ -160,7 +160,7 @@ function hasValidEscapes(target: string): boolean {
 }
 
 /** Reads header lines, each ended by CRLF, and the empty line after them, which must be the end of `text`. */
-export function parseHeaderBlock(text: string): HeaderBlock | Refusal {
+export function parseHeaderBlock(text: string): HeaderBlock | ErrorResponse {
   const positions: number[] = []
   let contentLengthBytes = -1
   let isChunked = false
@@ -237,7 +237,7 @@ export function parseHeaderBlock(text: string): HeaderBlock | Refusal {
 }
 
 /** The checks that need both the request line and the headers. Returns the error response, if any. */
-export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): Refusal | undefined {
+export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): ErrorResponse | undefined {
   if (minorVersion === 1) {
     if (block.hostCount === 0) return missingHost
     return block.expects === 'unknown' ? unknownExpectation : undefined

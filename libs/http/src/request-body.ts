@@ -1,5 +1,5 @@
 /** Buffers a request body up to a size limit, and decodes chunked encoding. */
-import { badRequest, parseHeaderBlock, type Refusal } from './parse-head.ts'
+import { badRequest, type ErrorResponse, parseHeaderBlock } from './parse-head.ts'
 
 /**
  * A chunk size with its extensions (`;name`, `;name=value` or `;name="value"`). RFC 9112's "bad whitespace" is not
@@ -70,7 +70,7 @@ export class BodyBytes {
 export type ChunkedProgress =
   | { readonly kind: 'more'; readonly readTo: number }
   | { readonly kind: 'done'; readonly readTo: number }
-  | Refusal
+  | ErrorResponse
 
 /**
  * Decodes chunked transfer encoding strictly: lines must end in CRLF, sizes are plain hexadecimal digits, and lines,
@@ -137,7 +137,7 @@ export class ChunkedReader {
 }
 
 /** The next line without its CRLF, or undefined if it is incomplete. */
-function lineAt(input: Buffer, from: number, to: number): string | Refusal | undefined {
+function lineAt(input: Buffer, from: number, to: number): string | ErrorResponse | undefined {
   const feed = input.indexOf(0x0a, from)
   if (feed === -1 || feed >= to) return to - from > chunkLineBytesMax ? badRequest : undefined
   if (feed - from > chunkLineBytesMax || feed === from || input[feed - 1] !== 0x0d) return badRequest

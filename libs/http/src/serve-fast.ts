@@ -4,7 +4,7 @@ import { createServer as createTlsServer } from 'node:tls'
 import { silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from './address.ts'
 import { createBrowserGuard } from './browser-guard.ts'
-import { closeSilent, processCapacity } from './capacity.ts'
+import { evictOneIdle, processCapacity } from './capacity.ts'
 import { Deadlines } from './deadlines.ts'
 import { type ExchangeHandler, type ExchangeServeOptions, fullLimits } from './exchange.ts'
 import { Connection, type ConnectionContext } from './fast-connection.ts'
@@ -18,10 +18,10 @@ import { watchHandshakes } from './tls-handshakes.ts'
  * Up to this many connections above the limit get a 503, but no more than an eighth of the limit. Further ones are
  * dropped.
  */
-const turnedAwayMax = 64
+const rejectedMax = 64
 const tcpKeepAliveMs = 30_000
 /** The number of idle checks per idle timeout. */
-const looksPerSilence = 4
+const idleChecksPerTimeout = 4
 
 /**
  * Starts a fast listener. `handler` gets one request at a time per connection. A stale unix socket file is replaced.
@@ -60,13 +60,13 @@ export async function serveExchanges(
     if (socket.destroyed) return
     const beyondOwn = context.open.size + 1 - limits.connectionsMax
     const beyond = Math.max(beyondOwn, capacity.connectionCount + 1 - capacity.connectionsMax)
-    if (beyond <= 0 || (beyondOwn > 0 ? closeSilent(context.open) : capacity.makeRoom())) {
+    if (beyond <= 0 || (beyondOwn > 0 ? evictOneIdle(context.open) : capacity.evictIdleConnection())) {
       new Connection(socket, context)
       return
     }
     refusals.add('too many connections', socket.remoteAddress)
-    if (beyond > Math.min(turnedAwayMax, Math.ceil(capacity.connectionsMax / 8))) socket.destroy()
-    else new Connection(socket, context).turnAway(tooManyConnections)
+    if (beyond > Math.min(rejectedMax, Math.ceil(capacity.connectionsMax / 8))) socket.destroy()
+    else new Connection(socket, context).reject(tooManyConnections)
   }
   const socketOptions = {
     // A client may half-close the connection and still wait for the response.
@@ -96,8 +96,8 @@ export async function serveExchanges(
   context.guard = createBrowserGuard(listen, address, tls !== undefined, access)
 
   const lookForSilent = setInterval(() => {
-    for (const connection of context.open) connection.closeAfterLooks(looksPerSilence)
-  }, limits.idleTimeoutMs / looksPerSilence).unref()
+    for (const connection of context.open) connection.closeAfterIdleChecks(idleChecksPerTimeout)
+  }, limits.idleTimeoutMs / idleChecksPerTimeout).unref()
 
   const close = async (graceMs: number): Promise<void> => {
     context.isClosing = true

@@ -26,7 +26,7 @@ import { peerOf } from './peer.ts'
 import { createRefusalLog, type RefusalLog } from './refusal-log.ts'
 import type { ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
-import { refusalBody, refusalText } from './write-answer.ts'
+import { refusalBody, refusalText } from './write-response.ts'
 
 /** The limits of a listener. The defaults are in `serveLimits`. */
 export type ServeLimits = {
@@ -127,14 +127,14 @@ export async function serve(
         )
   server.maxConnections = limits.connectionsMax
   server.on(tls === undefined ? 'connection' : 'secureConnection', (socket: Socket) => {
-    const guest = { leaveIfSilent: () => false }
-    if (capacity.connectionCount >= capacity.connectionsMax && !capacity.makeRoom()) {
+    const evictable = { evictIfIdle: () => false }
+    if (capacity.connectionCount >= capacity.connectionsMax && !capacity.evictIdleConnection()) {
       refusals.add('too many connections', socket.remoteAddress)
       socket.destroy()
       return
     }
-    capacity.enter(guest)
-    socket.once('close', () => capacity.leave(guest))
+    capacity.enter(evictable)
+    socket.once('close', () => capacity.leave(evictable))
   })
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
   server.on('clientError', (error, socket) => refuse(error, socket))
@@ -190,13 +190,13 @@ async function answer(
     capacity.outgoing.leave(unread)
   })
   const body: MemoryHolder = {
-    giveWay: () => {
+    evict: () => {
       refusals.add(tooMuchIncoming.reason, incoming.socket.remoteAddress)
       gone.abort()
       incoming.socket.end(refusalText(tooMuchIncoming))
     },
   }
-  const unread: MemoryHolder = { giveWay: () => outgoing.destroy() }
+  const unread: MemoryHolder = { evict: () => outgoing.destroy() }
   // A client that disconnects during a request is not a server error.
   incoming.on('error', () => undefined)
   outgoing.on('error', () => undefined)

@@ -8,9 +8,9 @@ import { statSync } from 'node:fs'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
 import {
   type Certificate,
+  type CertificateFinding,
+  type CertificateFindingKind,
   check,
-  type Finding,
-  type FindingKind,
   type Purpose,
   type RevocationList,
   readCertificate,
@@ -26,7 +26,7 @@ import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles } from
 
 /** The reason why a peer's certificate is refused. */
 export type PeerRefusal = {
-  readonly kind: FindingKind | 'missing' | 'malformed'
+  readonly kind: CertificateFindingKind | 'missing' | 'malformed'
   /** Names the certificate and its problem. */
   readonly message: string
   readonly hint: string
@@ -182,12 +182,18 @@ const ciphers = [
 ].join(':')
 
 /** The root cause is reported first. For example, a certificate from an unknown CA also has no CRL. */
-const importance: readonly FindingKind[] = ['revoked', 'unknown-authority', 'expired', 'not-yet-valid', 'weak-key']
-const rankOf = ({ kind }: Finding): number => {
+const importance: readonly CertificateFindingKind[] = [
+  'revoked',
+  'unknown-authority',
+  'expired',
+  'not-yet-valid',
+  'weak-key',
+]
+const rankOf = ({ kind }: CertificateFinding): number => {
   const rank = importance.indexOf(kind)
   return kind === 'revocation-unknown' ? importance.length + 1 : rank === -1 ? importance.length : rank
 }
-const byImportance = (one: Finding, other: Finding): number => rankOf(one) - rankOf(other)
+const byImportance = (one: CertificateFinding, other: CertificateFinding): number => rankOf(one) - rankOf(other)
 
 const namesOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): string =>
   [certFile, keyFile, caFile, crlFile].filter((file) => file !== undefined).join(', ')

@@ -4,7 +4,7 @@
  */
 import type { Server, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Capacity, Guest } from './capacity.ts'
+import type { Capacity, EvictableConnection } from './capacity.ts'
 import { errnoOf } from './errors.ts'
 import type { RefusalLog } from './refusal-log.ts'
 
@@ -20,17 +20,17 @@ export function watchHandshakes(server: Server, capacity: Capacity, refusals: Re
 
   server.on('connection', (socket: Socket) => {
     const client = clientOf(socket)
-    const guest: Guest = {
-      leaveIfSilent: () => {
+    const evictable: EvictableConnection = {
+      evictIfIdle: () => {
         socket.destroy()
         return true
       },
     }
     const leave = (): void => {
-      capacity.leave(guest)
+      capacity.leave(evictable)
       if (pending.get(client)?.socket === socket) pending.delete(client)
     }
-    capacity.enter(guest)
+    capacity.enter(evictable)
     pending.set(client, { socket, leave })
     socket.once('close', leave)
     if (pending.size <= capacity.handshakesMax) return

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, describe, expect, it } from 'vitest'
-import type { AnswerStream, Exchange, ExchangeHandler, ExchangeServeOptions, HttpListener } from '../src/index.ts'
+import type { Exchange, ExchangeHandler, ExchangeServeOptions, HttpListener, ResponseStream } from '../src/index.ts'
 import { RawClient } from './raw-client.ts'
 
 export type ServeExchanges = (handler: ExchangeHandler, options: ExchangeServeOptions) => Promise<HttpListener>
@@ -41,7 +41,7 @@ const echo: ExchangeHandler = (exchange) =>
   )
 
 /** Writes as fast as the client reads, and never ends. */
-const writeOn = (stream: AnswerStream, chunk: string): void => {
+const writeOn = (stream: ResponseStream, chunk: string): void => {
   while (stream.write(chunk));
   stream.onDrain(() => writeOn(stream, chunk))
 }
@@ -126,7 +126,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(await client.answers(1)).toMatchObject([{ body: 'late' }])
     })
 
-    it('is 500 without a word about why when the handler throws', async () => {
+    it('is 500 without details when the handler throws', async () => {
       const answer = await ask(get('/'), () => {
         throw new Error('secret')
       })
@@ -198,7 +198,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(answer?.body.length).toBe(1000)
     })
 
-    it('is asked for its body when it waits to be', async () => {
+    it('gets 100 Continue when it expects it', async () => {
       const client = open(await start(echo))
       client.send('PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nExpect: 100-Continue\r\n\r\n')
       expect(await client.answers(1)).toMatchObject([{ status: 100 }])
@@ -229,7 +229,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(answers[0]?.headers.get('connection')).toBe('close')
     })
 
-    it('whose body would be too long is told before it is sent', async () => {
+    it('with Expect: 100-continue is rejected before an oversized body is sent', async () => {
       const listener = await start(echo, { limits: { bodySizeBytesMax: 10 } })
       const client = open(listener).send(
         'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 11\r\nExpect: 100-continue\r\n\r\n',
@@ -440,7 +440,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       const { handler, next } = keep()
       const client = open(await start(handler)).send(get('/'))
       const exchange = await next(0)
-      const stream: AnswerStream = exchange.stream(200, '')
+      const stream: ResponseStream = exchange.stream(200, '')
       const gone = new Promise<void>((resolve) => exchange.onGone(resolve))
       client.stop()
       await gone
@@ -448,7 +448,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       stream.end()
     })
 
-    it('is told to those who ask late', async () => {
+    it('is reported to callbacks that are registered later', async () => {
       const { handler, next } = keep()
       const listener = await start(handler)
       const client = open(listener).send(get('/'))
@@ -460,7 +460,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       await new Promise<void>((resolve) => exchange.onGone(resolve))
     })
 
-    it('hurts nobody else when those who are told of it throw', async () => {
+    it('does not affect other connections when an onGone callback throws', async () => {
       const { handler, next } = keep()
       const listener = await start(handler)
       const client = open(listener).send(get('/'))
@@ -482,7 +482,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(await other.answers(1)).toMatchObject([{ body: 'here' }])
     })
 
-    it('may still be answered where it only closed its side', async () => {
+    it('can still be answered after a half-close', async () => {
       if (gaps.needsOpenClient) return
       const { handler, next } = keep()
       const client = open(await start(handler)).send(get('/1') + get('/2'))
@@ -507,7 +507,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(exchange.target).toBe('/whole')
     })
 
-    it('after the answer is nobody to tell', async () => {
+    it('after the response does not trigger onGone', async () => {
       const { handler, next } = keep()
       const listener = await start(handler)
       const client = open(listener).send(get('/'))

@@ -8,18 +8,18 @@ import { createBrowserGuard } from '../src/browser-guard.ts'
 import { createClientAuth } from '../src/client-auth.ts'
 import { errnoOf } from '../src/errors.ts'
 import {
-  type AnswerStream,
   type Exchange,
   type ExchangeHandler,
   type ExchangeServeOptions,
   fullLimits,
+  type ResponseStream,
 } from '../src/exchange.ts'
 import type { HttpPeer } from '../src/handler.ts'
 import { boundAddress, listenOn, urlOf } from '../src/listen-on.ts'
 import {
   badRequest,
+  type ErrorResponse,
   headTooLong,
-  type Refusal,
   requestTooSlow,
   targetOf,
   unsupportedVersion,
@@ -28,7 +28,7 @@ import { peerOf } from '../src/peer.ts'
 import { createRefusalLog } from '../src/refusal-log.ts'
 import { BodyBytes } from '../src/request-body.ts'
 import type { HttpListener } from '../src/serve-node.ts'
-import { mayHaveBody, refusalBody, refusalText } from '../src/write-answer.ts'
+import { mayHaveBody, refusalBody, refusalText } from '../src/write-response.ts'
 
 /** How long a connection that has had its last answer may still send. */
 const lingerMs = 2000
@@ -154,13 +154,13 @@ export async function serveExchangesOverNode(
 
 const ignore = (): void => undefined
 
-const refusals: Readonly<Record<string, Refusal>> = {
+const refusals: Readonly<Record<string, ErrorResponse>> = {
   HPE_HEADER_OVERFLOW: headTooLong,
   ERR_HTTP_REQUEST_TIMEOUT: requestTooSlow,
 }
 
 /** After the answers that are still to be given on that connection. */
-function refuseInTurn(outgoing: ServerResponse, refusal: Refusal): void {
+function refuseInTurn(outgoing: ServerResponse, refusal: ErrorResponse): void {
   const { status, reason } = refusal
   outgoing.writeHead(status, reason, ['Content-Type', 'text/plain; charset=utf-8', 'Connection', 'close'])
   outgoing.end(refusalBody(refusal))
@@ -174,7 +174,7 @@ function fieldIn({ rawHeaders }: IncomingMessage, name: string): string | undefi
   return undefined
 }
 
-function refuseSocket(socket: Duplex, refusal: Refusal): void {
+function refuseSocket(socket: Duplex, refusal: ErrorResponse): void {
   socket.end(refusalText(refusal))
   const timer = setTimeout(() => socket.destroy(), lingerMs).unref()
   socket.once('close', () => clearTimeout(timer))
@@ -196,7 +196,7 @@ type NodeContext = {
   readonly log: Logger
 }
 
-class NodeExchange implements Exchange, AnswerStream {
+class NodeExchange implements Exchange, ResponseStream {
   readonly method: string
   readonly target: string
   readonly body: Uint8Array
@@ -247,7 +247,7 @@ class NodeExchange implements Exchange, AnswerStream {
     else outgoing.end(body)
   }
 
-  stream(status: number, head: string): AnswerStream {
+  stream(status: number, head: string): ResponseStream {
     if (this.#state === 'gone') return this
     assert(this.#state === 'open', 'an exchange is answered once')
     this.#state = 'streaming'

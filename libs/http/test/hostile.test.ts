@@ -75,7 +75,7 @@ describe('a client that is gone while its answer waits', () => {
   it.each<[what: string, begin: (exchange: Exchange) => void]>([
     ['a long poll', () => undefined],
     ['a stream', (exchange) => exchange.stream(200, '').write('event')],
-  ])('is noticed behind more than is read: %s', async (_, begin) => {
+  ])('is noticed behind pipelined input above the limit: %s', async (_, begin) => {
     const gone = new Promise<void>((resolve) => {
       void start(
         (exchange) => {
@@ -170,7 +170,7 @@ describe('memory', () => {
   })
 })
 
-describe('a request that is answered for ever', () => {
+describe('a request with an endless response', () => {
   it('keeps no memory for its body', async () => {
     const bodies: number[] = []
     const listener = await start((exchange) => {
@@ -183,7 +183,7 @@ describe('a request that is answered for ever', () => {
     expect(bodies).toEqual([9, 0])
   })
 
-  it('counts with its head, when that is long: of too many the oldest ends', async () => {
+  it('counts a long head against the budget, which evicts the oldest', async () => {
     const capacity = new Capacity({ incomingBytesMax: 1_000_000 })
     const listener = await start(
       (exchange) => {
@@ -207,7 +207,7 @@ describe('a request that is answered for ever', () => {
   })
 })
 
-describe('the listener of values', () => {
+describe('the listener on node:http', () => {
   const startValues = async (handler: Handler, capacity: Capacity): Promise<HttpListener> => {
     const listener = await serve(handler, { listen, capacity })
     toStop.push(() => listener.close(0))
@@ -264,7 +264,7 @@ describe('connections over all listeners', () => {
     expect([65_536, 1024, 256, 100].map(maxOf)).toEqual([65_386, 874, 106, 33])
   })
 
-  it('are refused in words while all are in use, and a silent one makes room', async () => {
+  it('get 503 while all are in use, and evict an idle one otherwise', async () => {
     const capacity = new Capacity({ descriptorsMax: 9 })
     const waiting: Exchange[] = []
     const wait: ExchangeHandler = (exchange) => void waiting.push(exchange)
@@ -289,7 +289,7 @@ describe('connections over all listeners', () => {
   })
 })
 
-it('who hides behind more than is read makes room for others', async () => {
+it('a client with paused pipelined input can be evicted', async () => {
   const capacity = new Capacity({ descriptorsMax: 3 })
   const listener = await start((exchange) => (exchange.target === '/watch' ? undefined : echo(exchange)), { capacity })
   const hidden = open(listener).send(get('/watch') + 'x'.repeat(400_000))
@@ -302,7 +302,7 @@ it('who hides behind more than is read makes room for others', async () => {
   await hidden.over()
 })
 
-describe('a silent connection', () => {
+describe('an idle connection', () => {
   it('is closed after its time, but not one that waits for an answer', async () => {
     const waiting: Exchange[] = []
     const listener = await start(
@@ -344,7 +344,7 @@ it('what a web page asked stands in the log, and what a proxy passed on', async 
 })
 
 describe('handshakes that are not finished', () => {
-  it('are few: the oldest ends, and who means it is let in', async () => {
+  it('are limited: the oldest is aborted, and a legitimate client gets in', async () => {
     const server = selfSigned('server.test')
     const capacity = new Capacity({ handshakesMax: 3 })
     const { log, seen } = reasons()
@@ -361,7 +361,7 @@ describe('handshakes that are not finished', () => {
 })
 
 describe('TLS that fails', () => {
-  it('is told in words', async () => {
+  it('is logged with a readable reason', async () => {
     const [server, visitor, stranger] = [
       selfSigned('server.test'),
       selfSigned('visitor.test'),

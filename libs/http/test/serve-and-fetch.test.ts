@@ -263,7 +263,7 @@ describe('limits', () => {
   })
 })
 
-describe('requests that are none', () => {
+describe('malformed requests', () => {
   it.each([
     ['garbage', 'hello\r\n\r\n'],
     ['a bad escape', 'GET /%zz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'],
@@ -298,7 +298,7 @@ describe('unix sockets', () => {
     await expect(stat(path)).rejects.toMatchObject({ code: 'ENOENT' })
   })
 
-  it('replace one that nobody answers on', async () => {
+  it('replace a stale socket file', async () => {
     const path = join(await temporaryFolder(), 'a.sock')
     const child = spawn(process.execPath, [
       '-e',
@@ -312,7 +312,7 @@ describe('unix sockets', () => {
     expect((await ask({ url: 'http://any/', socketPath: path })).text).toBe('new\n')
   })
 
-  it('leave alone one that somebody answers on, and a file', async () => {
+  it('do not replace a socket in use or a regular file', async () => {
     const folder = await temporaryFolder()
     const path = join(folder, 'a.sock')
     await listen(() => textResponse(200, 'first'), { listen: { kind: 'unix', path } })
@@ -523,7 +523,7 @@ describe('a client tells where its requests go', () => {
     expect(asking.addresses()).toContain(address)
   })
 
-  it('also where nobody answers', async () => {
+  it('also if the connection fails', async () => {
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const port = portOf(server)
@@ -534,7 +534,7 @@ describe('a client tells where its requests go', () => {
   })
 })
 
-it('answers who asks before the caller knows that it listens', async () => {
+it('answers a request that arrives before serve() has resolved', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'http-'))
   toStop.push(() => rm(folder, { recursive: true }))
   const path = join(folder, 'early.sock')

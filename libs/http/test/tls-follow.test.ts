@@ -114,7 +114,7 @@ it('a listener and a client go on with new certificates, without a broken connec
   await expect.poll(ask, patient).toBe('bob\n')
 })
 
-it('a client that is revoked is out, also with a connection that it has; the others stay', async () => {
+it('a revoked client is disconnected, and other clients stay connected', async () => {
   const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
   const { url } = await start({ ...(await place('server', 'server')), crlFile })
   const enter = async (subject: string) => {

@@ -36,14 +36,14 @@ async function ask(url: string, options: HttpClientOptions): Promise<string> {
 }
 
 describe('a listener with TLS', () => {
-  it('answers those who trust it, on one connection after the other', async () => {
+  it('serves clients that trust its certificate', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: server })
     toStop.push(() => listener.close(0))
     expect(listener.url).toMatch(/^https:/)
     expect(await ask(listener.url, { tls: { ca: server.cert } })).toBe('safe\n')
   })
 
-  it('is told apart from one that is not trusted: nothing was sent', async () => {
+  it('gets no request from a client that does not trust it', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: server })
     toStop.push(() => listener.close(0))
     for (const options of [{}, { tls: { ca: visitor.cert } }]) {
@@ -53,7 +53,7 @@ describe('a listener with TLS', () => {
     }
   })
 
-  it('knows who asks when it demands certificates, and refuses others', async () => {
+  it('identifies clients by their certificate, and refuses those without one', async () => {
     const say = (request: Parameters<Parameters<typeof serve>[0]>[0]) =>
       textResponse(200, request.peer.kind === 'tcp' ? (request.peer.certificate?.commonName ?? 'nobody') : 'unix')
     const listener = await serve(say, { listen, tls: { ...server, ca: visitor.cert } })
@@ -72,7 +72,7 @@ describe('a listener with TLS', () => {
     await expect(ask(listener.url, { tls: { ...tls, ...visitor } })).rejects.toThrow()
   })
 
-  it('does not answer those who speak plain HTTP', async () => {
+  it('does not answer plain HTTP', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: server })
     toStop.push(() => listener.close(0))
     await expect(ask(listener.url.replace('https', 'http'), {})).rejects.toMatchObject({
@@ -166,7 +166,7 @@ describe('the certificate of a server', () => {
     return chain.map((bytes) => new X509Certificate(bytes).toString())
   }
 
-  it('is shown to strangers, also where clients need one of their own', async () => {
+  it('can be fetched without a client certificate, even if the server requires one', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: { ...server, ca: visitor.cert } })
     toStop.push(() => listener.close(0))
     expect(await shown(Number(new URL(listener.url).port))).toEqual([server.cert])

@@ -4,7 +4,7 @@
  *   npx esbuild bench/handler.ts --bundle --platform=node --format=esm --conditions=@cluster/source \
  *     --outfile=/tmp/bench-handler.mjs && node /tmp/bench-handler.mjs
  */
-import type { AnswerStream, Exchange, ExchangeHandler, HttpPeer } from '@cluster/http'
+import type { Exchange, ExchangeHandler, HttpPeer, ResponseStream } from '@cluster/http'
 import type { Outcome } from '@cluster/kv-store/v2'
 import type { Authorizer } from '../src/http/api-ports.ts'
 import { createHandler } from '../src/http/handler.ts'
@@ -28,7 +28,7 @@ class BenchExchange implements Exchange {
     this.answeredBytes += head.length + body.length
   }
 
-  stream(): AnswerStream {
+  stream(): ResponseStream {
     throw new Error('no stream is expected here')
   }
 

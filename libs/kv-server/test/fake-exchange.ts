@@ -1,5 +1,5 @@
 /** An exchange without a socket: what was asked, and everything that was answered. */
-import type { AnswerStream, Exchange, HttpPeer } from '@cluster/http'
+import type { Exchange, HttpPeer, ResponseStream } from '@cluster/http'
 
 /** All requests come over one connection, as from a proxy: none may get the rights of the one before. */
 const peer: HttpPeer = { kind: 'tcp', address: '127.0.0.1', port: 1 }
@@ -64,7 +64,7 @@ export class FakeExchange implements Exchange {
     this.isEnded = true
   }
 
-  stream(status: number, head: string): AnswerStream {
+  stream(status: number, head: string): ResponseStream {
     this.#begin(status, head)
     return {
       write: (chunk) => {

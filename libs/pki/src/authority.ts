@@ -2,13 +2,13 @@
 import { type KeyObject, randomBytes } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
-import { commonNameOf, encodeName, type NameKind, renderName } from './distinguished-name.ts'
+import { type AttributeType, commonNameOf, encodeName, renderName } from './distinguished-name.ts'
 import { PkiError } from './errors.ts'
 import type { Purpose } from './extensions.ts'
-import { createKey, type KeyType, keyIdOf, publicKeyDer, weaknessOf } from './key.ts'
+import { createKey, type KeyType, keyIdOf, keyWeaknessOf, publicKeyDer } from './key.ts'
 import { allowsName, type NameConstraints } from './name-constraints.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
-import { isRole, roleName } from './role.ts'
+import { isRole, roleUri } from './role.ts'
 import type { CertificateTemplate } from './x509-generators.ts'
 
 export type Authority = {
@@ -19,7 +19,7 @@ export type Authority = {
 }
 
 /** A common name, or parts like `[['O', 'example'], ['CN', 'core-01']]`. */
-export type Subject = string | readonly (readonly [kind: NameKind, value: string])[]
+export type Subject = string | readonly (readonly [kind: AttributeType, value: string])[]
 
 export type AuthorityOptions = {
   readonly subject: Subject
@@ -181,7 +181,7 @@ function confirmedRole({ profile, subject }: CertificateOptions): readonly Alter
   if (typeof profile !== 'string' || !isRole(profile)) return []
   const holder = typeof subject === 'string' ? subject : commonNameOf(subject)
   if (!holder) throw new PkiError('pki/invalid-name', `a certificate with the profile ${profile} needs one common name`)
-  return [roleName(profile, holder)]
+  return [roleUri(profile, holder)]
 }
 
 function uniqueNames(names: readonly AlternativeName[]): readonly AlternativeName[] {
@@ -199,7 +199,7 @@ const caExtensions = (pathLength: number, nameConstraints: NameConstraints | und
  * The authority key identifier for what this CA signs. The CA's own subject key identifier is preferred, because other
  * tools may compute it differently.
  */
-export const authorityIdOf = ({ certificate, key }: Authority): string =>
+export const authorityKeyIdOf = ({ certificate, key }: Authority): string =>
   certificate.extensions.subjectKeyId ?? keyIdOf(key)
 
 type Body = Omit<CertificateTemplate, 'subjectKeyId'>
@@ -223,13 +223,13 @@ function issue(
   const notBefore = new Date(Math.max(now.getTime() - backdateMs, issuer.notBefore.getTime()))
   const notAfter = new Date(Math.min(now.getTime() + lifetimeMs, issuer.notAfter.getTime()))
   return sign(
-    { ...body, issuer: issuer.encoded.subject, authorityKeyId: authorityIdOf(authority), notBefore, notAfter },
+    { ...body, issuer: issuer.encoded.subject, authorityKeyId: authorityKeyIdOf(authority), notBefore, notAfter },
     key,
   )
 }
 
 async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
-  const weakness = weaknessOf(body.subjectKey)
+  const weakness = keyWeaknessOf(body.subjectKey)
   if (weakness !== undefined)
     throw new PkiError('pki/weak-key', weakness, { hint: 'make a new key; ECDSA P-256 suits everything' })
   const { generateCertificate } = await import('./x509-generators.ts')

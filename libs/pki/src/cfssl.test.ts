@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { readCfsslAnswer, readCfsslProfile, readCfsslRequest, renderCfsslAnswer } from './cfssl.ts'
+import { readCfsslOutput, readCfsslProfile, readCfsslRequest, renderCfsslOutput } from './cfssl.ts'
 
 const refusedWith = (code: string): unknown => expect.objectContaining({ code })
 
@@ -70,15 +70,15 @@ describe('a signing profile', () => {
 describe('an answer', () => {
   it('comes back as it was', () => {
     const answer = { cert: 'c\n', csr: '', key: 'k\n' }
-    expect(readCfsslAnswer(renderCfsslAnswer(answer))).toEqual(answer)
+    expect(readCfsslOutput(renderCfsslOutput(answer))).toEqual(answer)
   })
 
   it('that cannot be read shows nothing of the key in it', () => {
     const broken = '{"key": "-----BEGIN PRIVATE KEY-----canary", oops'
-    expect(() => readCfsslAnswer(broken)).toThrowError(refusedWith('pki/malformed'))
+    expect(() => readCfsslOutput(broken)).toThrowError(refusedWith('pki/malformed'))
     const thrown = ((): unknown => {
       try {
-        return readCfsslAnswer(broken)
+        return readCfsslOutput(broken)
       } catch (error) {
         return error
       }

@@ -5,7 +5,7 @@
 import { parseGoDuration } from '@cluster/go-text'
 import * as v from 'valibot'
 import type { Subject } from './authority.ts'
-import { isNameKind, type NameKind } from './distinguished-name.ts'
+import { type AttributeType, isAttributeType } from './distinguished-name.ts'
 import { malformed, PkiError } from './errors.ts'
 import type { KeyType } from './key.ts'
 import type { Profile } from './profile.ts'
@@ -33,9 +33,11 @@ export type CfsslRequest = {
 export function readCfsslRequest(json: string): CfsslRequest {
   const { CN, hosts, key, names, ca } = read(requestSchema, json, 'a request of cfssl')
   const parts = (names ?? []).flatMap((name) =>
-    Object.entries(name).flatMap(([kind, value]) => (isNameKind(kind) && value !== '' ? [[kind, value] as const] : [])),
+    Object.entries(name).flatMap(([kind, value]) =>
+      isAttributeType(kind) && value !== '' ? [[kind, value] as const] : [],
+    ),
   )
-  const common: readonly (readonly [NameKind, string])[] = CN === '' ? [] : [['CN', CN]]
+  const common: readonly (readonly [AttributeType, string])[] = CN === '' ? [] : [['CN', CN]]
   return {
     subject: [...parts, ...common],
     names: (hosts ?? []).filter((host) => host !== ''),
@@ -79,17 +81,17 @@ export function readCfsslProfile(json: string, name?: string | undefined): Profi
 const answerSchema = v.object({ cert: text, key: text, csr: text })
 
 /** The output of `cfssl gencert` and `cfssl genkey`, as PEM texts. A missing field is an empty string. */
-export type CfsslAnswer = { readonly cert: string; readonly key: string; readonly csr: string }
+export type CfsslOutput = { readonly cert: string; readonly key: string; readonly csr: string }
 
 /** @throws `pki/malformed` */
-export function readCfsslAnswer(json: string): CfsslAnswer {
+export function readCfsslOutput(json: string): CfsslOutput {
   const answer = read(answerSchema, json, 'an answer of cfssl')
   if (answer.cert + answer.key + answer.csr === '') throw malformed('it has none of cert, key and csr')
   return answer
 }
 
 /** Renders JSON that `cfssljson -bare NAME` can split into files. */
-export const renderCfsslAnswer = ({ cert, csr, key }: CfsslAnswer): string => `${JSON.stringify({ cert, csr, key })}\n`
+export const renderCfsslOutput = ({ cert, csr, key }: CfsslOutput): string => `${JSON.stringify({ cert, csr, key })}\n`
 
 function read<Schema extends v.GenericSchema>(schema: Schema, json: string, what: string): v.InferOutput<Schema> {
   let value: unknown

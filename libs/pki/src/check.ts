@@ -7,13 +7,13 @@ import { coversName } from './alternative-names.ts'
 import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
 import { renderName } from './distinguished-name.ts'
 import type { Purpose } from './extensions.ts'
-import { weaknessOf } from './key.ts'
+import { keyWeaknessOf } from './key.ts'
 import { allowsName } from './name-constraints.ts'
 import { dayMs } from './profile.ts'
-import { isListOf, type RevocationList } from './revocation.ts'
+import { isCrlIssuedBy, type RevocationList } from './revocation.ts'
 import { isTrustAnchor } from './trust-anchors.ts'
 
-export type FindingKind =
+export type CertificateFindingKind =
   | 'expired'
   | 'not-yet-valid'
   | 'expires-soon'
@@ -28,8 +28,8 @@ export type FindingKind =
   | 'revoked'
   | 'revocation-unknown'
 
-export type Finding = {
-  readonly kind: FindingKind
+export type CertificateFinding = {
+  readonly kind: CertificateFindingKind
   /** With an error the certificate must be refused. A warning will soon become an error. */
   readonly severity: 'error' | 'warning'
   readonly message: string
@@ -54,7 +54,7 @@ const chainLengthMax = 8
 const signaturesMax = 64
 
 /** Validates a certificate, and returns the findings with errors first. An empty list means that it is valid. */
-export function check(certificate: Certificate, options: CheckOptions): readonly Finding[] {
+export function check(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
   const own = checkLeaf(certificate, options)
   const chains = [...buildChains(certificate, options)].map((chain) => checkChain(chain, options))
   const [best = [unknownAuthority(certificate, options)]] = chains.toSorted(
@@ -89,7 +89,7 @@ function* buildChains(
   yield* extend([certificate], certificate)
 }
 
-function checkLeaf(certificate: Certificate, options: CheckOptions): readonly Finding[] {
+function checkLeaf(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
   const { purpose, name, now = new Date() } = options
   const { basicConstraints, keyUsage, extKeyUsage, subjectAltName: names } = certificate.extensions
   const findings = [...checkValidityAndKey(certificate, now)]
@@ -129,7 +129,7 @@ function checkLeaf(certificate: Certificate, options: CheckOptions): readonly Fi
 }
 
 /** @param chain the certificate, then its issuers up to the trust anchor */
-function checkChain(chain: readonly Certificate[], options: CheckOptions): readonly Finding[] {
+function checkChain(chain: readonly Certificate[], options: CheckOptions): readonly CertificateFinding[] {
   const { purpose, revocationLists, now = new Date() } = options
   return chain.slice(1).flatMap((issuer, index) => {
     const below = chain.slice(0, index + 1)
@@ -189,7 +189,7 @@ function checkChain(chain: readonly Certificate[], options: CheckOptions): reado
   })
 }
 
-function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Finding> {
+function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<CertificateFinding> {
   const { notBefore, notAfter, publicKey, extensions } = certificate
   const subject = subjectOf(certificate)
   const leftMs = notAfter.getTime() - now.getTime()
@@ -208,7 +208,7 @@ function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Fi
       `${subject} is valid from ${dateOf(notBefore)}`,
       `look at the clocks: here it is ${dateOf(now)}`,
     )
-  const weakness = weaknessOf(publicKey)
+  const weakness = keyWeaknessOf(publicKey)
   if (weakness !== undefined)
     yield error('weak-key', `${subject} has a weak key: ${weakness}`, 'issue one for a new key')
   for (const identifier of extensions.unknownCritical)
@@ -227,9 +227,9 @@ function* checkRevocation(
   issuer: Certificate,
   revocationLists: readonly RevocationList[],
   now: Date,
-): Generator<Finding> {
+): Generator<CertificateFinding> {
   const subject = subjectOf(certificate)
-  const lists = revocationLists.filter((list) => isListOf(list, issuer))
+  const lists = revocationLists.filter((list) => isCrlIssuedBy(list, issuer))
   const revocation = lists.map(({ revoked }) => revoked.get(certificate.serial)).find((found) => found !== undefined)
   const hint = 'make a new revocation list and copy it to here'
   const untilMs = Math.max(...lists.map(({ nextUpdate }) => nextUpdate.getTime()))
@@ -250,7 +250,7 @@ function* checkRevocation(
     }
 }
 
-function unknownAuthority(certificate: Certificate, { authorities }: CheckOptions): Finding {
+function unknownAuthority(certificate: Certificate, { authorities }: CheckOptions): CertificateFinding {
   const issuer = renderName(certificate.issuer)
   const namesake = authorities.some(({ encoded }) => encoded.subject.equals(certificate.encoded.issuer))
   const reason = isSelfIssued(certificate)
@@ -264,13 +264,13 @@ function unknownAuthority(certificate: Certificate, { authorities }: CheckOption
 
 const anyPurpose = '2.5.29.37.0'
 
-const error = (kind: FindingKind, message: string, hint: string): Finding => ({
+const error = (kind: CertificateFindingKind, message: string, hint: string): CertificateFinding => ({
   kind,
   severity: 'error',
   message,
   hint,
 })
-const errorsIn = (findings: readonly Finding[]): number =>
+const errorsIn = (findings: readonly CertificateFinding[]): number =>
   findings.filter(({ severity }) => severity === 'error').length
 const subjectOf = ({ subject }: Certificate): string => renderName(subject)
 const dateOf = (date: Date): string => date.toISOString().replace('.000', '')

@@ -1,8 +1,8 @@
 /** The directory of a depot. Files are written atomically, and a file with unsafe permissions is not read. */
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { createFile, overwriteFile } from './durable-write.ts'
 import { PkiError } from './errors.ts'
-import { createFile, overwriteFile } from './place-file.ts'
 
 /**
  * The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, and `key` for a host's key.
@@ -10,7 +10,7 @@ import { createFile, overwriteFile } from './place-file.ts'
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
 
 /** Selects the mode of a file. */
-export type Privacy = keyof typeof modes
+export type FilePrivacy = keyof typeof modes
 
 export class DepotFiles {
   readonly #folder: string
@@ -31,7 +31,7 @@ export class DepotFiles {
   }
 
   /** @throws `pki/exists` */
-  async create(file: string, text: string, privacy: Privacy = 'public'): Promise<void> {
+  async create(file: string, text: string, privacy: FilePrivacy = 'public'): Promise<void> {
     await this.#makeFolder()
     try {
       await createFile(this.path(file), text, modes[privacy])
@@ -56,7 +56,7 @@ export class DepotFiles {
     }
   }
 
-  overwrite(file: string, text: string, privacy: Privacy = 'public'): Promise<void> {
+  overwrite(file: string, text: string, privacy: FilePrivacy = 'public'): Promise<void> {
     return overwriteFile(this.path(file), text, modes[privacy])
   }
 
@@ -65,7 +65,7 @@ export class DepotFiles {
   }
 
   /** @throws `pki/not-found`, `pki/unsafe-mode` */
-  async read(file: string, privacy: Privacy = 'public'): Promise<string> {
+  async read(file: string, privacy: FilePrivacy = 'public'): Promise<string> {
     const path = this.path(file)
     const handle = await open(path).catch((error: unknown) => {
       if (!isErrno(error, 'ENOENT')) throw error

@@ -14,8 +14,8 @@ import { readKey, renderKey } from './key.ts'
 import { dayMs } from './profile.ts'
 import { type CertificateRequest, readRequest } from './request.ts'
 import {
+  canSignCrls,
   createRevocationList,
-  maySignLists,
   type Revocation,
   type RevocationList,
   type RevocationReason,
@@ -36,7 +36,7 @@ export type DepotEntry = {
  * The state of a CA rotation. `prepared`: the new CA exists, and must be trusted everywhere before it signs. `signing`:
  * it has reissued all certificates, and the old CA stays trusted until they are deployed.
  */
-export type Rotation = 'none' | 'prepared' | 'signing'
+export type RotationState = 'none' | 'prepared' | 'signing'
 
 export class Depot {
   readonly #files: DepotFiles
@@ -199,7 +199,7 @@ export class Depot {
     if ((await this.readRotation()) === 'signing') {
       const old = await this.#openAuthority('ca.old', passphrase)
       // A CA that etcd-ca created lacks the cRLSign key usage.
-      if (maySignLists(old.certificate)) signers.push(old)
+      if (canSignCrls(old.certificate)) signers.push(old)
     }
     for (;;) {
       const journal = await this.#journal()
@@ -212,7 +212,7 @@ export class Depot {
     }
   }
 
-  async readRotation(): Promise<Rotation> {
+  async readRotation(): Promise<RotationState> {
     const files = await this.#files.list()
     if (files.includes('ca.next.crt')) return 'prepared'
     return files.includes('ca.old.crt') ? 'signing' : 'none'
@@ -232,7 +232,7 @@ export class Depot {
    *
    * @returns the names of the hosts whose new certificate must be deployed
    */
-  async signByNext(passphrase?: Passphrase | undefined, now: Date = new Date()): Promise<readonly string[]> {
+  async reissueWithNextCa(passphrase?: Passphrase | undefined, now: Date = new Date()): Promise<readonly string[]> {
     if ((await this.readRotation()) === 'none') throw outOfTurn()
     if ((await this.readRotation()) === 'prepared') await this.#putNextInPlace(passphrase)
     const [authority, old] = [await this.readAuthority(passphrase), await this.#openAuthority('ca.old', passphrase)]

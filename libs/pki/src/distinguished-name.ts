@@ -28,9 +28,9 @@ const identifiers = {
 const kindOf = new Map<string, string>(Object.entries(identifiers).map(([kind, identifier]) => [identifier, kind]))
 
 /** The attribute types that can be issued, by their usual abbreviations. */
-export type NameKind = keyof typeof identifiers
+export type AttributeType = keyof typeof identifiers
 
-export const isNameKind = (kind: string): kind is NameKind => Object.hasOwn(identifiers, kind)
+export const isAttributeType = (kind: string): kind is AttributeType => Object.hasOwn(identifiers, kind)
 
 /**
  * The attributes in order, e.g. `[['O', 'example'], ['CN', 'core-01']]`. An unknown attribute type is given as its
@@ -47,7 +47,7 @@ const lengthMax = 64
  * @param name the attributes in order, or a common name; an empty string gives an empty name
  * @throws `pki/invalid-name`
  */
-export function encodeName(name: string | readonly (readonly [kind: NameKind, value: string])[]): Buffer {
+export function encodeName(name: string | readonly (readonly [kind: AttributeType, value: string])[]): Buffer {
   const parts = typeof name !== 'string' ? name : name === '' ? [] : [['CN', name] as const]
   const rdns = parts.map(([kind, value]) =>
     constructed(tags.set, sequence(objectId(identifiers[kind]), textOf(kind, value))),
@@ -74,7 +74,7 @@ export function commonNameOf(name: DistinguishedName): string | undefined {
   return names.length === 1 ? names[0]?.[1] : undefined
 }
 
-function textOf(kind: NameKind, value: string): Asn1 {
+function textOf(kind: AttributeType, value: string): Asn1 {
   if (value === '' || value.length > lengthMax || /[\x00-\x1f\x7f]/.test(value))
     throw new PkiError('pki/invalid-name', `${kind}=${excerpt(value)} cannot stand in a certificate`, {
       hint: `use 1 to ${lengthMax} characters, none of them a control character`,

@@ -17,14 +17,14 @@ export {
 } from './authority.ts'
 export { type Certificate, hasIssuerName, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
 export {
-  type CfsslAnswer,
+  type CfsslOutput,
   type CfsslRequest,
-  readCfsslAnswer,
+  readCfsslOutput,
   readCfsslProfile,
   readCfsslRequest,
-  renderCfsslAnswer,
+  renderCfsslOutput,
 } from './cfssl.ts'
-export { type CheckOptions, check, type Finding, type FindingKind } from './check.ts'
+export { type CertificateFinding, type CertificateFindingKind, type CheckOptions, check } from './check.ts'
 export { PkiError, type PkiErrorCode } from './errors.ts'
 export type { Purpose } from './extensions.ts'
 export { createKey, type KeyType, keyIdOf, readKey, renderKey } from './key.ts'
@@ -35,13 +35,13 @@ export { type Profile, type ProfileName, profiles } from './profile.ts'
 export { type CertificateRequest, createRequest, readRequest, signRequest } from './request.ts'
 export {
   createRevocationList,
-  isListOf,
+  isCrlIssuedBy,
   type RevocationList,
   type RevocationListOptions,
   type RevocationReason,
   readRevocationLists,
 } from './revocation.ts'
-export { isMachineRole, type MachineRole, type Role, roleOf } from './role.ts'
+export { type CertificateRole, isMachineRole, type MachineRole, roleOf } from './role.ts'
 export { renderTrustStore } from './trust-anchors.ts'
 
 // For displaying and logging certificates.

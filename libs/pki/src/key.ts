@@ -131,7 +131,7 @@ export function describeKey(key: KeyObject): string {
 }
 
 /** The reason why a key is too weak, or undefined if it is acceptable. */
-export function weaknessOf(key: KeyObject): string | undefined {
+export function keyWeaknessOf(key: KeyObject): string | undefined {
   const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = keyDetailsOf(key)
   switch (key.asymmetricKeyType) {
     case 'ed25519':

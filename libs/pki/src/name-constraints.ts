@@ -79,22 +79,22 @@ export function allowsName({ permitted, excluded }: NameConstraints, { kind, val
   if (kind !== 'dns' && kind !== 'ip') return true
   const ofKind = (limits: readonly string[]): readonly string[] =>
     limits.filter((limit) => limit.includes('/') === (kind === 'ip'))
-  const isWithin = kind === 'ip' ? isInRange : isBelow
+  const isWithin = kind === 'ip' ? isInRange : isInDomain
   const [allowed, forbidden] = [ofKind(permitted), ofKind(excluded)]
   return (
     (allowed.length === 0 || allowed.some((limit) => isWithin(value, limit))) &&
-    !forbidden.some((limit) => isWithin(value, limit) || standsFor(value, limit))
+    !forbidden.some((limit) => isWithin(value, limit) || wildcardCovers(value, limit))
   )
 }
 
 /** A constraint with a leading dot matches only subdomains, and not the domain itself. */
-function isBelow(name: string, domain: string): boolean {
+function isInDomain(name: string, domain: string): boolean {
   const [own, limit] = [name.toLowerCase(), domain.toLowerCase()]
   return limit === '' || own === limit || own.endsWith(limit.startsWith('.') ? limit : `.${limit}`)
 }
 
 /** Whether a wildcard name covers an excluded domain: `*.example.org` covers `secret.example.org`. */
-const standsFor = (name: string, domain: string): boolean =>
+const wildcardCovers = (name: string, domain: string): boolean =>
   name.startsWith('*.') && domain.toLowerCase().replace(/^[^.]+/, '') === name.toLowerCase().slice(1)
 
 function isInRange(address: string, range: string): boolean {

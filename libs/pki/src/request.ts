@@ -7,7 +7,7 @@ import { type AlternativeName, parseAlternativeName } from './alternative-names.
 import { type Asn1, childrenOf, decodeDer, encodeDer, expectTag, explicitTag, objectIdOf, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
 import { type Certificate, readPublicKey } from './certificate.ts'
-import { type DistinguishedName, decodeName, encodeName, isNameKind } from './distinguished-name.ts'
+import { type DistinguishedName, decodeName, encodeName, isAttributeType } from './distinguished-name.ts'
 import { malformed, PkiError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { derBlocksOf, renderPem } from './pem.ts'
@@ -20,7 +20,7 @@ export type CertificateRequest = {
   readonly publicKey: KeyObject
   readonly names: readonly AlternativeName[]
   /** Whether the request asks for CA:TRUE. */
-  readonly wantsAuthority: boolean
+  readonly requestsCa: boolean
 }
 
 const extensionRequest = '1.2.840.113549.1.9.14'
@@ -55,7 +55,7 @@ export async function signRequest(
   request: CertificateRequest,
   options: Omit<CertificateOptions, 'key' | 'subject'> & { readonly subject?: Subject | undefined },
 ): Promise<Certificate> {
-  if (request.wantsAuthority)
+  if (request.requestsCa)
     throw new PkiError(
       'pki/not-allowed',
       'the request asks for an authority, which could issue certificates for everybody',
@@ -69,7 +69,8 @@ export async function signRequest(
     ...options,
     key: request.publicKey,
     subject:
-      options.subject ?? request.subject.flatMap(([kind, value]) => (isNameKind(kind) ? [[kind, value] as const] : [])),
+      options.subject ??
+      request.subject.flatMap(([kind, value]) => (isAttributeType(kind) ? [[kind, value] as const] : [])),
     names: options.names ?? (purposes.some((purpose) => purpose === 'server') ? asked : []),
   })
 }
@@ -97,7 +98,7 @@ function decodeRequest(bytes: Buffer): CertificateRequest {
     subject,
     publicKey,
     names: extensions.subjectAltName,
-    wantsAuthority: extensions.basicConstraints !== undefined,
+    requestsCa: extensions.basicConstraints !== undefined,
   }
 }
 

@@ -13,7 +13,7 @@ import {
   tags,
   timeOf,
 } from './asn1.ts'
-import { type Authority, authorityIdOf } from './authority.ts'
+import { type Authority, authorityKeyIdOf } from './authority.ts'
 import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformed, PkiError } from './errors.ts'
@@ -71,7 +71,7 @@ export async function createRevocationList(
   options: RevocationListOptions = {},
 ): Promise<RevocationList> {
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
-  if (!maySignLists(authority.certificate))
+  if (!canSignCrls(authority.certificate))
     throw new PkiError(
       'pki/not-allowed',
       'this authority may not sign revocation lists: servers go on to accept what was revoked',
@@ -81,7 +81,7 @@ export async function createRevocationList(
     )
   const template = {
     issuer: authority.certificate.encoded.subject,
-    authorityKeyId: authorityIdOf(authority),
+    authorityKeyId: authorityKeyIdOf(authority),
     // A timestamp as the CRL number increases without a counter on disk.
     crlNumber: BigInt(now.getTime()),
     thisUpdate: now,
@@ -101,11 +101,11 @@ export const readRevocationLists = (data: string | Uint8Array): readonly Revocat
   derBlocksOf(data, 'X509 CRL').map(decodeList)
 
 /** Whether a CA may sign CRLs. A certificate without a keyUsage extension is unrestricted. */
-export const maySignLists = ({ extensions }: Certificate): boolean => extensions.keyUsage?.includes('crlSign') !== false
+export const canSignCrls = ({ extensions }: Certificate): boolean => extensions.keyUsage?.includes('crlSign') !== false
 
 /** Whether this CA issued the CRL: the name matches, the CA may sign CRLs, and the signature is valid. */
-export const isListOf = ({ encoded }: RevocationList, issuer: Certificate): boolean =>
-  encoded.issuer.equals(issuer.encoded.subject) && maySignLists(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
+export const isCrlIssuedBy = ({ encoded }: RevocationList, issuer: Certificate): boolean =>
+  encoded.issuer.equals(issuer.encoded.subject) && canSignCrls(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
 
 function decodeList(bytes: Buffer): RevocationList {
   const { fields, signed } = decodeSigned(decodeDer(bytes))

@@ -7,29 +7,32 @@ import type { Certificate } from './certificate.ts'
 
 const roles = ['member', 'agent', 'operator'] as const
 
-export type Role = (typeof roles)[number]
+export type CertificateRole = (typeof roles)[number]
 
 /** A `member` may be a member of the store. An `agent` only runs units. */
-export type MachineRole = Exclude<Role, 'operator'>
+export type MachineRole = Exclude<CertificateRole, 'operator'>
 
-export const isMachineRole = (role: Role | undefined): role is MachineRole => role === 'member' || role === 'agent'
+export const isMachineRole = (role: CertificateRole | undefined): role is MachineRole =>
+  role === 'member' || role === 'agent'
 
-export const isRole = (name: string): name is Role => roles.some((role) => role === name)
+export const isRole = (name: string): name is CertificateRole => roles.some((role) => role === name)
 
-export const roleName = (role: Role, holder: string): AlternativeName => ({
+export const roleUri = (role: CertificateRole, holder: string): AlternativeName => ({
   kind: 'uri',
   value: `cluster:${role}:${encodeURIComponent(holder)}`,
 })
 
 /** Whether an alternative name is a role URI. */
-export const claimsRole = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
+export const isRoleUri = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
 
 /**
  * The role in a certificate, and the machine ID or user name that holds it. Validate the certificate before you rely on
  * this.
  */
-export function roleOf({ extensions }: Certificate): { readonly role: Role; readonly holder: string } | undefined {
-  const [claim, ...others] = extensions.subjectAltName.filter(claimsRole)
+export function roleOf({
+  extensions,
+}: Certificate): { readonly role: CertificateRole; readonly holder: string } | undefined {
+  const [claim, ...others] = extensions.subjectAltName.filter(isRoleUri)
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
   // This library never issues two roles in one certificate, so such a certificate gets none.
   if (others.length > 0 || !isRole(role)) return undefined

@@ -40,14 +40,14 @@ describe('an authority', () => {
     )
   })
 
-  it('has as many levels below it as it was made for', async () => {
+  it('enforces its path length', async () => {
     const middle = await createIntermediate(root, { subject: 'middle', now })
     await expect(createIntermediate(middle, { subject: 'low', now })).rejects.toThrowError(
       refusedWith('pki/not-allowed'),
     )
   })
 
-  it('is no server, and a server is no authority', async () => {
+  it('cannot be replaced by a server certificate or another key', async () => {
     const server = await issueCertificate(root, { profile: 'server', subject: 'web', key, names: ['web'], now })
     const authority = authorityOf(server, key)
     const issue = () => issueCertificate(authority, { profile: 'client', subject: 'ann', key, now })
@@ -55,7 +55,7 @@ describe('an authority', () => {
     expect(() => authorityOf(root.certificate, key)).toThrowError(refusedWith('pki/not-allowed'))
   })
 
-  it('gives servers names, or no certificate', async () => {
+  it('refuses a server certificate without alternative names', async () => {
     const issue = () => issueCertificate(root, { profile: 'peer', subject: 'web', key, now })
     await expect(issue).rejects.toThrowError(refusedWith('pki/invalid-name'))
   })
@@ -102,7 +102,7 @@ describe('a request', () => {
     expect(extensions).toMatchObject({ extKeyUsage: ['client'], keyUsage: ['digitalSignature'], subjectAltName: [] })
   })
 
-  it('is not believed if anybody could have signed it', async () => {
+  it('is refused if it is signed with SHA-1', async () => {
     const rsa = await createKey('rsa-2048')
     const request = Buffer.from((await createRequest({ subject: 'web', key: rsa })).pem.replace(/-.*-/g, ''), 'base64')
     // sha256WithRSAEncryption becomes sha1WithRSAEncryption.

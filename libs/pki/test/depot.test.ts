@@ -84,7 +84,7 @@ describe('files', () => {
     await expect(depot.readAuthority()).rejects.toThrowError(refusedWith('pki/unsafe-mode'))
   })
 
-  it('are not made in a folder whose place is not there', async () => {
+  it('are not created if the parent directory is missing', async () => {
     const lost = new Depot(join(folder, 'a/b'))
     await expect(lost.createAuthority(await createAuthority({ subject: 'root' }))).rejects.toThrowError(
       refusedWith('pki/not-found'),
@@ -180,7 +180,7 @@ it.each(['secret', ''])('a depot of etcd-ca is read, with the passphrase %j', as
   expect(check(ann, { authorities: [certificate], purpose: 'client' })).toEqual([])
 })
 
-describe('a new authority takes the place of the old one', () => {
+describe('a CA rotation', () => {
   /** What a machine that has these trusted authorities thinks of a certificate. */
   const kindsFor = async (trusted: readonly Certificate[]): Promise<readonly string[]> =>
     check(await depot.readCertificate('core-01'), { authorities: trusted, purpose: 'client' }).map(({ kind }) => kind)
@@ -191,13 +191,13 @@ describe('a new authority takes the place of the old one', () => {
     await depot.createCertificate('core-01', await certificateFor(authority, 'core-01'))
   })
 
-  it('and no machine is ever without one that it trusts', async () => {
+  it('keeps every certificate trusted at each step', async () => {
     const before = await depot.readTrusted()
     await depot.prepareRotation(await createAuthority({ subject: 'new root' }))
     const during = await depot.readTrusted()
     expect([await kindsFor(before), await kindsFor(during)]).toEqual([[], []])
-    expect(await depot.signByNext()).toEqual(['core-01'])
-    expect(await depot.signByNext()).toEqual([])
+    expect(await depot.reissueWithNextCa()).toEqual(['core-01'])
+    expect(await depot.reissueWithNextCa()).toEqual([])
     expect(await kindsFor(during)).toEqual([])
     expect(await depot.publishRevocationLists()).toHaveLength(2)
     await depot.endRotation()
@@ -210,7 +210,7 @@ describe('a new authority takes the place of the old one', () => {
     expect(await depot.readRotation()).toBe('none')
   })
 
-  it('also if it is interrupted after any file', async () => {
+  it('can be resumed after a crash at any file', async () => {
     await depot.prepareRotation(await createAuthority({ subject: 'new root' }))
     const saved = join(folder, '../saved')
     cpSync(folder, saved, { recursive: true })
@@ -221,14 +221,14 @@ describe('a new authority takes the place of the old one', () => {
       cpSync(saved, folder, { recursive: true })
       for (const [index, file] of files.slice(0, done).entries())
         cpSync(join(saved, sources[index] ?? ''), join(folder, file), { force: true })
-      expect(await depot.signByNext()).toEqual(['core-01'])
+      expect(await depot.reissueWithNextCa()).toEqual(['core-01'])
       expect((await depot.readAuthority()).certificate.subject).toEqual([['CN', 'new root']])
     }
   })
 
-  it('step by step only', async () => {
+  it('refuses steps out of order', async () => {
     const refused = refusedWith('pki/not-allowed')
-    await expect(depot.signByNext()).rejects.toThrowError(refused)
+    await expect(depot.reissueWithNextCa()).rejects.toThrowError(refused)
     await expect(depot.endRotation()).rejects.toThrowError(refused)
     const next = await createAuthority({ subject: 'new root' })
     await depot.prepareRotation(next)

@@ -251,8 +251,8 @@ describe('a certificate is refused', () => {
   })
 })
 
-describe('a way to the root', () => {
-  it('is found among authorities that have signed each other', async () => {
+describe('a chain to the root', () => {
+  it('is found among cross-signed CAs', async () => {
     const [one, other] = [
       await createAuthority({ subject: 'one', now }),
       await createAuthority({ subject: 'other', now }),
@@ -280,7 +280,7 @@ describe('a way to the root', () => {
     expect(checked({ leaf, options: { intermediates: namesakes } })).toEqual(['unknown-authority'])
   })
 
-  it('does not lead over a key that takes long to check', () => {
+  it('does not use an RSA key that is expensive to verify', () => {
     const slow = rsaWith(2048, 0x7fffffff)
     const extensions = authorityRights()
     const certificate = anyCertificate({ subject: 'slow', key: slow, issuer: root, extensions, now })
@@ -288,7 +288,7 @@ describe('a way to the root', () => {
     expect(checked({ leaf, options: { intermediates: [certificate] } })).toEqual(['unknown-authority'])
   })
 
-  it('has an end', () => {
+  it('has a length limit', () => {
     const chain = [root]
     for (let depth = 0; depth < 20; depth++) {
       const issuer = chain.at(-1) ?? root
@@ -423,7 +423,7 @@ describe('bytes that are no certificate', () => {
     expect(() => readCertificate(make())).toThrowError(expect.objectContaining({ code: 'pki/malformed' })),
   )
 
-  it('a file of line breaks is read once, not in every way', () => {
+  it('a file of line breaks causes no regex backtracking', () => {
     const text = `-----BEGIN CERTIFICATE-----${'\n'.repeat(5_000_000)}`
     expect(() => readCertificate(text)).toThrow(/there is no BEGIN CERTIFICATE/)
   })
@@ -451,7 +451,7 @@ describe('bytes that are no certificate', () => {
   })
 })
 
-describe('whatever is read', () => {
+describe('corrupted input', () => {
   it.each<[string, () => Promise<string>, (data: Buffer) => unknown]>([
     [
       'a request',

@@ -109,7 +109,7 @@ describe('OpenSSL accepts what is issued here', () => {
     expect(openssl('crl', '-in', file('ca.crl'), '-noout', '-text')).toContain('Key Compromise')
   })
 
-  it('limits on names', async () => {
+  it('name constraints', async () => {
     const nameConstraints = { permitted: ['example.org', '10.0.0.0/8'], excluded: ['secret.example.org'] }
     const root = await createAuthority({ subject: 'limited root', nameConstraints })
     const key = await createKey()
@@ -207,7 +207,7 @@ describe('what OpenSSL made is read here', () => {
     authority = { certificate, key: await readKey(openssl('pkey', '-in', 'their.key')), chain: [] }
   })
 
-  it('its authority signs its requests, and both sides are content', async () => {
+  it('its CA signs its CSR, and both OpenSSL and check accept the result', async () => {
     openssl(
       'req',
       '-new',

@@ -1,5 +1,5 @@
 /** Authorizes the store requests of clients that have an agent certificate, with the rules and the quota of `@cluster/auth`. */
-import { createAgentRoom, decideForAgent, type StoreRequest } from '@cluster/auth'
+import { createAgentQuota, decideForAgent, type StoreRequest } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import { type ByteString, byteStringOf, type Clock, textOf } from '@cluster/prelude'
 import { formatIp4, parseAttributes } from '@cluster/subnet'
@@ -25,7 +25,7 @@ export function createAgentGate({
   audit,
 }: AgentGateOptions): (client: { readonly peer: HttpPeer; readonly method: string }) => Authorize | undefined {
   const fleet = byteStringOf(fleetPrefix)
-  const quota = createAgentRoom()
+  const quota = createAgentQuota()
   return ({ peer, method }) => {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
     const { role, addresses = [] } = peer.certificate

@@ -6,8 +6,8 @@ import {
   type Certificate,
   check,
   hasIssuerName,
+  isCrlIssuedBy,
   isIssuedBy,
-  isListOf,
   type RevocationList,
   readCertificate,
   readCertificates,
@@ -45,7 +45,7 @@ export function applyTrustUpdate(held: MachineTrust, update: TrustUpdate, now: D
   const lists = [...held.revocationLists, ...readOrNone(readRevocationLists, update.revocationLists)]
   const newestListOf = (authority: Certificate): readonly RevocationList[] =>
     lists
-      .filter((list) => isListOf(list, authority))
+      .filter((list) => isCrlIssuedBy(list, authority))
       .sort((one, other) => Number(other.number - one.number))
       .slice(0, 1)
   const [offered] = readOrNone(readCertificates, update.certificate)

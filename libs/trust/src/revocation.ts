@@ -4,7 +4,7 @@ import {
   type Certificate,
   createRevocationList,
   hasIssuerName,
-  isListOf,
+  isCrlIssuedBy,
   type RevocationList,
   readRevocationLists,
 } from '@cluster/pki'
@@ -34,7 +34,7 @@ async function nextListOf(
   now: Date,
 ): Promise<RevocationList> {
   const { certificate } = authority
-  const previous = published.find((list) => isListOf(list, certificate))
+  const previous = published.find((list) => isCrlIssuedBy(list, certificate))
   const added = revoked.filter((one) => hasIssuerName(one, certificate) && previous?.revoked.has(one.serial) !== true)
   if (previous !== undefined && added.length === 0) return previous
   return await createRevocationList(authority, {

@@ -61,7 +61,7 @@ describe('a cluster authority', () => {
     await expect(join1(await requestOf('late'), secret, after(2))).rejects.toThrow('the token has expired')
   })
 
-  it('its token names the place and the fingerprint, and another process with the folder knows it', async () => {
+  it("its token contains the URL and the CA's fingerprint, and is accepted by another process on the same directory", async () => {
     const { secret, ...rest } = readJoinToken(` ${tokenAt()}\n`)
     expect(rest).toEqual({ url, fingerprint: authority.certificate.fingerprint, role: 'agent' })
     const again = await openClusterAuthority(folder)
@@ -88,7 +88,7 @@ describe('a cluster authority', () => {
     expect(() => readJoinToken(text)).toThrow('this is no token')
   })
 
-  it('lets nobody take the place of a machine that is there, but the same key asks again', async () => {
+  it('refuses another key for the ID of a live machine, but accepts the same key again', async () => {
     const asked = await requestOf('m4')
     await join1(asked)
     await expect(join1(asked)).resolves.toBeDefined()
@@ -112,7 +112,7 @@ describe('a cluster authority', () => {
     expect(await readdir(join(folder, 'issued'))).not.toContain(`${first.serial}.crt`)
   })
 
-  it('shuts out a machine with all its certificates, also one that was renewed at that moment', async () => {
+  it('revokes all certificates of a machine, including one that is renewed concurrently', async () => {
     const asked = await requestOf('m6')
     const first = await join1(asked)
     expect([await authority.revoke('m6'), await authority.revoke('m6'), await authority.revoke('m7')]).toEqual([
@@ -132,7 +132,7 @@ describe('a cluster authority', () => {
     await expect(join1(await requestOf('m6'), await secretFor('m6'))).resolves.toBeDefined()
   })
 
-  it('an old copy learns what was issued since, and lets nobody in again', async () => {
+  it('a CA that is restored from a backup imports later certificates and keeps revocations', async () => {
     const copy = join(folder, '../copy')
     await mkdir(copy)
     for (const file of ['ca.crt', 'ca.key']) await copyFile(join(folder, file), join(copy, file))
@@ -199,7 +199,7 @@ describe('a rotation', () => {
     return { place, issuer, admit, update, pending }
   }
 
-  it('goes step by step, twice, and nothing that was said on the way leads back', async () => {
+  it('completes twice, and no replayed update rolls it back', async () => {
     const { place, issuer, admit, update, pending } = await clusterIn('twice')
     let held = await admit('m1')
     const said: TrustUpdate[] = [{ certificate: held.certificate.pem }]
@@ -241,7 +241,7 @@ describe('a rotation', () => {
     expect(await pending(held)).toEqual([])
   })
 
-  it('is not believed from a stranger, in part, or by a machine that it would lock out', async () => {
+  it('is ignored if it comes from another CA, is incomplete, or would lock the machine out', async () => {
     const [ours, theirs] = [await clusterIn('ours'), await clusterIn('theirs')]
     const held = await ours.admit('m1')
     for (const { issuer } of [ours, theirs]) await issuer.beginRotation()

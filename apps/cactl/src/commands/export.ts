@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { encodePkcs12, PkiError, readKey, renderCfsslAnswer, renderKey } from '@cluster/pki'
+import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
 import type { Context, RunCommand } from '../context.ts'
 import { renderTar } from '../tar.ts'
@@ -17,7 +17,7 @@ export const exportFiles: RunCommand = async (context, { flags, args }) => {
   const key = await keyOf(context, name, isInsecure)
   if (isJson) {
     const csr = name === undefined ? '' : (await depot.readRequest(name)).pem
-    io.stdout.write(renderCfsslAnswer({ cert: pem, csr, key }))
+    io.stdout.write(renderCfsslOutput({ cert: pem, csr, key }))
     return 0
   }
   const file = name ?? 'ca'

@@ -8,12 +8,12 @@ import {
   readCertificates,
   readKey,
 } from '@cluster/pki'
-import { authorityName, hasExisted, keyTypeIn, lifetimeIn, listIn, subjectIn } from '../arguments.ts'
+import { alreadyExistsError, authorityName, keyTypeIn, lifetimeIn, listIn, subjectIn } from '../arguments.ts'
 import type { Context, RunCommand } from '../context.ts'
 
 export const init: RunCommand = async (context, { flags }) => {
   const { io, depot, passphrases, now } = context
-  if (await depot.hasAuthority()) throw hasExisted('CA')
+  if (await depot.hasAuthority()) throw alreadyExistsError('CA')
   const permitted = listIn(flags, 'permit')
   const [cert, key] = [flags.text('cert'), flags.text('key')]
   const created = now()

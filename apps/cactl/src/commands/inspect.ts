@@ -3,10 +3,10 @@ import { type Certificate, describeKey, renderName, roleOf } from '@cluster/pki'
 import { visibleText } from '@cluster/prelude'
 import { nameIn } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
-import { readNamed } from '../named-certificate.ts'
+import { resolveCertificateChain } from '../named-certificate.ts'
 
 export const inspect: RunCommand = async (context, { flags, args }) => {
-  const [certificate] = await readNamed(context, nameIn(args))
+  const [certificate] = await resolveCertificateChain(context, nameIn(args))
   const facts = factsOf(certificate)
   if (flags.text('output') === 'json') printJson(context.io, facts)
   else context.io.stdout.write(renderTable(Object.entries(facts).flatMap(([fact, value]) => rowOf(fact, value))))

@@ -1,13 +1,13 @@
 import { readFile } from 'node:fs/promises'
 import { createKey, createRequest, readCfsslRequest } from '@cluster/pki'
-import { hasExisted, keyTypeIn, listIn, nameIn, subjectIn } from '../arguments.ts'
+import { alreadyExistsError, keyTypeIn, listIn, nameIn, subjectIn } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
 
 export const newCert: RunCommand = async ({ io, depot, passphrases }, { flags, args }) => {
   const name = nameIn(args)
   // The name of a revoked host can be used again.
   if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
-    throw hasExisted('Certificate request')
+    throw alreadyExistsError('Certificate request')
   const file = flags.text('csr-json')
   const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
   const given = [...listIn(flags, 'ip'), ...listIn(flags, 'domain'), ...(asked?.names ?? [])]

@@ -32,7 +32,7 @@ async function take({ io, depot, passphrases, now }: Context, step: string): Pro
   }
   if (step === 'sign') {
     const names = await passphrases.open('CA key', async (passphrase) => {
-      const signed = await depot.signByNext(passphrase, now())
+      const signed = await depot.reissueWithNextCa(passphrase, now())
       if ((await depot.readRevocationLists()) !== undefined) await depot.publishRevocationLists(passphrase, now())
       return signed
     })

@@ -9,7 +9,7 @@ import {
   readRequest,
   signRequest,
 } from '@cluster/pki'
-import { dayMs, hasExisted, lifetimeIn, nameIn } from '../arguments.ts'
+import { alreadyExistsError, dayMs, lifetimeIn, nameIn } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
 
 /**
@@ -20,7 +20,7 @@ const yearMs = 365 * dayMs
 export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags, args }) => {
   const name = nameIn(args)
   if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
-    throw hasExisted('Certificate')
+    throw alreadyExistsError('Certificate')
   const file = flags.text('csr')
   const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
   // The subject of an external request is untrusted, so NAME replaces it.

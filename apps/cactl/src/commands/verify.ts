@@ -4,12 +4,12 @@ import { hostOf } from '@cluster/http'
 import { check, type Purpose, readCertificates } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
 import type { RunCommand } from '../context.ts'
-import { isServer, readNamed } from '../named-certificate.ts'
+import { isServer, resolveCertificateChain } from '../named-certificate.ts'
 
 export const verify: RunCommand = async (context, { flags, args }) => {
   const { io, depot, now } = context
   const word = nameIn(args)
-  const [certificate, ...intermediates] = await readNamed(context, word)
+  const [certificate, ...intermediates] = await resolveCertificateChain(context, word)
   const [file, name, purpose] = [flags.text('ca'), flags.text('name'), flags.text('purpose')]
   const findings = check(certificate, {
     authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),

@@ -4,7 +4,7 @@
  * cannot lock the user out.
  */
 
-import { createFailedLogins, sourceOf } from '@cluster/auth'
+import { createFailedLogins, rateLimitKeyOf } from '@cluster/auth'
 import { nodeCrypto } from './node-crypto.ts'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }
@@ -51,11 +51,11 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
 
   return {
     refuseToken(address) {
-      const keys = [`from ${sourceOf(address)}`]
+      const keys = [`from ${rateLimitKeyOf(address)}`]
       return throttled(keys) ?? wrong(keys)
     },
     async tryPassword(attempt) {
-      const source = `from ${sourceOf(attempt.address)}`
+      const source = `from ${rateLimitKeyOf(attempt.address)}`
       const [pair, keys] = [
         `${source} with ${attempt.passwordId}`,
         [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`],

@@ -2,7 +2,7 @@
  * Cross-origin headers for browsers (`--cors`): added to every answer if the origin is listed, or `*` is
  * (docs/rules/etcd-v2.md §3).
  */
-import type { AnswerStream, Exchange, HttpHeaders, HttpPeer } from '@cluster/http'
+import type { Exchange, HttpHeaders, HttpPeer, ResponseStream } from '@cluster/http'
 
 /** What puts the headers on the answers of an exchange whose origin may ask. With no origins it changes nothing. */
 export function createCors(origins: readonly string[]): (exchange: Exchange) => Exchange {
@@ -59,7 +59,7 @@ class CorsExchange implements Exchange {
     this.#exchange.respond(status, this.#head + head, body)
   }
 
-  stream(status: number, head: string): AnswerStream {
+  stream(status: number, head: string): ResponseStream {
     return this.#exchange.stream(status, this.#head + head)
   }
 

@@ -1,5 +1,5 @@
 /** `/v2/auth/roles`: list, show, create, change and delete roles (docs/rules/etcd-v2.md §4.3). */
-import { isEmpty, type Role, type RoleRefusal, rootName, updateRole } from '@cluster/auth'
+import { hasNoPatterns, type Role, type RoleRefusal, rootName, updateRole } from '@cluster/auth'
 import type { ByteString } from '@cluster/prelude'
 import { parseRole, renderRole, rolePath } from '../auth/records.ts'
 import { type Answer, answer, emptyAnswer, internalError, invalidJson, refuse, refuseAuth } from './auth-answer.ts'
@@ -48,8 +48,8 @@ async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteSt
   if (role === undefined) return invalidJson
   if (role.name !== name) return refuse(400, 'Role JSON name does not match the name in the URL')
   // An empty grant or revoke counts as none: a create, which keeps it as sent.
-  if (isEmpty(role.grant) && isEmpty(role.revoke)) return createRole(context, role)
-  if (!isEmpty(role.permissions)) return refuse(400, 'Role JSON contains both permissions and grant/revoke')
+  if (hasNoPatterns(role.grant) && hasNoPatterns(role.revoke)) return createRole(context, role)
+  if (!hasNoPatterns(role.permissions)) return refuse(400, 'Role JSON contains both permissions and grant/revoke')
   return changeRole(context, role)
 }
 

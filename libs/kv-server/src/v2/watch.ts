@@ -6,7 +6,7 @@
  * While a client does not read, nothing is taken from its queue. After 100 events the queue overflows, and the answer
  * ends. Watchers share their events, so a slow client costs only its socket buffer and two hundred pointers.
  */
-import type { AnswerStream, Exchange } from '@cluster/http'
+import type { Exchange, ResponseStream } from '@cluster/http'
 import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
 import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
@@ -51,7 +51,7 @@ const batchBytes = 256 * 1024
 /** One open answer. */
 type Reader = {
   readonly watcher: Watcher
-  readonly answer: AnswerStream
+  readonly answer: ResponseStream
   readonly isStream: boolean
   /** Of a batch: what a long poll from the next index would be answered with at once. */
   readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined

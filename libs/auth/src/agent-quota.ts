@@ -7,7 +7,7 @@ import type { Decision } from './decide.ts'
 import type { AgentFacts, StoreRequest } from './store.ts'
 
 /** The quota per agent. A machine with a thousand units uses a tenth of it. */
-const roomBytes = 64 * 2 ** 20
+const quotaBytes = 64 * 2 ** 20
 /**
  * The overhead that is charged per key, in addition to its name and value. It also covers the key's directory, which
  * outlives the key.
@@ -29,15 +29,15 @@ type Account = {
 }
 
 /** Charges a request that `decideForAgent` has allowed, or denies it if the quota is used up. `nowMs` is monotonic. */
-type AgentRoom = (request: StoreRequest, facts: AgentFacts, nowMs: number) => Decision
+type AgentQuota = (request: StoreRequest, facts: AgentFacts, nowMs: number) => Decision
 
 /**
  * Creates the quota accounts of one store member. Requests are charged when they are authorized, whether or not they
  * succeed.
  */
-export function createAgentRoom(): AgentRoom {
+export function createAgentQuota(): AgentQuota {
   const accounts = new Map<string, Account>()
-  const rule = `an agent may take ${roomBytes / 2 ** 20} MiB of the store`
+  const rule = `an agent may take ${quotaBytes / 2 ** 20} MiB of the store`
   return (request, { machine, fleet, valueAt }, nowMs) => {
     if (request.kind !== 'put' && request.kind !== 'delete') return { kind: 'allow', rule }
     const account: Account = accounts.get(machine) ?? { keys: new Map(), usedBytes: 0, countedMs: nowMs }
@@ -50,7 +50,8 @@ export function createAgentRoom(): AgentRoom {
     // The first write of a response to a log request is free, because another client asked for it.
     const isAnswer = before === undefined && replaces === '' && key.startsWith(`${fleet}-answers/`)
     const cost = isAnswer ? 0 : Math.max(0, bytes - (before ?? 0), bytes + replaces.length - requestBytes)
-    if (cost > 0 && account.usedBytes + cost > roomBytes) return { kind: 'deny', rule: `${rule}, and has used them up` }
+    if (cost > 0 && account.usedBytes + cost > quotaBytes)
+      return { kind: 'deny', rule: `${rule}, and has used them up` }
     account.usedBytes += cost
     if (request.kind === 'put') account.keys.set(key, { bytes: Math.max(bytes, before ?? 0), atMs: nowMs })
     return { kind: 'allow', rule }

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { createAgentRoom } from './agent-room.ts'
+import { createAgentQuota } from './agent-quota.ts'
 
 const hourMs = 3_600_000
 const large = 'x'.repeat(2 ** 20)
 
 function openRoom() {
-  const [room, stored] = [createAgentRoom(), new Map<string, string>()]
+  const [room, stored] = [createAgentQuota(), new Map<string, string>()]
   const put = (key: string, value: string, { nowMs = 0, machine = 'me', replaces = stored.get(key) } = {}): boolean => {
     const facts = {
       machine,
@@ -39,7 +39,7 @@ it.each<[string, number, (put: ReturnType<typeof openRoom>['put'], count: number
   expect(countOf((count) => attempt(put, count)) / about).toBeCloseTo(1, 1)
 })
 
-it('who has no room left still renews what it has, answers for logs, and takes no room from others', () => {
+it('an agent over its quota can still refresh its keys and answer log requests, and other agents are unaffected', () => {
   const { put } = openRoom()
   put('/f/machines/me/object', 'here')
   countOf((count) => put(`/f/states/${count}/me`, ''))
@@ -47,7 +47,7 @@ it('who has no room left still renews what it has, answers for logs, and takes n
   expect([put('/f-answers/1', large), put('/f/cordon/you', large, { machine: 'you' })]).toEqual([true, true])
 })
 
-it('room comes back within an hour, for what the store no longer has', () => {
+it('the quota of deleted keys is released within an hour', () => {
   const { put, stored } = openRoom()
   const fill = (nowMs: number): number => countOf((count) => put(`/net/subnets/${nowMs}-${count}`, large, { nowMs }))
   expect([fill(0), fill(hourMs)]).toEqual([63, 0])

@@ -1,5 +1,5 @@
 /** Formats the parts of a response as Latin-1 text. */
-import type { Refusal } from './parse-head.ts'
+import type { ErrorResponse } from './parse-head.ts'
 import { statusText } from './status-text.ts'
 
 const statusLines = new Map<number, string>()
@@ -34,10 +34,10 @@ export function dateHeader(): string {
 export const mayHaveBody = (status: number): boolean => status >= 200 && status !== 204 && status !== 304
 
 /** A complete error response as Go writes it: the body repeats the status, and closing the connection ends it. */
-export const refusalText = (refused: Refusal): string =>
+export const refusalText = (refused: ErrorResponse): string =>
   `HTTP/1.1 ${refused.status} ${refused.reason}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${refusalBody(refused)}`
 
-export const refusalBody = ({ status, reason, remedy }: Refusal): string =>
+export const refusalBody = ({ status, reason, remedy }: ErrorResponse): string =>
   remedy === undefined ? `${status} ${reason}` : `${status} ${reason}\n${remedy}\n`
 
 /** Bytes as text, one character a byte. */
