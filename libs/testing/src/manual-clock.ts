@@ -1,13 +1,13 @@
-/** Time that moves when it is told to: for the model and for whole services in tests. */
+/** A virtual clock for tests: time moves only in `advance`. */
 import type { Clock } from '@cluster/prelude'
 
 export type ManualClock = Clock & {
   /**
-   * Moves time forward, waking sleepers in order of their time. After each one, what it set going is let run until
-   * nothing is left but sleepers (as far as that takes no real I/O), so that a sleeper it starts is woken in turn.
+   * Advances time and resolves the due `sleep` calls in order. After each one, pending microtasks run, so a `sleep`
+   * that they start is resolved in the same call if it is due. Real I/O is not awaited.
    */
   readonly advance: (ms: number) => Promise<void>
-  /** How many sleep at this moment. */
+  /** The number of pending `sleep` calls. */
   readonly sleepers: () => number
 }
 

@@ -1,4 +1,4 @@
-/** Node starts no TypeScript worker: entries, bundled into a folder that lives as long as the tests of a file. */
+/** Bundles worker entries into a temporary directory, because Node cannot start a TypeScript worker. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** A real etcd for tests: one member, on loopback, with its data in a folder that goes with it. */
+/** A real etcd for tests: one member on loopback, with a temporary data directory. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -25,9 +25,9 @@ export type EtcdMember = {
   readonly url: string
   readonly pause: () => void
   readonly resume: () => void
-  /** Ends the process at once; its data stay. */
+  /** Sends SIGKILL; the data directory is kept. */
   readonly kill: () => Promise<void>
-  /** Starts it, on the data that it has or on none: as if the disk had been replaced. Waits until it serves. */
+  /** Starts the member, with its data or with an empty directory, and waits until it serves requests. */
   readonly start: (data: 'kept' | 'lost') => Promise<void>
 }
 
@@ -37,7 +37,7 @@ export type EtcdMemberOptions = {
   readonly peerUrl: string
   /** All members, as `--initial-cluster` wants them. */
   readonly cluster: string
-  /** Its data are in a folder in this one. */
+  /** The parent of the member's data directory. */
   readonly folder: string
   readonly flags: readonly string[]
   readonly untilItServes: () => Promise<void>

@@ -1,4 +1,4 @@
-/** Real etcds for tests: a cluster on loopback that speaks the v3 API alone, with its data in a folder that goes with it. */
+/** A real etcd cluster for tests: on loopback, v3 API only, with temporary data directories. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,14 +12,14 @@ import { freePort } from './free-port.ts'
 export type Etcd3Cluster = AsyncDisposable & {
   readonly members: readonly [EtcdMember, ...EtcdMember[]]
   readonly urls: readonly string[]
-  /** What the kv port does not have, by the JSON gateway: `/kv/compaction`. */
+  /** Sends a request that the `Kv` port lacks, such as `/kv/compaction`, through etcd's JSON gateway. */
   readonly admin: (path: string, body: object) => Promise<Readonly<Record<string, unknown>>>
 }
 
 export type Etcd3Options = {
   readonly count?: 1 | 3
   readonly flags?: readonly string[]
-  /** With it members speak TLS; the flags name their files. */
+  /** If set, members serve TLS; the flags name their certificate files. */
   readonly tls?: ClientTls
   /** Whether members speak TLS with each other, too. */
   readonly isTlsBetweenMembers?: boolean
@@ -40,7 +40,7 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
     })
   }
   const cluster = peers.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
-  // Members on a busy machine must not take each other for dead.
+  // Long election timeouts, so that a busy host causes no leader change.
   const patience = count === 1 ? [] : ['--heartbeat-interval', '300', '--election-timeout', '8000']
 
   const [first, ...others] = peers.map((peer) =>
@@ -77,7 +77,7 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
   }
 }
 
-/** Any answer of a member that has a leader; with users it may be that it wants to know who asks. */
+/** Any answer shows that the member has a leader, including an authentication error. */
 async function untilItServes(url: string, tls: ClientTls | undefined): Promise<void> {
   const options = { endpoints: [url], tls, requestTimeoutMs: 5000, clock: systemClock, random: seededRandom(1) }
   await using kv = connectEtcd3(options)

@@ -1,6 +1,6 @@
 /**
- * Random inputs for whatever reads what strangers write: valid ones, changed a little. Seeded: the same seed, the same
- * inputs. How to run it at length, and what to do about a finding: README.md beside this file.
+ * A mutation fuzzer for parsers of untrusted input. It is seeded, so a seed reproduces its inputs. README.md beside
+ * this file explains long runs and how to handle a finding.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -9,14 +9,14 @@ import { type Random, seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 
 export type FuzzTarget = {
-  /** Valid inputs, one character a byte; all others are made of them. */
+  /** The seed corpus: valid inputs as byte strings. */
   readonly examples: readonly string[]
-  /** Texts that mean something to the reader. */
+  /** The dictionary: tokens that the parser recognises. */
   readonly words?: readonly string[]
   /**
-   * Reads an input and throws what is wrong with that.
+   * Parses an input and throws if the parser misbehaves.
    *
-   * @returns which way the reader took, in a few words: an input that finds a new way is kept and changed further
+   * @returns a short label of the path that the parser took; an input with a new label joins the corpus
    */
   readonly check: (input: string) => string
 }
@@ -26,7 +26,7 @@ const seed = Number(process.env['FUZZ_SEED'] ?? 1)
 
 /** How many inputs there are in `npm test`. */
 const testInputs = 300
-/** Processor time from which on an input is a finding; looked at in long runs alone. */
+/** An input that takes more processor time than this is a finding. Checked only in long runs. */
 const slowMs = 1000
 const sizeMax = runMs > 0 ? 16 * 1024 : 1024
 const poolMax = 5000
@@ -62,7 +62,7 @@ export function fuzz(test: string, { examples, words = [], check }: FuzzTarget):
         cases.push(smallest)
         if (runMs > 0) writeFileSync(casesFile, `${JSON.stringify(cases, undefined, 2)}\n`)
       }
-      // Vitest gives up a worker that it hears nothing of.
+      // Yield now and then, because vitest terminates a worker that does not respond.
       if (count % 100 === 0) await new Promise((resolve) => setImmediate(resolve))
     }
     if (runMs > 0) process.stdout.write(`${name}: seed ${seed}, ${count} inputs, ${ways.size} ways\n`)
@@ -72,7 +72,7 @@ export function fuzz(test: string, { examples, words = [], check }: FuzzTarget):
 
 const shown = (input: string): string => JSON.stringify(input)
 
-type Failure = { readonly text: string /** Where it was thrown: one fault has one place. */; readonly place: string }
+type Failure = { readonly text: string /** Findings are deduplicated by the place that threw. */; readonly place: string }
 
 function failureOf(
   check: FuzzTarget['check'],
@@ -110,7 +110,7 @@ const numbers = [
 const below = (random: Random, limit: number): number => Math.floor(random.next() * limit)
 const pick = (random: Random, texts: readonly string[]): string => texts[below(random, texts.length)] ?? ''
 
-/** One of the pool after one to four changes. */
+/** An input from the corpus with one to four mutations. */
 function mutate(random: Random, pool: readonly string[], words: readonly string[]): string {
   let text = pick(random, pool)
   for (let left = 1 + below(random, 4); left > 0; left -= 1) text = change(random, text, pool, words)
@@ -152,7 +152,7 @@ function change(random: Random, text: string, pool: readonly string[], words: re
   }
 }
 
-/** The input without all that the failure does not need. */
+/** Minimises a failing input. */
 function shrink(input: string, stillFails: (smaller: string) => boolean): string {
   let smallest = input
   for (let size = Math.ceil(input.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {

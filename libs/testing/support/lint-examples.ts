@@ -1,14 +1,14 @@
 /**
- * A bad and a good example of each finding: the bad one has it, the good one, which is the remedy, has not. Most of the
- * bad ones are those of which systemd-analyze verify was recorded (vectors, lint-examples.json).
+ * For each lint rule, a unit that violates it and the corrected unit. Most violations were recorded with
+ * systemd-analyze verify (vectors, lint-examples.json).
  */
 import type { LintContext, LintFile, LintId } from '@cluster/unit-file'
 
-/** Files in which a finding is, and the same files put right. */
+/** Files that trigger the rule, and the same files corrected. */
 export type LintExample = {
   readonly bad: readonly LintFile[]
   readonly good: readonly LintFile[]
-  /** What both are looked at with. */
+  /** The lint context for both. */
   readonly context?: LintContext
 }
 

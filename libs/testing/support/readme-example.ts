@@ -1,4 +1,4 @@
-/** What the README test of every library asks for. */
+/** The check that every library's README test runs. */
 import { readFile } from 'node:fs/promises'
 import { expect, vi } from 'vitest'
 

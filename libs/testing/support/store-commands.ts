@@ -1,4 +1,4 @@
-/** Arbitrary commands on a small set of paths, so that they meet. */
+/** fast-check arbitraries for store commands. They use few paths, so that commands collide. */
 import type { Command, Compare } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import fc from 'fast-check'
@@ -25,7 +25,7 @@ const values = fc.oneof(
   },
   { weight: 1, arbitrary: fc.integer({ min: 0, max: 3 }).map((power) => 'v'.repeat(40 * 6 ** power)) },
 )
-/** Times of the test's clock: some deadlines are equal, some are over. */
+/** Deadlines on the test's clock; some are equal and some have passed. */
 const deadlines = fc.oneof(
   { weight: 3, arbitrary: fc.constant(undefined) },
   { weight: 2, arbitrary: fc.integer({ min: 0, max: 12 }).map((step) => startMs + step * 700) },
@@ -35,7 +35,7 @@ const compares: fc.Arbitrary<Compare> = fc.record({
   index: fc.oneof(fc.constantFrom(undefined, 0), fc.integer({ min: 1, max: 30 }), fc.constant(2n ** 64n - 1n)),
 })
 
-/** When the test's clock begins. */
+/** The start time of the test's clock. */
 export const startMs = 1_700_000_000_000
 
 const flag = fc.boolean()

@@ -1,11 +1,11 @@
-/** Units that cannot come up on an ordinary machine, and what is to be said of them. */
+/** Units that cannot start on an ordinary machine, with the diagnosis that is expected for each. */
 import type { UnitReasonKind } from '@cluster/unit-manager'
 
 export type DiagnosedUnit = {
   readonly name: string
   readonly text: string
   readonly kind: UnitReasonKind
-  /** What the line that is blamed has in it; absent for a unit of which no line is blamed. */
+  /** Text that the blamed line of the unit file contains; absent if the diagnosis names no line. */
   readonly line?: string | undefined
 }
 
@@ -33,7 +33,7 @@ export const diagnosedUnits: readonly DiagnosedUnit[] = [
   service('paths', `ReadWritePaths=/nonexistent\n${sleeps}`, 'setup', 'ReadWritePaths='),
   service('credential', `LoadCredential=key:/nonexistent/key\n${sleeps}`, 'missing-file', 'LoadCredential='),
   service('environment', `EnvironmentFile=/nonexistent/env\n${sleeps}`, 'missing-file', 'EnvironmentFile='),
-  // the journal asks who wrote a line, and a process that has gone cannot be asked
+  // journald attributes a line by looking up the writing process, so the process must stay alive for a moment.
   service('status', "ExecStart=/bin/sh -c 'echo no licence; sleep 1; exit 7'", 'exited', 'exit 7'),
   service('signal', "ExecStart=/bin/sh -c 'kill -SEGV $$$$'", 'killed', 'ExecStart='),
   service('before', `ExecStartPre=/bin/true\nExecStartPre=/bin/false\n${sleeps}`, 'exited', 'ExecStartPre=/bin/false'),

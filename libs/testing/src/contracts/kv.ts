@@ -1,6 +1,7 @@
 /**
- * What every adapter of the port must do, as one vitest suite: `kvContract({ name: 'etcd', open, supports })` inside a
- * test file. It ends with random commands, run beside the model.
+ * The contract suite of the `Kv` port. Call `kvContract({ name: 'etcd', open, supports })` inside a vitest file. Its
+ * last
+ * tests compare the adapter with the model on random commands.
  * @packageDocumentation
  */
 
@@ -14,25 +15,28 @@ import { createManualClock } from '../manual-clock.ts'
 /** A store for one run of the suite. Each test works below a prefix of its own. */
 export type ContractStore = {
   readonly kv: Kv
-  /** Moves the store's time forward; absent: its time is real. */
+  /** Advances the store's clock. Absent for a store that runs in real time. */
   readonly advance?: (ms: number) => Promise<void>
-  /** Makes the store forget what happened up to now. */
+  /** Compacts the store's event history up to the current revision. */
   readonly compact: () => Promise<void>
   readonly close: () => PromiseLike<void>
 }
 
-/** What stores may differ in. */
+/** Optional behaviour in which stores differ. */
 export type ContractSupports = {
-  /** A watch may be begun without a revision and a signal: from now on, until the store is closed. Default: false. */
+  /**
+   * `watch` accepts a call without revision and signal, and then runs from now until the store is closed. Default:
+   * false.
+   */
   readonly watchesFromNow?: boolean
-  /** A conflict tells what stood there. */
+  /** A failed conditional write returns the entry that it found. */
   readonly found: boolean
   /**
-   * Directories outlive what was in them, stand in the way of values, and are removed as one. Without them watchers hear
-   * of each entry that goes with a prefix.
+   * The store has directories, as etcd v2: they outlive their keys, conflict with values, and are deleted in one event.
+   * Without them, deleting a prefix sends one event per key.
    */
   readonly directories: boolean
-  /** A put without a condition makes a key that is there anew. Default `true`. */
+  /** An unconditional put on an existing key resets its `createdRevision`. Default `true`. */
   readonly remakes?: boolean | undefined
 }
 
@@ -42,7 +46,7 @@ export type ContractOptions = {
   readonly supports: ContractSupports
 }
 
-/** Declares the suite. */
+/** Registers the contract's tests with vitest. */
 export function kvContract({ name, open, supports }: ContractOptions): void {
   const { remakes = true } = supports
   describe(`${name} keeps the contract of a key-value store`, () => {
@@ -63,7 +67,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
     }
 
     describe('reading', () => {
-      it('finds nothing below a prefix that does not exist, and says as of when', async () => {
+      it('returns no entries and the current revision for a prefix that does not exist', async () => {
         const { kv, at } = start()
         const before = await put(kv, `${at}-other/a`, '1')
         const snapshot = await kv.range(at)
@@ -71,7 +75,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect(snapshot.revision).toBeGreaterThanOrEqual(before)
       })
 
-      it('lists everything below a prefix, not the prefix, not its namesakes, in byte order', async () => {
+      it('lists the keys below a prefix in byte order, without the prefix itself and keys that only begin like it', async () => {
         const { kv, at } = start()
         // U+FF5E sorts before U+1F600 by bytes, after it by JavaScript's code units.
         const below = ['/a', '/a b', '/b/c/d', '/b/e', '/b.f', '/\uff5e', '/\u{1f600}']
@@ -98,7 +102,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect((await kv.range(at)).entries).toEqual([{ key: `${at}/a`, value: 'x', revision }])
       })
 
-      it('tells since when a key is there: a write on a condition keeps it, one without makes it anew', async () => {
+      it('keeps createdRevision on a conditional write, and resets it on an unconditional one', async () => {
         const { kv, at } = start()
         const key = `${at}/a`
         const createdRevision = await put(kv, key, 'x')
@@ -136,7 +140,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect((await kv.range(at)).entries[0]?.value).toBe(value)
       })
 
-      it('keeps U+FFFD in place of half a pair', async () => {
+      it('stores U+FFFD in place of a lone surrogate', async () => {
         const { kv, at } = start()
         await put(kv, `${at}/key`, 'a\ud800b')
         expect((await kv.get(`${at}/key`))?.value).toBe('a\ufffdb')
@@ -326,7 +330,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         await watched.stop()
       })
 
-      it('begins anew with a refresh, which is no news and needs the value that stands there', async () => {
+      it('restarts with a refresh, which sends no event and requires the current value', async () => {
         const { kv, at } = start()
         await put(kv, `${at}/key`, 'x', { ttlSeconds: 100 })
         const watched = watch(kv, at, (await kv.range(at)).revision)
@@ -338,17 +342,17 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect((await kv.get(`${at}/key`))?.ttlSeconds).toBeGreaterThan(490)
         await put(kv, `${at}/news`, '1')
         let [event] = await watched.take(1)
-        // A store that cannot refresh in silence tells of a write of the same value.
+        // A store without silent refreshes sends a put event with the same value.
         if (event?.type === 'put' && event.value === 'x') [event] = await watched.take(1)
         expect(event).toMatchObject({ key: `${at}/news` })
         await watched.stop()
       })
 
-      it('ends the entry, tells watchers, and what was put again in time stays', async () => {
+      it('expires the entry and notifies watchers, unless the entry was put again in time', async () => {
         const { kv, at } = start()
         await put(kv, `${at}/kept`, 'x', { ttlSeconds: 1 })
         await put(kv, `${at}/kept`, 'x', { ttlSeconds: 1000 })
-        // From the write itself: by the time of another request it may have ended.
+        // The revision comes from the write: the entry may have expired before a second request.
         const watched = watch(kv, at, await put(kv, `${at}/gone`, 'x', { ttlSeconds: 1 }))
         await store().advance?.(2000)
         const [event] = await watched.take(1)
@@ -362,7 +366,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
 
     describe('removing a prefix', () => {
       const removal = supports.directories ? 'delete-prefix' : 'delete'
-      it('removes it and everything below, not its namesakes, at one revision', async () => {
+      it('removes it and everything below at one revision, but no key that only begins like it', async () => {
         const { kv, at } = start()
         for (const path of ['/d/a', '/d/b/c', '/dx/a']) await put(kv, at + path, '1')
         const watched = watch(kv, at, (await kv.range(at)).revision)
@@ -376,7 +380,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         await watched.stop()
       })
 
-      it('tells those who watch the prefix itself or below it, about their own prefix', async () => {
+      it('notifies watchers of the prefix, and of prefixes below it, with their own prefix', async () => {
         const { kv, at } = start()
         await put(kv, `${at}/d/b/c`, '1')
         const { revision } = await kv.range(at)
@@ -425,7 +429,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         await watched.stop()
       })
 
-      it('starts where it is told, in the past, and misses and repeats nothing', async () => {
+      it('starts at a past revision, and neither misses nor repeats an event', async () => {
         const { kv, at } = start()
         const revisions: Revision[] = []
         for (let count = 0; count < 10; count++) revisions.push(await put(kv, `${at}/key`, String(count)))
@@ -436,7 +440,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         await watched.stop()
       })
 
-      it('keeps what one has no time to take yet', async () => {
+      it('buffers events for a slow consumer', async () => {
         const { kv, at } = start()
         const watched = watch(kv, at, (await kv.range(at)).revision)
         await put(kv, `${at}/key`, 'first')
@@ -466,7 +470,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
         expect(await watched.stop()).toBe('returned')
       })
 
-      it('refuses to start before what the store still knows', async () => {
+      it('refuses to start at a compacted revision', async () => {
         const { kv, at } = start()
         const revision = await put(kv, `${at}/key`, '1')
         await put(kv, `${at}/key`, '2')
@@ -480,7 +484,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
       })
     })
 
-    describe('a wrong argument is refused by its name, and concerns nobody else', () => {
+    describe('an invalid argument is refused by name, without affecting other callers', () => {
       const thrower = {
         get: () => {
           throw new Error('not to be read')
@@ -500,7 +504,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
           (revision) => ['onlyIf.revision', { onlyIf: { kind: 'revision', revision } }] as const,
         ),
         ['signal', { signal: {} }],
-        // Half a word: what was meant would be passed over in silence.
+        // A malformed option must be refused, or the caller's intent would be ignored silently.
         ['ttl', { ttl: 30 }],
         ['signal', { signal: unreadable('aborted') }],
       ] as const
@@ -514,7 +518,7 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
       ])('%s of %s, case %#', async (argument, method, rest) => {
         const { kv, at } = start()
         await put(kv, `${at}/key`, 'before')
-        // As plain JavaScript calls it.
+        // The call is untyped, as from plain JavaScript.
         const refused: Promise<unknown> = Reflect.apply(kv[method], kv, [`${at}/key`, ...rest])
         await expect(refused).rejects.toMatchObject({
           code: 'kv/invalid-argument',
@@ -576,7 +580,10 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
       expect(await kv.get(`${at}/a`)).toBeUndefined()
     })
 
-    /** Without revisions. Of a key that was changed on a condition, only that it is older than its value. */
+    /**
+     * Revisions differ between stores, so they are left out. Only whether `createdRevision` precedes the revision is
+     * compared.
+     */
     const compared = (items: readonly (KvEntry | KvEvent)[]): readonly unknown[] =>
       items.map(({ revision: _, ...rest }) => ({ ...rest, createdRevision: remakes && 'createdRevision' in rest }))
 
@@ -606,12 +613,12 @@ export function kvContract({ name, open, supports }: ContractOptions): void {
 
 type Command = { readonly name: string; readonly run: (kv: Kv) => Promise<string> }
 
-/** They stand in each other's way, as the model's directories do. */
+/** These keys are directories of each other, so writes to them conflict. */
 const nestedKeys = ['/a', '/a/b', '/a/b/c', '/d', '/d/e', '/f'] as const
-/** They only begin alike. */
+/** These keys share a string prefix but are not below each other. */
 const flatKeys = ['/a', '/a.b', '/a0', '/d/e', '/d/ee', '/f'] as const
 
-/** One of the port's writes on one of the keys. */
+/** A random write of the port on one of the keys. */
 function randomCommand(next: () => number, at: Key, keys: readonly [string, ...string[]]): Command {
   const pick = <T>(...choices: readonly [T, ...T[]]): T => choices[Math.floor(next() * choices.length)] ?? choices[0]
   const key = at + pick(...keys)
@@ -668,7 +675,7 @@ const codeOf = (promise: Promise<unknown>): Promise<string> =>
     (error) => (isClusterError(error) ? error.code : String(error)),
   )
 
-/** A watch at work: takes events as they are asked for, across batches. */
+/** An open watch that returns events on demand, across batch boundaries. */
 function watch(kv: Kv, prefix: Key, after: Revision) {
   const stopping = new AbortController()
   const batches = kv.watch(prefix, after, stopping.signal)[Symbol.asyncIterator]()

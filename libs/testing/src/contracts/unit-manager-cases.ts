@@ -1,13 +1,13 @@
 /**
- * What every UnitManager does, as named cases without a test runner, so that the D-Bus one can prove it inside a
- * machine. Each case uses unit names of its own and unloads them, so that cases can share a machine.
+ * The contract of `UnitManager`, as named cases that need no test runner, so that they also run against D-Bus inside a
+ * machine. Each case uses its own unit names and unloads them, so cases can share a machine.
  */
 import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from 'node:assert/strict'
 import { isClusterError } from '@cluster/prelude'
 import type { JobKind, LoadableUnit, UnitManager, UnitRuntime } from '@cluster/unit-manager'
 import { hasEnded, loadableUnit } from '@cluster/unit-manager'
 
-/** Opens a manager; each call within one case reaches the same machine, as a daemon does that restarts. */
+/** Opens a manager. All calls within one case reach the same machine, like a daemon that restarts. */
 export type OpenUnitManager = () => Promise<UnitManager>
 
 export type ContractCase = { readonly name: string; readonly run: (open: OpenUnitManager) => Promise<void> }
@@ -17,7 +17,7 @@ const waitLimitMs = 20_000
 const sleeper = (description: string): LoadableUnit =>
   loadableUnit(`[Unit]\nDescription=${description}\n[Service]\nExecStart=/bin/sleep infinity\n`)
 
-/** Runs the story with a manager, and takes its units away afterwards, whatever happened. */
+/** Runs a case with a manager, and unloads its units afterwards even if it fails. */
 async function withUnits(
   open: OpenUnitManager,
   names: readonly string[],
@@ -31,7 +31,7 @@ async function withUnits(
   }
 }
 
-/** Looks again at every change until the unit is as wanted; fails with what it was last. */
+/** Lists the unit after every change until the predicate holds. On a timeout, the error shows the last state. */
 export async function until(
   units: UnitManager,
   name: string,
@@ -50,7 +50,7 @@ export async function until(
   throw new Error(`${name} did not become ${wanted} within ${waitLimitMs} ms; last seen: ${JSON.stringify(last)}`)
 }
 
-/** Until the job that was asked for last is over. */
+/** Waits until the unit's most recent job has finished. */
 const untilDone = (units: UnitManager, name: string, kind: JobKind): Promise<UnitRuntime> =>
   until(units, name, `through its ${kind}`, ({ job }) => job?.kind === kind && job.result !== 'running')
 
@@ -178,7 +178,7 @@ export const contractCases: readonly ContractCase[] = [
     name: 'a failed unit can be unloaded, and is clean when it is loaded again',
     run: (open) =>
       withUnits(open, ['contract-failed.service'], async (units) => {
-        // the fake fails it when it is told to, systemd because the command is not there
+        // The fake fails the start on request; real systemd fails it because the command does not exist.
         const unit = loadableUnit('[Service]\nExecStart=/nonexistent/contract\n')
         await units.load('contract-failed.service', unit)
         await units.reload()
@@ -353,7 +353,7 @@ export const contractCases: readonly ContractCase[] = [
         const seen = await untilDone(units, 'contract-needs.service', 'start')
         deepStrictEqual([seen.job?.result, seen.activeState], ['dependency', 'inactive'])
         match(seen.problem ?? '', /contract-needed\.service/)
-        // the next start forgets what was
+        // The next start clears the previous failure.
         await units.load('contract-needed.service', sleeper('mended'))
         await units.reload()
         await units.start('contract-needs.service')
@@ -515,7 +515,7 @@ export const contractCases: readonly ContractCase[] = [
         const before = await until(first, 'contract-outlive.service', 'running', isRunning)
         await using second = await open()
         const after = present((await second.list()).get('contract-outlive.service'))
-        // the job was asked for through the first
+        // The job was queued through the first manager.
         const { job: _first, ...seen } = before
         const { job: _second, ...same } = after
         deepStrictEqual(same, seen)

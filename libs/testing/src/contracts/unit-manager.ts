@@ -14,7 +14,7 @@ export {
   until,
 } from './unit-manager-cases.ts'
 
-/** The part of a test runner that is needed; vitest's `describe` and `it` fit. */
+/** The functions of a test runner that the suite needs; vitest's `describe` and `it` fit. */
 export type TestRunner = {
   readonly describe: (name: string, body: () => void) => unknown
   readonly it: (name: string, body: () => Promise<void>) => unknown

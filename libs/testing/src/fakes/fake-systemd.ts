@@ -1,8 +1,8 @@
 /**
- * One machine's systemd in memory, as far as an agent can see it: for tests and simulations. Honest where it matters:
- * a start needs a reload; files are read as systemd reads them; jobs have results, touch what requires the unit, and are
- * skipped for a condition; units go on when their manager is closed. Below `/nonexistent` there is nothing, neither a
- * program nor what a condition asks for; everything else is there. Not modelled: time (timers never fire), drop-ins.
+ * One machine's systemd in memory, for tests and simulations. As in real systemd, a start needs a reload, unit files
+ * are parsed by systemd's rules, jobs have results, propagate along dependencies and are skipped by conditions, and
+ * units keep running when the manager is closed. Paths below `/nonexistent` do not exist; all others do. Timers never
+ * fire, and drop-ins are not read.
  */
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -27,32 +27,32 @@ import {
   unitTypeOf,
 } from '@cluster/unit-manager'
 
-/** What was asked of the fake, in order: `load a.service`, `reload`, `start a.service`, … */
+/** The calls made on the fake, in order: `load a.service`, `reload`, `start a.service`, … */
 export type FakeCall = string
 
 export type FakeSystemd = {
-  /** A manager on this machine. Several may follow each other, as daemons that restart do. */
+  /** Opens a manager on this machine. Open another one to simulate a restart of the daemon. */
   readonly open: () => UnitManager
-  /** What systemd says now, without a manager. */
+  /** The unit's current state, read without a manager. */
   readonly runtimeOf: (name: string) => UnitRuntime | undefined
   /** The text on disk; undefined when the unit is not loaded. */
   readonly textOf: (name: string) => string | undefined
-  /** Names of units that run or start, in name order. */
+  /** Names of the units that are active or activating, sorted. */
   readonly upNames: () => readonly string[]
-  /** Everything asked so far, `list` and `changes` left out. */
+  /** All calls so far, except `list` and `changes`. */
   readonly calls: () => readonly FakeCall[]
-  /** The next start of the unit is taken, and the unit fails: `failed`, result `exit-code`, status 1. */
+  /** The next start of the unit is accepted and then fails: state `failed`, result `exit-code`, status 1. */
   readonly failNextStart: (name: string) => void
   /** Starts of the unit stay `activating`, their job `running`, until `finishStart`; `crash` fails them. */
   readonly slowStart: (name: string) => void
   readonly finishStart: (name: string) => void
   /** The main process ends with a failure. `Restart=always` or `on-failure` brings up a new one, with a new invocation. */
   readonly crash: (name: string, exit?: UnitExit) => void
-  /** The unit ends by itself, successfully. */
+  /** The unit's main process exits with status 0. */
   readonly finish: (name: string) => void
-  /** Somebody else starts the unit: its timer, a connection to its socket, a person. */
+  /** Starts the unit from outside the manager, as a timer, a socket connection or `systemctl start` would. */
   readonly activate: (name: string) => void
-  /** A line that the unit prints in its present or last run. */
+  /** Adds a line to the log of the unit's current or last invocation. */
   readonly say: (name: string, line: string) => void
   /** Every load, start and stop of the unit throws `systemd/refused`, until allowed again. */
   readonly refuse: (name: string) => void
@@ -60,21 +60,21 @@ export type FakeSystemd = {
   /** Stops of the unit stay `deactivating` until `finishStop`; `unload` waits for it. */
   readonly slowStop: (name: string) => void
   readonly finishStop: (name: string) => void
-  /** A stop of the unit fails in its job and leaves it up, as that of a mount that is in use; until `allow`. */
+  /** Stop jobs of the unit fail and leave it active, as for a mount that is in use, until `allow` is called. */
   readonly refuseStop: (name: string) => void
-  /** The machine has a unit of its own of this name, which runs. */
+  /** Adds a running unit of this name that belongs to the machine and not to the cluster. */
   readonly addMachineUnit: (name: string, path: string) => void
-  /** The bus goes away: every call throws `systemd/unavailable`. Units go on. */
+  /** Disconnects D-Bus: every call throws `systemd/unavailable`. Units keep running. */
   readonly disconnect: () => void
-  /** The bus is back: `changes` yields every name. */
+  /** Reconnects D-Bus: `changes` yields every unit name. */
   readonly reconnect: () => void
-  /** The machine starts anew: nothing runs and, as `/run` is memory, nothing is loaded. */
+  /** Reboots the machine: no unit runs, and none is loaded because `/run` is a tmpfs. */
   readonly reboot: () => void
 }
 
 type FakeUnit = {
   file: LoadableUnit
-  /** What the last reload read; undefined before the first. */
+  /** The unit file as of the last reload; undefined before the first one. */
   read: ReadFile | undefined
   activeState: string
   subState: string
@@ -89,11 +89,11 @@ type FakeUnit = {
 type ReadFile = {
   readonly hash: string
   readonly evaluation: UnitEvaluation
-  /** Absent: it does not load. */
+  /** Absent if the unit file fails to load. */
   readonly definition?: UnitDefinition | undefined
 }
 
-/** A machine with no units. Permits end by `clock`. */
+/** Creates a machine without units. Fencing deadlines are measured on `clock`. */
 export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Clock } = {}): FakeSystemd {
   const units = new Map<string, FakeUnit>()
   const machineUnits = new Map<string, string>()
@@ -147,7 +147,9 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     for (const wake of [...stopWaiters]) wake()
   }
 
-  /** A start job's turn, or a start by somebody else: conditions, the unit to trigger, then the run. */
+  /**
+   * Runs a start, from a job or from outside: checks the conditions and the triggered unit, then activates the unit.
+   */
   function launch(name: string, unit: FakeUnit): void {
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
@@ -171,17 +173,17 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     else settle(name, unit, definition, mainPid)
   }
 
-  /** The start is over: the unit runs, or has done what it is there for. */
+  /** Completes a start: the unit is active, or a oneshot has finished. */
   function settle(name: string, unit: FakeUnit, definition: UnitDefinition, mainPid: number | undefined): void {
     const { activeState, subState, hasProcess } = startOf(name, definition)
     if (hasProcess) return void change(name, unit, { activeState, subState, mainPid })
     const exit = mainPid === undefined ? undefined : ({ kind: 'exited', status: 0 } as const)
-    // a job waits until it sees the unit start
+    // The job stays queued until it observes that the unit has started.
     change(name, unit, { activeState: 'activating', subState: 'start' })
     change(name, unit, { activeState, subState, exit, mainPid: undefined })
   }
 
-  /** Why a timer, path or socket does not start here and now. */
+  /** The reason why a timer, path or socket cannot start now, if there is one. */
   function triggerRefusal(name: string, evaluation: UnitEvaluation | undefined): string | undefined {
     const triggered = evaluation === undefined ? undefined : triggeredBy(name, evaluation)
     if (triggered === undefined || machineUnits.has(triggered)) return undefined
@@ -190,7 +192,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     return unitTypeOf(name) === 'socket' && !hasEnded(other.activeState) ? serviceAlreadyActive(triggered) : undefined
   }
 
-  /** @param failure how its process ended, if that is why */
+  /** @param failure how the main process ended, if that caused the failure */
   function end(name: string, unit: FakeUnit, failure: UnitExit | undefined): void {
     const before = unit.activeState
     if (hasEnded(before)) change(name, unit, { activeState: 'activating', subState: 'start' })
@@ -474,7 +476,7 @@ const readFile = (name: string, { text, hash }: LoadableUnit): ReadFile => {
     : { hash, evaluation }
 }
 
-/** The unit that a timer, path or socket is there for; none for a socket with a service for each connection. */
+/** The unit that a timer, path or socket triggers; none for a socket with `Accept=yes`. */
 function triggeredBy(name: string, { settings }: UnitEvaluation): string | undefined {
   const type = unitTypeOf(name)
   const setting = new Map([
@@ -490,7 +492,7 @@ type Start = {
   readonly activeState: string
   readonly subState: string
   readonly hasProcess: boolean
-  /** How the process ends that does not come up. */
+  /** The exit of the main process when the start fails. */
   readonly failure?: UnitExit | undefined
 }
 
@@ -509,7 +511,7 @@ function startOf(name: string, definition: UnitDefinition): Start {
   return { activeState: 'active', subState: subStates.get(unitTypeOf(name)) ?? 'active', hasProcess: false }
 }
 
-/** Of units without processes, when they are up. */
+/** The sub-state of an active unit, for unit types without a process. */
 const subStates: ReadonlyMap<string, string> = new Map([
   ['socket', 'listening'],
   ['timer', 'waiting'],

@@ -1,6 +1,6 @@
 /**
- * The port in memory: the oracle for adapters, the store for tests of services. Time is the clock it is given.
- * Directories are kept as etcd keeps them: made by the first put below, gone only with `deletePrefix`.
+ * The `Kv` port in memory: the reference model for adapters, and the store for tests of services. TTLs run on the
+ * injected clock. As in etcd v2, the first put below a directory creates it, and only `deletePrefix` removes it.
  */
 
 import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
@@ -23,7 +23,7 @@ import { systemClock } from '@cluster/prelude/system'
 import { preconditionHolds } from './precondition.ts'
 
 export type ModelKvOptions = {
-  /** Default: that of this computer. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined
   /** Events kept for watches that start in the past. Default 1000. */
   readonly historyMax?: number
@@ -36,26 +36,34 @@ export type ModelKv = Kv &
   AsyncDisposable & {
     /** Another connection to the same store, with faults of its own. */
     readonly connect: () => ModelKv
-    /** Cuts this connection off: requests and watches end with `kv/unavailable`. The store lives on, keys expire. */
+    /**
+     * Partitions this connection: requests and watches fail with `kv/unavailable`. The store keeps running and keys
+     * expire.
+     */
     readonly setUnavailable: (unavailable: boolean) => void
     /**
-     * Delays each request on this connection. From the request timeout on, requests end with `kv/timeout`, and
-     * writes happen all the same.
+     * Delays each request on this connection. With a delay of at least the request timeout, requests fail with
+     * `kv/timeout`, but writes are still applied.
      */
     readonly setSlow: (delayMs: number) => void
     /**
-     * Stops the store itself: requests on all connections end with `kv/timeout`, nothing expires. On `thaw` what is
-     * overdue expires and the writes that were sent meanwhile happen, in order.
+     * Pauses the store: requests on all connections fail with `kv/timeout`, and no key expires. `thaw` expires overdue
+     * keys, then applies the writes that were sent meanwhile, in order.
      */
     readonly freeze: () => void
     readonly thaw: () => void
-    /** Forgets all history: a watch from before now gets `kv/compacted`. Watches that run go on. */
+    /**
+     * Discards the event history: a new watch from an earlier revision fails with `kv/compacted`. Open watches
+     * continue.
+     */
     readonly compact: () => void
     /** The store's latest revision. */
     readonly revision: () => Revision
   }
 
-/** A connection to a new, empty store. Disposing of any connection stops the store's timer for expiry. */
+/**
+ * Creates an empty store and returns a connection to it. Disposing of any connection stops the store's expiry timer.
+ */
 export const createModelKv = (options: ModelKvOptions = {}): ModelKv => new Connection(new Store(options))
 
 type Stored = { readonly entry: KvEntry; readonly deadlineMs: number | undefined }
@@ -70,13 +78,13 @@ class Store {
   revision = toRevision(0)
   readonly #historyMax: number
   readonly #entries = new Map<Key, Stored>()
-  /** With the keys at any depth below each. */
+  /** Each directory, with all keys below it at any depth. */
   readonly #directories = new Map<Key, Set<Key>>()
   readonly #history: KvEvent[] = []
   readonly #overdueWrites: (() => void)[] = []
   #forgotten = 0
   #closed = false
-  /** Nothing expires before this. */
+  /** Lower bound of the earliest expiry. */
   #nextExpiryMs = Number.POSITIVE_INFINITY
   #alarm: { readonly deadlineMs: number; readonly abort: AbortController } | undefined
 
@@ -104,7 +112,7 @@ class Store {
     const blocking = ancestorsOf(key).find((directory) => this.#entries.has(directory))
     if (blocking !== undefined) throw new KvError('kv/invalid-key', `key ${key} leads through the value ${blocking}`)
     if (this.#directories.has(key)) {
-      // As in etcd: a directory is in the way of a create, and an error for everything else.
+      // As in etcd: a create on a directory is a conflict; any other write to it is an error.
       if (onlyIf?.kind === 'absent') return conflict(key, undefined)
       throw new KvError('kv/invalid-key', `key ${key} names a directory`)
     }
@@ -169,7 +177,7 @@ class Store {
   thaw(): void {
     this.frozen = false
     this.#expire()
-    // Nobody waits for these any more: what they would have been refused for is lost with them.
+    // The callers of these writes have timed out, so their errors are dropped.
     for (const write of this.#overdueWrites.splice(0)) {
       try {
         write()
@@ -227,7 +235,7 @@ class Store {
     this.#setAlarm(nextMs)
   }
 
-  /** One sleeper, for the next deadline. */
+  /** The store keeps a single timer, set to the earliest expiry. */
   #setAlarm(deadlineMs: number): void {
     this.#nextExpiryMs = deadlineMs
     if (this.#closed || this.#alarm?.deadlineMs === deadlineMs) return
@@ -239,7 +247,7 @@ class Store {
     void this.clock.sleep(deadlineMs - this.clock.monotonicMs(), alarm.abort.signal).then(() => {
       if (this.#alarm !== alarm) return
       this.#alarm = undefined
-      // A timer may fire a moment early: then the look sets the next one.
+      // A timer may fire slightly early; the expiry pass then sets a new one.
       this.#nextExpiryMs = Number.NEGATIVE_INFINITY
       this.#expire()
     })
@@ -356,7 +364,7 @@ class Connection implements ModelKv {
     return act()
   }
 
-  /** A frozen store answers nothing: the request timeout passes, whether it thaws meanwhile or not. */
+  /** A frozen store never answers: the request times out even if the store thaws meanwhile. */
   async #waitFrozen(signal: AbortSignal | undefined): Promise<never> {
     await this.#store.clock.sleep(this.#store.requestTimeoutMs, signal)
     throwIfAborted(signal)
@@ -372,7 +380,7 @@ const onlyTtl = (ttlSeconds: number | undefined): { readonly ttlSeconds?: number
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
 
-/** Hands the event to the watcher if it concerns its prefix, seen from that prefix. */
+/** Delivers the event if it concerns the watcher's prefix. A deleted parent is reported as the watcher's own prefix. */
 function tell(watcher: Watcher, event: KvEvent): void {
   if (isBelow(watcher.prefix, event.key)) watcher.pending.push(event)
   else if (event.type !== 'delete-prefix') return

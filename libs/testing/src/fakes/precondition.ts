@@ -1,6 +1,6 @@
 import type { KvEntry, Precondition } from '@cluster/kv'
 
-/** Whether a write under `precondition` may happen where `found` stands; no precondition always holds. */
+/** Whether `precondition` holds for the key's current entry, `found`. An absent precondition always holds. */
 export function preconditionHolds(precondition: Precondition | undefined, found: KvEntry | undefined): boolean {
   switch (precondition?.kind) {
     case undefined:
