@@ -72,7 +72,10 @@ export function fuzz(test: string, { examples, words = [], check }: FuzzTarget):
 
 const shown = (input: string): string => JSON.stringify(input)
 
-type Failure = { readonly text: string /** Findings are deduplicated by the place that threw. */; readonly place: string }
+type Failure = {
+  readonly text: string /** Findings are deduplicated by the place that threw. */
+  readonly place: string
+}
 
 function failureOf(
   check: FuzzTarget['check'],
