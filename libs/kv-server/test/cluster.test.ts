@@ -59,6 +59,21 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it.each(['follower', 'leader'])('never apply a write that timed out at a %s that was cut off', async (role) => {
+    const { network, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const away = await until(() => members.find((member) => isLeader(member) === (role === 'leader')))
+    const other = await until(() => members.find((member) => member !== away))
+    const { memberId } = away.status
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    expect(await settle(propose(away, set('config', 'stale')))).toEqual({ kind: 'failed', failure: 'timeout' })
+    await settle(propose(other, set('config', 'fresh')))
+    network.passes = () => true
+    expect((await settle(propose(away, set('after', 'x')))).kind).toBe('applied')
+    expect(away.store.valueOf('/1/config')).toBe('fresh')
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('go on with what they had, when all of them lost their power', async () => {
     const { disks, settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))

@@ -236,13 +236,14 @@ describe('proposals', () => {
     await replica.close(20)
   })
 
-  it('wait no longer than their time, and are applied nonetheless when the log takes them', async () => {
+  it('wait no longer than their time, and are not applied if they had not reached the log by then', async () => {
     const clock = createTestClock()
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1, clock })
     const answer = propose(replica, set('a', 'x'))
     clock.pass(8000)
     expect(failureOf(await answer)).toBe('timeout')
-    await until(() => stored(replica, 'a') === 'x')
+    expect((await propose(replica, set('b', 'x'))).kind).toBe('applied')
+    expect(stored(replica, 'a')).toBeUndefined()
     await replica.close(20)
   })
 })

@@ -55,6 +55,14 @@ export const proposalNumberOf = (data: Uint8Array): number =>
 /** When an entry was proposed, by the store's time. */
 export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
 
+const scratch = new DataView(new ArrayBuffer(8))
+
+/** `timeOfEntry` without allocating a `DataView` per entry. */
+export function proposalTimeOf(data: Uint8Array): number {
+  for (let at = 0; at < 8; at += 1) scratch.setUint8(at, data[8 + at] ?? 0)
+  return scratch.getFloat64(0, true)
+}
+
 /** What the snapshot of a store begins with: the part before those of the state machine. */
 export type SnapshotHead = {
   readonly formatVersion: 1

@@ -250,6 +250,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'if (leader === undefined) return',
   },
   {
+    name: 'failed-write-forwarded',
+    about: 'a write is forwarded to the leader after its client was told of a timeout',
+    file: 'libs/replica/src/consensus/forwarding.ts',
+    find: 'if (this.#pending.count > 0) this.#dropFailed()',
+    replace: '',
+  },
+  {
     name: 'served-too-early',
     about: 'a member serves clients before it has caught up',
     file: 'libs/replica/src/consensus/read-barrier.ts',

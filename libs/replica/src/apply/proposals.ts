@@ -20,7 +20,7 @@ export type WaitingLimits = {
 
 export type ProposalsOptions<Command> = {
   readonly limits: WaitingLimits
-  readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin'>
+  readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin' | 'withdrawBefore'>
   readonly codec: InPlaceCodec<Command>
   readonly timers: Timers
   readonly log: Logger
@@ -122,6 +122,7 @@ export class Proposals<Command, Outcome> {
   /** Tells everybody that the store has ended. */
   end(): void {
     this.#cancelSweep?.()
+    this.#options.pipeline.withdrawBefore(this.#waiters.nextNumber)
     this.#waiters.failAll('stopped')
   }
 
@@ -171,10 +172,13 @@ export class Proposals<Command, Outcome> {
   }
 
   #sweepLater(): void {
-    const { timers, nowMs, timeoutMs, onSlow } = this.#options
+    const { pipeline, timers, nowMs, timeoutMs, onSlow } = this.#options
     this.#cancelSweep = timers.after(sweepMs, () => {
       this.#cancelSweep = undefined
-      this.#waiters.expire(nowMs() - timeoutMs)
+      const cutoffMs = nowMs() - timeoutMs
+      // In this order: once a caller knows of the timeout, its proposal must not be forwarded.
+      pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
+      this.#waiters.expire(cutoffMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return
       if (nowMs() - oldestTimeMs > slowSeconds * 1000) onSlow()

@@ -288,8 +288,10 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case 'snapshot-part':
         snapshots.exchange.receive(message)
         return
+      case 'abandoned':
+        proposals.giveUp(message.number)
+        return
       case 'install':
-        if (message.abandoned !== undefined) proposals.giveUp(message.abandoned)
         this.#restore(message.snapshot)
         return
       case 'close':
@@ -328,11 +330,17 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const { timeExchange } = this.#parts
     timeExchange.learn(Math.max(clockRoundTripMsMax, electionMs / 2), () => {
       this.#state = 'serving'
+      this.#shareTime()
       // Deadlines may have passed while the member was down, and no new entry may come to trigger the check.
       this.#expiry?.look()
       this.#startup.resolve(this)
     })
     if (this.members.length === 1 && this.#isLeader) timeExchange.know()
+  }
+
+  #shareTime(): void {
+    const { proposalTimeoutMs } = this.#options
+    this.#parts.link.trySend({ type: 'cluster-time', nowMs: this.nowMs(), proposalTimeoutMs })
   }
 
   #restore(snapshot: LogPosition): void {
@@ -374,6 +382,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (this.#state === 'serving') {
       membership.publish()
       timeExchange.ask()
+      this.#shareTime()
       health.problems.note(clockFindings(clock.nowMs() - this.nowMs()))
     }
     this.#scheduleHousekeeping()

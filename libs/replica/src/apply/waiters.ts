@@ -113,13 +113,18 @@ export class Waiters<Command, Outcome> {
     return this.count === 0 ? undefined : this.at(this.#oldest)?.timeMs
   }
 
-  /** Tells everybody who has waited since `timeMs` or longer. Their commands stay: they may still be applied. */
+  /** The number of the first proposal that was made after `timeMs`; `nextNumber` if there is none. */
+  firstAfter(timeMs: number): number {
+    let number = this.#oldest
+    while (number !== this.#next && (this.at(number)?.timeMs ?? timeMs) <= timeMs) number = (number + 1) >>> 0
+    return number
+  }
+
+  /** Fails the proposals before `firstAfter(timeMs)`. Their commands stay, because a leader may have them already. */
   expire(timeMs: number): void {
-    for (let number = this.#oldest; number !== this.#next; number = (number + 1) >>> 0) {
-      const waiter = this.at(number)
-      if (waiter !== undefined && waiter.timeMs > timeMs) return
-      this.tell(waiter, { kind: 'failed', failure: 'timeout' })
-    }
+    const end = this.firstAfter(timeMs)
+    for (let number = this.#oldest; number !== end; number = (number + 1) >>> 0)
+      this.tell(this.at(number), { kind: 'failed', failure: 'timeout' })
   }
 
   /** Tells everybody, for good. */

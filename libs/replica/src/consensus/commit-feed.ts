@@ -81,8 +81,8 @@ export class CommitFeed {
 
   /** Tells the apply thread to replace its state with the leader's snapshot, which it has stored already. */
   install({ index, term }: Snapshot): void {
-    const abandoned = this.#options.forwarding.abandonAll(term)
-    this.#context.notify({ type: 'install', snapshot: { index, term }, abandoned })
+    this.#options.forwarding.abandonAll(term)
+    this.#context.notify({ type: 'install', snapshot: { index, term } })
     this.#appliedIndex = index
     this.#installedIndex = index
   }

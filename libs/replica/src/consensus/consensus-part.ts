@@ -63,7 +63,13 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     const electionTicks = Math.ceil(timing.electionMs / timing.heartbeatMs)
     const raft = new Raft({ id: recovered.self, random, electionTicks, ...start })
     const applied = start.snapshot ?? { index: 0, term: 0 }
-    const links = { fromApply, toApply, log, peers }
+    const links = {
+      fromApply,
+      toApply,
+      log,
+      peers,
+      failedBefore: () => Atomics.load(control, controlWord.failedBefore),
+    }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true
   }

@@ -11,14 +11,28 @@ function proposal(number: number, timeMs = 0): Uint8Array {
 
 function open({ isTermSettled = true } = {}) {
   const { leader, follower, term } = createTestCluster()
-  const options = { origin: 7, appliedTerm: isTermSettled ? term : term - 1, isAlone: () => false }
+  const callers = { failedBefore: 0 }
+  const options = {
+    origin: 7,
+    failedBefore: () => callers.failedBefore,
+    appliedTerm: isTermSettled ? term : term - 1,
+    isAlone: () => false,
+  }
   const atLeader = new Forwarding(leader.context, options)
   const atFollower = new Forwarding(follower.context, options)
   const indexBefore = leader.raft.status.lastIndex
   const deliver = (): void => {
     for (const message of follower.sent) if (message.type === 'proposals') atLeader.accept(message)
   }
-  return { follower, term, atLeader, atFollower, deliver, appended: () => leader.raft.status.lastIndex - indexBefore }
+  return {
+    callers,
+    follower,
+    term,
+    atLeader,
+    atFollower,
+    deliver,
+    appended: () => leader.raft.status.lastIndex - indexBefore,
+  }
 }
 
 it('forwards a proposal again while it is not committed, and the leader appends it once', () => {
@@ -44,7 +58,42 @@ it('forwards nothing to a new leader before an entry of its term is committed', 
 it('never forwards proposals that an installed snapshot may contain', () => {
   const { follower, term, atFollower } = open()
   for (const number of [0, 1]) atFollower.add(proposal(number))
-  expect(atFollower.abandonAll(term)).toBe(1)
+  atFollower.abandonAll(term)
+  expect(follower.notified).toEqual([{ type: 'abandoned', number: 1 }])
   atFollower.flush()
   expect(follower.sent).toEqual([])
+})
+
+it('never forwards a proposal again after its caller was told of a timeout, and goes on with the next', () => {
+  const { callers, follower, atFollower, deliver, appended } = open()
+  for (const number of [0, 1]) atFollower.add(proposal(number))
+  atFollower.flush()
+  follower.sent.length = 0
+  callers.failedBefore = 1
+  atFollower.flush()
+  deliver()
+  expect(follower.sent).toMatchObject([{ oldest: 1, first: 1, data: [proposal(1)] }])
+  expect([follower.notified, appended()]).toEqual([[{ type: 'abandoned', number: 0 }], 1])
+})
+
+it.each([
+  [9000, 1],
+  [9001, 0],
+])('with a timeout of 7 s, a leader that gets a proposal after %i ms appends %i', (delayMs, count) => {
+  const { atLeader, atFollower, deliver, appended } = open()
+  atFollower.setClusterTime(1000, 7000)
+  atFollower.add(proposal(0, 1000))
+  atFollower.flush()
+  atLeader.setClusterTime(1000 + delayMs, 7000)
+  deliver()
+  expect(appended()).toBe(count)
+})
+
+it('drops a proposal that expired while the process was paused, before its caller is told', () => {
+  const { follower, atFollower } = open()
+  atFollower.setClusterTime(1000, 7000)
+  atFollower.add(proposal(0, 1000))
+  follower.tick(atFollower, 100)
+  atFollower.flush()
+  expect([follower.sent, follower.notified]).toEqual([[], [{ type: 'abandoned', number: 0 }]])
 })

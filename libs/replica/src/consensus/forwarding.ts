@@ -4,7 +4,7 @@
  * @see docs/decisions/013-replication.md for why a retry never duplicates a proposal
  */
 import type { MemberId } from '@cluster/raft'
-import { proposalNumberOf } from '../entry.ts'
+import { proposalNumberOf, proposalTimeOf } from '../entry.ts'
 import { Blocks } from './blocks.ts'
 import type { ConsensusContext } from './context.ts'
 import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
@@ -15,6 +15,8 @@ export type ForwardingOptions = {
   /** The term of the last entry that was applied during recovery. */
   readonly appliedTerm: number
   readonly isAlone: () => boolean
+  /** The callers of local proposals before this number (modulo 2^32) no longer wait. */
+  readonly failedBefore: () => number
 }
 
 /** A follower forwards its pending proposals again if none was committed for this many ticks. */
@@ -24,6 +26,11 @@ const inflightBytesMax = 8 * 1024 * 1024
 /** The limit for a leader's own unflushed proposals, because votes and other members' entries queue behind them. */
 const unflushedBytesMax = 4 * 1024 * 1024
 const proposalsPerMessageMax = 256
+/**
+ * A leader accepts a proposal for this long after its timeout. The margin exceeds the clock difference between members,
+ * so the proposer gives up first. Otherwise a refused proposal would block the ones behind it.
+ */
+const expiryMarginMs = 2000
 
 export class Forwarding {
   readonly #context: ConsensusContext
@@ -36,6 +43,8 @@ export class Forwarding {
   #oldestAtLastRetry = 0
   #appendedBytes = 0
   #flushedBytes = 0
+  /** Cluster time minus the monotonic clock, and the age limit of local proposals. Unknown until the member serves. */
+  #expiry: { readonly offsetMs: number; readonly ageMsMax: number } | undefined
 
   constructor(context: ConsensusContext, options: ForwardingOptions) {
     this.#context = context
@@ -48,6 +57,11 @@ export class Forwarding {
     return this.#appendedBytes
   }
 
+  /** A delay of this call makes proposals look younger, so it never expires one early. */
+  setClusterTime(nowMs: number, proposalTimeoutMs: number): void {
+    this.#expiry = { offsetMs: nowMs - this.#context.monotonicMs(), ageMsMax: proposalTimeoutMs + expiryMarginMs }
+  }
+
   /** Queues a copy of a local proposal. */
   add(data: Uint8Array): void {
     this.#pending.add(this.#blocks.copy(data))
@@ -55,6 +69,7 @@ export class Forwarding {
 
   /** Sends queued proposals to the leader, or appends them if this member leads. */
   flush(): void {
+    if (this.#pending.count > 0) this.#dropFailed()
     if (this.#pending.next === undefined) return
     const { leader, kind, term } = this.#context.raft.role
     // Until an entry of the current term commits, proposals forwarded in earlier terms may still commit.
@@ -75,7 +90,11 @@ export class Forwarding {
   accept(message: ForwardedProposals): void {
     const { raft } = this.#context
     if (raft.role.kind !== 'leader' || raft.role.term !== message.term) return
-    this.#deduplicator.take(message, (data) => raft.propose(data).kind === 'appended')
+    const cutoffMs = this.#cutoffMs(message.ageMsMax)
+    this.#deduplicator.take(
+      message,
+      (data) => proposalTimeOf(data) >= cutoffMs && raft.propose(data).kind === 'appended',
+    )
   }
 
   /** @param appendedBytes the value of `appendedBytes` when the write that is now durable was queued */
@@ -95,11 +114,31 @@ export class Forwarding {
     return this.#pending.settle(data)
   }
 
-  /** Drops all pending proposals, because a snapshot may or may not contain them. Returns the number of the last one. */
-  abandonAll(snapshotTerm: number): number | undefined {
+  /** Drops all pending proposals, because a snapshot may or may not contain them. */
+  abandonAll(snapshotTerm: number): void {
     this.#settledTerm = snapshotTerm
     const latest = this.#pending.clear()
-    return latest && proposalNumberOf(latest)
+    if (latest !== undefined) this.#context.notify({ type: 'abandoned', number: proposalNumberOf(latest) })
+  }
+
+  /** The age is checked as well, because after a pause of the process this thread may run before the apply thread. */
+  #dropFailed(): void {
+    const { raft, notify } = this.#context
+    const failedBefore = this.#options.failedBefore()
+    const cutoffMs = this.#cutoffMs(this.#expiry?.ageMsMax)
+    const latest = this.#pending.dropWhile(
+      (data) => ((proposalNumberOf(data) - failedBefore) | 0) < 0 || proposalTimeOf(data) < cutoffMs,
+    )
+    if (latest === undefined) return
+    notify({ type: 'abandoned', number: proposalNumberOf(latest) })
+    // The leader takes proposals only in order, so it has ignored those that were sent behind a lost one.
+    if (raft.role.kind !== 'leader') this.#pending.rewind()
+  }
+
+  /** Proposals made before this cluster time have expired. */
+  #cutoffMs(ageMsMax: number | undefined): number {
+    if (this.#expiry === undefined || ageMsMax === undefined) return Number.NEGATIVE_INFINITY
+    return this.#context.monotonicMs() + this.#expiry.offsetMs - ageMsMax
   }
 
   #append(): void {
@@ -116,6 +155,7 @@ export class Forwarding {
   #forward(leader: MemberId, term: number): void {
     const { raft, send } = this.#context
     const { origin } = this.#options
+    const ageMsMax = this.#expiry?.ageMsMax
     const pending = this.#pending
     const sendable = (): Uint8Array | undefined => (pending.inflightBytes < inflightBytesMax ? pending.next : undefined)
     while (sendable() !== undefined) {
@@ -125,7 +165,7 @@ export class Forwarding {
         data.push(next)
         pending.markSent()
       }
-      send({ type: 'proposals', from: raft.id, to: leader, term, origin, oldest, first, data })
+      send({ type: 'proposals', from: raft.id, to: leader, term, origin, oldest, first, ageMsMax, data })
     }
   }
 }

@@ -17,6 +17,8 @@ export type ForwardedProposals = {
   readonly oldest: number
   /** The place of the first one in `data`. */
   readonly first: number
+  /** The leader refuses a proposal that is older than this, by the cluster time. */
+  readonly ageMsMax?: number | undefined
   readonly data: readonly Uint8Array[]
 }
 
@@ -81,18 +83,34 @@ export class PendingProposals {
     return latest
   }
 
-  /** An entry was committed. True: it is the oldest one, which waits no more. */
+  /** Returns true if this committed entry is the oldest proposal, which is then removed. */
   settle(data: Uint8Array): boolean {
     if (this.#oldestAt === this.#waiting.length) return false
     const oldest = this.#waiting[this.#oldestAt]
     if (oldest === undefined || (oldest !== data && !isSameProposal(oldest, data))) return false
-    // At once: in a flood the line never runs empty, and thousands of large ones are gigabytes.
+    this.#removeOldest(oldest)
+    return true
+  }
+
+  /** Removes the oldest proposals for as long as they match, and returns the last one removed. */
+  dropWhile(matches: (data: Uint8Array) => boolean): Uint8Array | undefined {
+    let dropped: Uint8Array | undefined
+    while (this.count > 0) {
+      const oldest = this.#waiting[this.#oldestAt]
+      if (oldest === undefined || !matches(oldest)) break
+      this.#removeOldest(oldest)
+      dropped = oldest
+    }
+    return dropped
+  }
+
+  #removeOldest(oldest: Uint8Array): void {
+    // Freed at once: under load the queue never runs empty, and thousands of large proposals take gigabytes.
     this.#waiting[this.#oldestAt] = undefined
     this.#oldestAt += 1
     if (this.#unsentAt < this.#oldestAt) this.#unsentAt = this.#oldestAt
     else this.#inflightBytes -= oldest.length
     if (this.#oldestAt === this.#waiting.length || this.#oldestAt >= 4096) this.#forgetSettled()
-    return true
   }
 
   #forgetSettled(): void {

@@ -26,6 +26,8 @@ export type RaftDriverOptions = {
   readonly log: LogWriter
   readonly peers: Peers
   readonly origin: number
+  /** As in `ForwardingOptions`. */
+  readonly failedBefore: () => number
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
@@ -57,7 +59,7 @@ export class RaftDriver {
   #shutdown: { readonly closeLogAtMs: number } | 'closed' | undefined
 
   constructor(options: RaftDriverOptions) {
-    const { raft, applied, toApply, log, peers, origin, timing, recentMax, monotonicMs } = options
+    const { raft, applied, toApply, log, peers, origin, failedBefore, timing, recentMax, monotonicMs } = options
     const context: ConsensusContext = {
       raft,
       send: (message) => peers.send(message),
@@ -67,7 +69,12 @@ export class RaftDriver {
     }
     const retained = this.#retained
     const membership = new Membership(raft)
-    const forwarding = new Forwarding(context, { origin, appliedTerm: applied.term, isAlone: () => membership.isAlone })
+    const forwarding = new Forwarding(context, {
+      origin,
+      failedBefore,
+      appliedTerm: applied.term,
+      isAlone: () => membership.isAlone,
+    })
     this.#options = options
     this.#raft = raft
     this.#membership = membership
@@ -222,6 +229,9 @@ export class RaftDriver {
         for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, hash: message.hash })
         // A single member has no ticks to trigger the report.
         if (this.#membership.isAlone) this.#health.report()
+        return
+      case 'cluster-time':
+        this.#forwarding.setClusterTime(message.nowMs, message.proposalTimeoutMs)
         return
       case 'clock-request':
         for (const to of this.#timeSources()) peers.send({ type: 'clock-request', from, to, ...message.request })

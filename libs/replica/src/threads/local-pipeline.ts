@@ -131,6 +131,7 @@ export function createLocalPipeline({
     get hasRoom() {
       return Atomics.load(control, controlWord.hasRoom) === 1
     },
+    withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
     takeFlushes: createFlushReader(memory),
     expectEnd: () => undefined,
     whenWork: (callback) => {

@@ -22,6 +22,8 @@ export type ApplyToConsensus =
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   /** Sent once a second. */
   | { readonly type: 'health'; readonly problems: readonly string[]; readonly hash: StateHash | undefined }
+  /** Sent once a second while the member serves, so that the consensus thread can tell the age of a proposal. */
+  | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
   | { readonly type: 'clock-request'; readonly request: ClockRequest }
   | { readonly type: 'clock-response'; readonly to: MemberId; readonly response: ClockResponse }
   /** The snapshot that is being received needs this part next. */
@@ -46,8 +48,10 @@ export type ConsensusToApply =
   | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
   | { readonly type: 'snapshot-request'; readonly request: SnapshotRequest }
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
-  /** The leader's snapshot replaces the state. The outcome of local proposals up to `abandoned` is unknown. */
-  | { readonly type: 'install'; readonly snapshot: LogPosition; readonly abandoned: number | undefined }
+  /** Local proposals up to this number are no longer tracked. Any that still commit arrive as ordinary entries. */
+  | { readonly type: 'abandoned'; readonly number: number }
+  /** The leader's snapshot replaces the state. */
+  | { readonly type: 'install'; readonly snapshot: LogPosition }
 
 /** From the consensus thread to the log thread. */
 export type ConsensusToLog = { readonly type: 'hard-state'; readonly hardState: HardState } | Release | Close

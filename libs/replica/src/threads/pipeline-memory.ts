@@ -48,6 +48,8 @@ export const controlWord = {
   stop: 32,
   /** Flushes measured since the start, modulo 2^32. */
   flushCount: 48,
+  /** The callers of all local proposals before this number were told of a failure, or have their answer. */
+  failedBefore: 64,
 } as const
 
 /** How many of the last flushes are kept for the one who takes the figures. */
@@ -63,7 +65,7 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
     applyWord: createWakeMemory(),
     consensusWord: createWakeMemory(),
     logWord: createWakeMemory(),
-    control: new SharedArrayBuffer(256),
+    control: new SharedArrayBuffer(512),
     flushes: new SharedArrayBuffer(flushesKept * 8),
   }
 }

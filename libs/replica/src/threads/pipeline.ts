@@ -19,6 +19,8 @@ export interface Pipeline {
   readonly committed: MessageReceiver<ConsensusToApply>
   /** Whether the disk has room for client writes. */
   readonly hasRoom: boolean
+  /** Takes effect at once, unlike a message: proposals before this number are no longer sent to a leader. */
+  readonly withdrawBefore: (number: number) => void
   /** Gives each flush since the last call. */
   readonly takeFlushes: (each: (flush: Flush) => void) => void
   /** Calls back once, in a later turn, when something has come or there is room again for what found none. */

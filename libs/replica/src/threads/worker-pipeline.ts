@@ -93,6 +93,7 @@ export function startWorkerPipeline({
     get hasRoom() {
       return Atomics.load(control, controlWord.hasRoom) === 1
     },
+    withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
     takeFlushes: createFlushReader(memory),
     expectEnd: () => {
       isClosing = true

@@ -1,6 +1,8 @@
 /** Clients of the store: they write and read a few keys, and tell the judge what they were answered. */
 import type { RunningReplica } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
+import { timeOfEntry } from '@cluster/replica/formats'
+import type { PeerMessage } from '@cluster/replica/parts'
 import { broken, type World } from '@cluster/sim'
 import type { Machine } from './machine.ts'
 import type { StoreJudge } from './store-judge.ts'
@@ -12,6 +14,8 @@ export class Clients {
   readonly #judge: StoreJudge
   readonly #check: (run: () => void) => void
   readonly #waiting = new Set<{ readonly what: string; readonly machine: Machine; readonly replica: RunningReplica }>()
+  /** The calls that have timed out, by member and the time in their proposal. */
+  readonly #timedOut = new Map<string, string>()
   #nextValue = 1
 
   /** @param check as in `MachineOptions` */
@@ -33,15 +37,26 @@ export class Clients {
     const began = judge.endedAt
     const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
     this.#waiting.add(call)
+    const proposal = `${id} ${replica.nowMs()}`
     replica.propose(command, (settled) =>
       this.#check(() => {
         if (!this.#waiting.delete(call)) broken('every call gets one answer', `${call.what} got two`)
         if (settled.kind === 'applied') judge.ended(call.what, command, began, settled.outcome)
+        else if (settled.failure === 'timeout') this.#timedOut.set(proposal, call.what)
         if (!('value' in command)) return
         if (settled.kind === 'applied') onWritten()
         else if (settled.failure === 'no-space') judge.refused(command.value)
       }),
     )
+  }
+
+  /** Checks that a member does not forward a proposal whose client was told of a timeout. */
+  sent(message: PeerMessage): void {
+    if (message.type !== 'proposals') return
+    for (const { buffer, byteOffset } of message.data) {
+      const what = this.#timedOut.get(`${message.from} ${timeOfEntry(new DataView(buffer), byteOffset)}`)
+      if (what !== undefined) broken('a failed write stays failed', `${what} is forwarded after its timeout`)
+    }
   }
 
   #draw({ store }: RunningReplica, deadlineMs: number | undefined): Exclude<Command, { kind: 'sync' }> {

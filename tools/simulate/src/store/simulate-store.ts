@@ -99,6 +99,7 @@ class StoreLife {
     const { from, to } = message
     const { terms } = logJudge
     this.#check(() => logJudge.sent(message))
+    this.#check(() => this.#clients.sent(message))
     if (logJudge.terms > terms) this.#elected(from)
     const isSent = world.carry(message, () => {
       const receiver = this.#machines.get(to)
