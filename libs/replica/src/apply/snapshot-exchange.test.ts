@@ -36,7 +36,37 @@ it('sends no half snapshot as a whole one when its file cannot be read to the en
   expect(sent()).toEqual([
     [0, false],
     [1, false],
+    [0, false],
   ])
+})
+
+it('ignores one request that is out of sequence, and restarts the transfer when the member repeats it', async () => {
+  const { exchange, ask, sent } = sender()
+  for (const number of [0, 1, 7, 1, 7, 7]) ask(number)
+  await exchange.close()
+  expect(sent().map(([number]) => number)).toEqual([0, 1, 1, 0])
+})
+
+it('closes although the unfinished file of an incoming snapshot cannot be removed', async () => {
+  const at = { index: 5, term: 1 }
+  const warnings: string[] = []
+  const writer = {
+    write: async () => undefined,
+    commit: async () => undefined,
+    abort: () => Promise.reject(new Error('EIO')),
+  }
+  const exchange = new SnapshotExchange({
+    snapshots: { create: async () => writer, read: async function* () {} },
+    snapshotWith: async () => at,
+    log: { ...silentLogger, warn: (text) => void warnings.push(text) },
+    sendPart: () => undefined,
+    askFor: () => undefined,
+    stored: () => undefined,
+  })
+  const data = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: 0, configuration: alone('a1') })
+  exchange.receive({ member: 'a1', number: 0, ...at, isLast: false, data })
+  await exchange.close()
+  expect(warnings).toEqual(['an unfinished snapshot cannot be removed'])
 })
 
 it('sends no half snapshot as a whole one when it stops', async () => {

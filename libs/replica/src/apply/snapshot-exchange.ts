@@ -42,6 +42,8 @@ type Incoming = {
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
   readonly #outgoing = new Map<MemberId, Outgoing>()
+  /** For each member, its latest request if that one was out of sequence. */
+  readonly #unanswered = new Map<MemberId, number>()
   #incoming: Incoming | undefined
   /** The disk has refused what came in, and what it had of it is gone. */
   #mustBeginAgain = false
@@ -55,7 +57,7 @@ export class SnapshotExchange {
 
   /** Another member asks for a part. */
   request(request: SnapshotRequest): void {
-    this.#queue(`the snapshot for member ${request.member} cannot be sent`, () => this.#send(request))
+    this.#queue(`the snapshot for member ${request.member} cannot be sent`, () => this.#answer(request))
   }
 
   /** A part has come. */
@@ -70,20 +72,46 @@ export class SnapshotExchange {
     })
   }
 
+  /** Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#working
-    await this.#incoming?.writer.abort()
-    for (const { parts } of this.#outgoing.values()) await parts.return?.()
+    await this.#discardIncoming()
+    for (const { parts } of this.#outgoing.values())
+      await parts.return?.().catch(this.#warn('a snapshot file cannot be closed'))
+  }
+
+  /** Never rejects, because a file that is left behind must not prevent the shutdown or the next transfer. */
+  async #discardIncoming(): Promise<void> {
+    const incoming = this.#incoming
+    this.#incoming = undefined
+    await incoming?.writer.abort().catch(this.#warn('an unfinished snapshot cannot be removed'))
+  }
+
+  #warn(what: string): (error: unknown) => void {
+    return (error) => this.#options.log.warn(what, { reason: describeError(error).join('; ') })
   }
 
   #queue(what: string, work: () => Promise<void>): void {
     // A file that was closed half way would look as if it ended there.
     if (this.#isClosed) return
-    this.#working = this.#working.then(work).catch((error: unknown) => {
-      // It is asked for again.
-      this.#options.log.warn(what, { reason: describeError(error).join('; ') })
-    })
+    // After a failure the receiver requests the part again.
+    this.#working = this.#working.then(work).catch(this.#warn(what))
+  }
+
+  /**
+   * A single request that is out of sequence is a late duplicate, and is ignored. If the member repeats it, the two sides
+   * disagree about the position, and the answer is part 0, which restarts the transfer.
+   */
+  async #answer(request: SnapshotRequest): Promise<void> {
+    const { member, number } = request
+    const isRepeated = this.#unanswered.get(member) === number
+    this.#unanswered.delete(member)
+    const sent = this.#outgoing.get(member)?.sent
+    const isInSequence = number === 0 || number === sent?.number || (number - 1 === sent?.number && !sent.isLast)
+    if (isInSequence) await this.#send(request)
+    else if (isRepeated) await this.#send({ ...request, number: 0 })
+    else this.#unanswered.set(member, number)
   }
 
   async #send({ member, number, atLeast }: SnapshotRequest): Promise<void> {
@@ -102,7 +130,7 @@ export class SnapshotExchange {
     if (outgoing === undefined) return
     if (outgoing.sent?.number !== number) {
       const { at, parts, next } = outgoing
-      if (next.done === true || number !== (outgoing.sent?.number ?? -1) + 1) return
+      if (next.done === true) return
       // A read that fails must not look like the end of the snapshot when it is tried again.
       this.#outgoing.delete(member)
       outgoing.next = await parts.next()
@@ -128,8 +156,7 @@ export class SnapshotExchange {
   }
 
   async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
-    await this.#incoming?.writer.abort()
-    this.#incoming = undefined
+    await this.#discardIncoming()
     const head = decodeSnapshotHead(firstPart)
     // Whoever wrote it for itself was alone; this member must not believe that of itself.
     const configuration = head.configuration ?? alone(member)
