@@ -74,6 +74,17 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it('keep running when one of them, or a learner, refuses the others as removed', async () => {
+    const failed: string[] = []
+    const { network, settle, start } = createCluster({ onFatal: (id) => void failed.push(id) })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    for (const from of ['c3', 'learner'])
+      for (const to of ['a1', 'b2']) network.deliver({ type: 'excluded', from, to, why: 'removed' })
+    for (const member of members) expect((await settle(propose(member, append('x')))).kind).toBe('applied')
+    expect(failed).toEqual([])
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('go on with what they had, when all of them lost their power', async () => {
     const { disks, settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))

@@ -71,3 +71,9 @@ export const lostLog = (memberId: string, directory: string): ReplicaError =>
     `member ${memberId} was part of this cluster before, and its data directory is empty or too old: it has forgotten votes and entries`,
     { hint: `remove member ${memberId}, add a member with another id, delete ${directory}, and let that one join` },
   )
+
+/** After a forced new cluster, this member may hold committed writes that the other members lack. */
+export const refusedAsRemoved = (): ReplicaError =>
+  new ReplicaError('replica/removed', 'this member has been removed from its cluster, according to its peers', {
+    hint: 'keep its data directory until you have checked that the cluster has all data; it can join again as a new member, with an empty one',
+  })

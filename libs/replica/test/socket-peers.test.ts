@@ -110,3 +110,25 @@ it('hears from a stream only what its member says, and of nobody that it is excl
   await send(ping('b2', 'a1'))
   expect(peers.take()).toMatchObject({ from: 'b2' })
 })
+
+it.each([
+  [410, 'Gone', undefined],
+  [409, 'Conflict', undefined],
+  [410, 'member a1 was removed from cluster c2', undefined],
+  [409, 'member a1 of cluster c1 has lost its log', undefined],
+  [410, 'member a1 was removed from cluster c1', 'removed'],
+])('a member with a log that is refused with %i "%s" reports the exclusion %s', async (code, reason, why) => {
+  const receive = (): FrameReception => ({ kind: 'refuse', status: code, reason })
+  const other = await serveFrames({
+    listen,
+    protocol: 'cluster-peer',
+    frameBytesMax: 1000,
+    receive,
+    answer: () => undefined,
+  })
+  closers.push(() => other.close(0))
+  const peers = await open()
+  peers.know(newsOf('a1', { b2: other.url }), () => status)
+  await expect.poll(() => peers.problems?.()['member b2'], generous).toContain(reason)
+  expect(peers.take()).toEqual(why && { type: 'excluded', from: 'b2', to: 'a1', why })
+})

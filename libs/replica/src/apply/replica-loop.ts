@@ -4,7 +4,7 @@
  */
 import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
-import { lostLog, wasRemoved } from '../errors.ts'
+import { lostLog, refusedAsRemoved } from '../errors.ts'
 import { alone } from '../founding.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
@@ -266,7 +266,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#onCaughtUp(message.electionMs)
         return
       case 'excluded':
-        throw message.why === 'removed' ? wasRemoved() : lostLog(this.opened.identity.memberId, this.#options.directory)
+        throw message.why === 'removed'
+          ? refusedAsRemoved()
+          : lostLog(this.opened.identity.memberId, this.#options.directory)
       case 'findings':
         health.problems.note(message.findings)
         return

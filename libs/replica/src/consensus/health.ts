@@ -28,6 +28,7 @@ export class ConsensusHealth {
   readonly #inspect: () => HealthInputs
   #heartbeats: HeartbeatMetrics
   #ticksWithoutLeader = 0
+  #hasHadLeader = false
   #nextReportMs = 0
   /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
   problems: readonly string[] = []
@@ -45,10 +46,15 @@ export class ConsensusHealth {
   }
 
   /** Whether this member has been without a leader for longer than an election normally takes. */
-  get isLeaderless(): boolean {
+  get #isLeaderless(): boolean {
     const { heartbeatMs, electionMs } = this.#timing
     const isOverdue = this.#ticksWithoutLeader * heartbeatMs > electionTimeoutsMax * electionMs
     return isOverdue && this.#context.raft.role.leader === undefined
+  }
+
+  /** Whether this member has a leader, or had one until an election began that may still be in progress. */
+  get isInWorkingCluster(): boolean {
+    return this.#hasHadLeader && !this.#isLeaderless
   }
 
   get status(): MemberStatus {
@@ -58,6 +64,7 @@ export class ConsensusHealth {
   }
 
   noteRoleChange(): void {
+    this.#hasHadLeader ||= this.#context.raft.role.leader !== undefined
     this.#heartbeats = new HeartbeatMetrics(this.#timing.electionMs)
   }
 
@@ -80,7 +87,7 @@ export class ConsensusHealth {
     const { peerFindings, oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
     const { configuration, lastIndex } = raft.status
     const found = { ...peerFindings }
-    if (this.isLeaderless) {
+    if (this.#isLeaderless) {
       const voters = configuration.voters.length
       const needed = voters === 0 ? 'most' : `${Math.floor(voters / 2) + 1} of ${voters}`
       found['leader'] = `no leader: writes wait until this member reaches one; an election needs ${needed} members`

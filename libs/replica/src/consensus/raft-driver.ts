@@ -3,7 +3,7 @@ import { decodeChange, type MemberId, type Raft, type Ready, type Role } from '@
 import type { ApplyToConsensus, ConsensusToApply, LogPosition } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
 import { type MessageReceiver, recordKind } from '../threads/records.ts'
-import type { MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
+import type { Exclusion, MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
 import { CommitFeed } from './commit-feed.ts'
 import type { ConsensusContext } from './context.ts'
 import { Forwarding } from './forwarding.ts'
@@ -12,6 +12,7 @@ import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { Membership } from './membership.ts'
 import { pickTransferee, QuickElections } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
+import { RemovalClaims } from './removal-claims.ts'
 import { RetainedEntries } from './retained-entries.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
 import type { ElectionTiming } from './timing.ts'
@@ -51,6 +52,7 @@ export class RaftDriver {
   /** Holds back clients until this member has everything that was committed before it started. */
   readonly #startup: ReadBarrier
   readonly #retained = new RetainedEntries()
+  readonly #removalClaims = new RemovalClaims()
   readonly #elections = new QuickElections()
   /** The role that the apply thread was last told. */
   #role: Role | undefined
@@ -174,7 +176,7 @@ export class RaftDriver {
           toApply.send({ type: 'peer-hash', from, hash: message.hash })
         return
       case 'excluded':
-        toApply.send({ type: 'excluded', why: message.why })
+        if (this.#believes(from, message.why)) toApply.send({ type: 'excluded', why: message.why })
         return
       case 'clock-request':
         toApply.send({ type: 'clock-request', from, request: message })
@@ -187,8 +189,9 @@ export class RaftDriver {
         raft.step(message)
         return
       case 'heartbeat':
-        // A heartbeat's commit index never exceeds the last entry that this member has acknowledged.
-        if (message.commit > raft.status.lastIndex) toApply.send({ type: 'excluded', why: 'lost-log' })
+        // The commit index in the leader's heartbeat never exceeds the last entry that this member has acknowledged.
+        if (message.commit > raft.status.lastIndex && message.term >= raft.role.term)
+          toApply.send({ type: 'excluded', why: 'lost-log' })
         else raft.step(message)
         return
       case 'heartbeat-reply':
@@ -199,6 +202,13 @@ export class RaftDriver {
       default:
         raft.step(message)
     }
+  }
+
+  /** The transport reports `lost-log` only if this member's log was empty, so believing it cannot cost any data. */
+  #believes(from: MemberId, why: Exclusion): boolean {
+    if (why === 'lost-log') return true
+    const { voters } = this.#raft.status.configuration
+    return this.#removalClaims.add(from, { voters, isInWorkingCluster: this.#health.isInWorkingCluster })
   }
 
   #readApply(): boolean {

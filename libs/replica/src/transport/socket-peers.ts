@@ -48,6 +48,12 @@ const statusOfMismatch = 412
 
 const exclusions: readonly Exclusion[] = ['removed', 'lost-log']
 
+/** The body of such an answer. It names member and cluster, so that an unrelated server's 409 or 410 is not mistaken for it. */
+const exclusionText = (why: Exclusion, member: string, clusterId: string): string =>
+  why === 'removed'
+    ? `member ${member} was removed from cluster ${clusterId}`
+    : `member ${member} of cluster ${clusterId} has lost its log`
+
 type Channel = 'control' | 'entries' | 'snapshot'
 
 function channelOf(message: PeerMessage): Channel {
@@ -159,6 +165,7 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     const url = urls[line.attempts % urls.length]
     if (known === undefined || url === undefined || line.sender !== undefined || line.isOpening || isClosed) return
     const { self, clusterId } = known
+    const isLogEmpty = !hasLog()
     let sender: FrameSender | undefined
     line.isOpening = true
     line.attempts += 1
@@ -174,7 +181,7 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
           'X-To': to,
           'X-Channel': channel,
           'X-Urls': urlsOf(self).join(),
-          ...(hasLog() ? {} : { 'X-Log': 'empty' }),
+          ...(isLogEmpty ? { 'X-Log': 'empty' } : {}),
           ...(silentMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
         },
         timeoutMs: openTimeoutMs,
@@ -184,8 +191,10 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
         },
       })
       if (opened.kind === 'refused') {
-        const why = exclusions.find((one) => statusOf[one] === opened.status)
-        if (why !== undefined) {
+        const why = exclusions.find(
+          (one) => statusOf[one] === opened.status && exclusionText(one, self, clusterId) === opened.reason,
+        )
+        if (why === 'removed' || (why === 'lost-log' && isLogEmpty)) {
           inbox.push({ type: 'excluded', from: to, to: self, why })
           onMessage()
         }
@@ -233,7 +242,7 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
         `format version ${version}; this member knows ${known}: upgrade one release at a time`,
       )
     }
-    if (known.removed.includes(from)) return refuse(statusOf.removed, 'this member was removed')
+    if (known.removed.includes(from)) return refuse(statusOf.removed, exclusionText('removed', from, clusterId))
     const hasTakenPart = known.members.some(({ id, name = '' }) => id === from && name !== '')
     // Who takes part has at least the entry with which its leader began: it was in the log before the member served anybody.
     if (headers['x-log'] === 'empty' && hasTakenPart) {
@@ -241,7 +250,7 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
         atMs: performance.now(),
         text: `member ${from} came back with an empty data directory: replace it by a new member`,
       }
-      return refuse(statusOf['lost-log'], 'this member has lost its log')
+      return refuse(statusOf['lost-log'], exclusionText('lost-log', from, clusterId))
     }
     // A cut of one way: this member hears the other one, and would not notice by itself.
     if (headers['x-heard'] === 'nothing') giveUpStreams(from)
