@@ -220,8 +220,8 @@ describe('proposals', () => {
     const late = propose(replica, set('b', '2'))
     clock.pass(8000)
     expect(failureOf(await late)).toBe('timeout')
-    await until(() => stored(replica, 'b') === '2')
-    expect([stored(replica, 'a'), errors]).toEqual(['2', []])
+    expect(failureOf(await propose(replica, set('b', '3')))).toBe('applied')
+    expect([stored(replica, 'a'), errors]).toEqual(['1', []])
     await replica.close(20)
   })
 
