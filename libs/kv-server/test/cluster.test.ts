@@ -85,6 +85,35 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it('refuse to remove a healthy member while another one is down, unless that is forced', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const [down = '', healthy = ''] = ids.filter((id) => id !== leader.status.memberId)
+    network.passes = ({ from, to }) => from !== down && to !== down
+    await pass(7000)
+    const removal = { kind: 'remove', id: healthy } as const
+    await expect(settle(leader.changeMembers(removal))).rejects.toMatchObject({ code: 'replica/quorum-at-risk' })
+    expect((await settle(propose(leader, append('x')))).kind).toBe('applied')
+    await settle(leader.changeMembers(removal, { isForced: true }))
+    expect(leader.members).not.toContain(healthy)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('add one member when two of them are asked at once for the same peer URL', async () => {
+    const { settle, start } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const additions = members.slice(1).map((member, at) =>
+      member.changeMembers({ kind: 'add', id: `d${at}`, peerUrls: ['http://new:2380'] }).then(
+        () => 'added',
+        (error) => error.code,
+      ),
+    )
+    expect((await settle(Promise.all(additions))).sort()).toEqual(['added', 'replica/invalid-member'])
+    expect(members.map((member) => member.members.length)).toEqual([4, 4, 4])
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
   it('go on with what they had, when all of them lost their power', async () => {
     const { disks, settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))

@@ -23,6 +23,8 @@ export type ReplicaErrorCode =
   | 'replica/not-committed'
   /** An id, a URL or a membership change cannot work. Nothing was changed. */
   | 'replica/invalid-member'
+  /** A removal was refused, because the remaining members that answer would be no majority. */
+  | 'replica/quorum-at-risk'
 
 /** A failure of a member. Recognise it by its code. */
 export class ReplicaError extends ClusterError<ReplicaErrorCode> {

@@ -15,7 +15,7 @@ import {
 } from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
-import { type ReplicaStatus, recordForcedCluster } from './replica.ts'
+import { type ChangeOptions, type ReplicaStatus, recordForcedCluster } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
 import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
 import { processTimers } from './timers.ts'
@@ -66,8 +66,8 @@ export interface Replica<Command, Outcome> extends AsyncDisposable {
   readonly members: readonly Member[]
   /** Lets a member in. Start it with `joins`; it gets its vote when it has caught up. */
   readonly addMember: (member: Pick<Member, 'id' | 'url'>) => Promise<void>
-  /** Takes a member out, for good. */
-  readonly removeMember: (id: string) => Promise<void>
+  /** Removes a member permanently. Rejects with `replica/quorum-at-risk` if that would cost the majority. */
+  readonly removeMember: (id: string, options?: ChangeOptions) => Promise<void>
   /** Writes a snapshot now. A failure is logged. */
   readonly snapshot: () => Promise<void>
   /** Waits up to `graceMs` (default 2000) for commands under way, hands over leadership, and closes port and log. */
@@ -124,13 +124,13 @@ export async function openReplica<Command, Outcome>(
         throw invalidMember(id, 'it was removed', 'give it a new id')
       await running.changeMembers({ kind: 'add', id, peerUrls: [url] })
     },
-    removeMember: async (id) => {
+    removeMember: async (id, changeOptions) => {
       await catchUp()
       if (!running.members.includes(id))
         throw invalidMember(id, 'there is none', `name one of ${running.members.join(', ')}`)
       if (!state.members().some((other) => other.id !== id && other.hasStarted))
         throw invalidMember(id, 'no other member has the data', 'add and start another one first')
-      await running.changeMembers({ kind: 'remove', id })
+      await running.changeMembers({ kind: 'remove', id }, changeOptions)
     },
     snapshot: () => running.snapshot(),
     close,

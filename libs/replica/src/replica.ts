@@ -42,6 +42,11 @@ export type ReplicaStatus = {
   readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
+export type ChangeOptions = {
+  /** Removes a member even if the remaining members that answer are no majority. */
+  readonly isForced?: boolean | undefined
+}
+
 export interface ReplicaPort<Command, Outcome> {
   /** Raft index and term of the last applied entry. */
   readonly appliedIndex: number
@@ -61,9 +66,9 @@ export interface ReplicaPort<Command, Outcome> {
   /**
    * Adds or removes a member. Resolves when that is in force here.
    *
-   * @throws ReplicaError `replica/not-committed`
+   * @throws ReplicaError `replica/not-committed`; `replica/invalid-member` if a peer URL is in use; `replica/quorum-at-risk`
    */
-  changeMembers(change: MembershipChange): Promise<void>
+  changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void>
 }
 
 /** Writes into the log whom a forced new cluster has left behind. Otherwise the next start would look for them. */

@@ -4,7 +4,7 @@
  */
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
-import { type ByteString, err, type Result } from '@cluster/prelude'
+import { type ByteString, byteStringOf, err, isClusterError, type Result } from '@cluster/prelude'
 import type { ApiPart, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answers.ts'
 import { bodyText } from '../http/request-body.ts'
@@ -79,7 +79,10 @@ export function createMembersPart({
     )
   }
 
-  const fail = (exchange: Exchange, error: unknown): void => {
+  const fail = (exchange: Exchange, error: unknown) => {
+    if (isClusterError(error, 'replica/invalid-member')) return respondAnswer(exchange, peerUrlExists)
+    if (isClusterError(error, 'replica/quorum-at-risk'))
+      return respondAnswer(exchange, { status: 409, message: byteStringOf(`${error.message}; ${error.hint}`) })
     onFailure(error)
     respondAnswer(exchange, internalError)
   }
@@ -121,10 +124,11 @@ export function createMembersPart({
     return isPeerUrlTaken(peerUrls, id) ? peerUrlExists : undefined
   }
 
-  const remove = (exchange: Exchange, id: string) => {
+  const remove = (exchange: Exchange, id: string, query: string) => {
     const refusal = refusalToRemove(id)
     if (refusal !== undefined) return respondAnswer(exchange, refusal)
-    replica.changeMembers({ kind: 'remove', id }).then(
+    const isForced = new URLSearchParams(query).get('force') === 'true'
+    replica.changeMembers({ kind: 'remove', id }, { isForced }).then(
       () => exchange.respond(204, head(''), ''),
       (error: unknown) => fail(exchange, error),
     )
@@ -150,7 +154,7 @@ export function createMembersPart({
     const id = parseMemberId(name)
     if (id === undefined) return respondAnswer(exchange, noSuchMember(name))
     if (exchange.method === 'PUT') return update(exchange, id)
-    remove(exchange, id)
+    remove(exchange, id, query)
   }
 
   return (exchange, path, query) => {

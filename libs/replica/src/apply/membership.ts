@@ -7,7 +7,7 @@ import {
   type MemberId,
   membersOf,
 } from '@cluster/raft'
-import { NotCommitted } from '../errors.ts'
+import { NotCommitted, ReplicaError } from '../errors.ts'
 import { alone, decodeFounders, foundingConfiguration } from '../founding.ts'
 import {
   type MembershipChange,
@@ -15,7 +15,8 @@ import {
   ticketedChangeOf,
   toConfigurationChange,
 } from '../member-changes.ts'
-import type { ProposalFailure } from '../replica.ts'
+import { checkRemoval, findUrlOwner } from '../membership-rules.ts'
+import type { ChangeOptions, ProposalFailure } from '../replica.ts'
 import type { Timers } from '../timers.ts'
 import type { MembershipView } from '../transport/peers.ts'
 import type { ConsensusLink } from './consensus-link.ts'
@@ -38,12 +39,13 @@ const retryMs = 250
 export class AppliedMembership {
   readonly #options: AppliedMembershipOptions
   /** The callers of `request`, by ticket. */
-  readonly #waiting = new Map<string, (failure: ProposalFailure | undefined) => void>()
+  readonly #waiting = new Map<string, (error: Error | undefined) => void>()
   #lastTicket = 0
   #configuration: Configuration = emptyConfiguration
   #lastAdditionIndex = 0
   #forgotten: readonly MemberId[] = []
   #isRecovered = false
+  #silent: readonly MemberId[] = []
   /** The rendered member list that the consensus thread received last. */
   #published: string | undefined
 
@@ -99,8 +101,12 @@ export class AppliedMembership {
       this.publish()
     }
     if (requested === undefined) return
-    this.#waiting.get(requested.ticket)?.(after.ok ? undefined : 'timeout')
+    this.#waiting.get(requested.ticket)?.(after.ok ? undefined : notCommitted('timeout'))
     if (requested.change.kind === 'remove' && requested.change.id === identity().memberId) onRemoved()
+  }
+
+  noteSilent(members: readonly MemberId[]): void {
+    this.#silent = members
   }
 
   /** Takes the configuration of a snapshot that was restored. */
@@ -132,20 +138,24 @@ export class AppliedMembership {
   /**
    * Proposes a change, and resolves when it is applied on this member.
    *
-   * @throws NotCommitted
+   * @throws NotCommitted; ReplicaError `replica/quorum-at-risk`, `replica/invalid-member`
    */
-  request(change: MembershipChange): Promise<void> {
+  request(change: MembershipChange, { isForced = false }: ChangeOptions = {}): Promise<void> {
+    if (change.kind === 'remove' && !isForced) {
+      const refusal = checkRemoval(change.id, { voters: this.#configuration.voters, silent: this.#silent })
+      if (refusal !== undefined) return Promise.reject(refusal)
+    }
     const { origin, timers, timeoutMs } = this.#options
     this.#lastTicket += 1
     const ticket = `${origin}-${this.#lastTicket}`
     return new Promise((resolve, reject) => {
-      const settle = (failure: ProposalFailure | undefined): void => {
+      const settle = (error: Error | undefined): void => {
         cancel()
         this.#waiting.delete(ticket)
-        if (failure === undefined) resolve()
-        else reject(new NotCommitted('a membership change', failure))
+        if (error === undefined) resolve()
+        else reject(error)
       }
-      const cancel = timers.after(timeoutMs, () => settle('timeout'))
+      const cancel = timers.after(timeoutMs, () => settle(notCommitted('timeout')))
       this.#waiting.set(ticket, settle)
       this.#propose(ticket, change)
     })
@@ -153,7 +163,7 @@ export class AppliedMembership {
 
   /** Fails all pending requests. */
   stop(): void {
-    for (const settle of this.#waiting.values()) settle('stopped')
+    for (const settle of this.#waiting.values()) settle(notCommitted('stopped'))
   }
 
   /** Repeats the proposal, because the leader may be dead or busy with another change. The leader ignores duplicates. */
@@ -166,8 +176,17 @@ export class AppliedMembership {
       // Another caller may have requested the same change, or it may have arrived in a snapshot.
       const isAdded = change.kind === 'add' && this.members.includes(change.id)
       const isRemoved = change.kind === 'remove' && this.view.removed.includes(change.id)
+      const owner = change.kind === 'add' ? findUrlOwner(change, this.view.members) : undefined
       if (isAdded || isRemoved) settle(undefined)
+      else if (owner !== undefined) settle(urlInUse(change.id, owner))
       else this.#propose(ticket, change)
     })
   }
 }
+
+const notCommitted = (failure: ProposalFailure): Error => new NotCommitted('a membership change', failure)
+
+const urlInUse = (id: MemberId, owner: MemberId): Error =>
+  new ReplicaError('replica/invalid-member', `member ${id} was not added: member ${owner} has the same peer URL`, {
+    hint: `use another URL, or remove member ${owner} first`,
+  })

@@ -8,7 +8,7 @@ import { lostLog, refusedAsRemoved } from '../errors.ts'
 import { alone } from '../founding.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
-import type { ReplicaStatus, Settled } from '../replica.ts'
+import type { ChangeOptions, ReplicaStatus, Settled } from '../replica.ts'
 import type { ConsensusToApply, LogPosition, Opened } from '../threads/messages.ts'
 import { recordKind } from '../threads/records.ts'
 import { type Components, createComponents } from './components.ts'
@@ -149,8 +149,10 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else this.#submit(command, settle)
   }
 
-  changeMembers(change: MembershipChange): Promise<void> {
-    return this.#parts.membership.request(change).catch((error: Error) => Promise.reject(this.#explained(error)))
+  changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void> {
+    return this.#parts.membership
+      .request(change, options)
+      .catch((error: Error) => Promise.reject(this.#explained(error)))
   }
 
   snapshot(): Promise<void> {
@@ -251,7 +253,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   #onMessage(message: ConsensusToApply): void {
-    const { health, link, proposals, snapshots, timeExchange } = this.#parts
+    const { health, link, membership, proposals, snapshots, timeExchange } = this.#parts
     switch (message.type) {
       case 'opened':
         this.#onOpened(message.opened)
@@ -274,6 +276,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case 'followers':
         this.#leadership = { ...this.#leadership, followers: message.followers }
+        return
+      case 'silent-members':
+        membership.noteSilent(message.members)
         return
       case 'peer-hash':
         health.hashes.hear(message.from, message.hash)

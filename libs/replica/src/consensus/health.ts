@@ -1,5 +1,5 @@
 /** Finds the problems that only the consensus thread can see, and reports them to the apply thread once a second. */
-import type { MemberId } from '@cluster/raft'
+import { type MemberId, membersOf } from '@cluster/raft'
 import type { Findings } from '../problems.ts'
 import type { MemberStatus } from '../transport/peers.ts'
 import type { ConsensusContext } from './context.ts'
@@ -21,6 +21,8 @@ const reportEveryMs = 1000
 const electionTimeoutsMax = 3
 /** A flush that takes longer is reported as a hanging disk. */
 const flushMsMax = 2000
+/** Each member sends to every other one once a second. After this long without a message it counts as down. */
+const silenceMsMax = 5000
 
 export class ConsensusHealth {
   readonly #context: ConsensusContext
@@ -29,6 +31,9 @@ export class ConsensusHealth {
   #heartbeats: HeartbeatMetrics
   #ticksWithoutLeader = 0
   #hasHadLeader = false
+  /** For each other member, the tick of its latest message, or of the first report that included it. */
+  readonly #heardTicks = new Map<MemberId, number>()
+  #silent: readonly MemberId[] = []
   #nextReportMs = 0
   /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
   problems: readonly string[] = []
@@ -63,6 +68,11 @@ export class ConsensusHealth {
     return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters, problems }
   }
 
+  noteHeard(member: MemberId): void {
+    if (this.#heardTicks.has(member)) this.#heardTicks.set(member, this.#context.ticks())
+    if (this.#silent.includes(member)) this.#reportSilent()
+  }
+
   noteRoleChange(): void {
     this.#hasHadLeader ||= this.#context.raft.role.leader !== undefined
     this.#heartbeats = new HeartbeatMetrics(this.#timing.electionMs)
@@ -80,6 +90,18 @@ export class ConsensusHealth {
     if (raft.role.kind === 'leader') notify({ type: 'followers', followers: this.#heartbeats.all })
     const findings = this.#findings()
     if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })
+    this.#reportSilent()
+  }
+
+  #reportSilent(): void {
+    const { raft, notify, ticks } = this.#context
+    const others = membersOf(raft.status.configuration).filter((member) => member !== raft.id)
+    for (const member of others) if (!this.#heardTicks.has(member)) this.#heardTicks.set(member, ticks())
+    const silent = others.filter(
+      (member) => (ticks() - (this.#heardTicks.get(member) ?? 0)) * this.#timing.heartbeatMs > silenceMsMax,
+    )
+    if (silent.join() !== this.#silent.join()) notify({ type: 'silent-members', members: silent })
+    this.#silent = silent
   }
 
   #findings(): Findings {

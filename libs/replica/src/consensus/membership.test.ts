@@ -4,14 +4,15 @@ import { toConfigurationChange } from '../member-changes.ts'
 import { Membership } from './membership.ts'
 
 it.each([
-  ['add', 'a current member', 'b', true],
-  ['add', 'a removed member', 'gone', true],
-  ['add', 'a new member', 'd', false],
-  ['remove', 'a current member', 'b', false],
-  ['remove', 'a removed member', 'gone', true],
-] as const)('a request to %s %s (%s) is redundant: %s', (kind, _, id, isRedundant) => {
+  ['add', 'a current member', 'b', 'http://new', false],
+  ['add', 'a removed member', 'gone', 'http://new', false],
+  ['add', 'a new member', 'd', 'http://new', true],
+  ['add', 'a new member at the URL of another', 'd', 'http://b', false],
+  ['remove', 'a current member', 'b', '', true],
+  ['remove', 'a removed member', 'gone', '', false],
+] as const)('a request to %s %s (%s %s) is admitted: %s', (kind, _, id, url, isAdmitted) => {
   const membership = new Membership(createTestCluster().leader.raft)
-  membership.noteRemoved(['gone'])
-  const change = toConfigurationChange({ ticket: '1', change: { kind, id, peerUrls: [] } })
-  expect(membership.isRedundant(change)).toBe(isRedundant)
+  membership.noteView({ members: [{ id: 'b', peerUrls: ['http://b'] }], removed: ['gone'] })
+  const change = toConfigurationChange({ ticket: '1', change: { kind, id, peerUrls: [url] } })
+  expect(membership.admits(change)).toBe(isAdmitted)
 })

@@ -1,6 +1,8 @@
-/** The consensus thread's view of the members: filters repeated membership changes, and promotes learners. */
-import { type ConfigurationChange, type MemberId, membersOf, type Raft } from '@cluster/raft'
+/** The consensus thread's view of the members: filters membership changes that must not be proposed, and promotes learners. */
+import { type ConfigurationChange, decodeChange, type Entry, type MemberId, membersOf, type Raft } from '@cluster/raft'
 import { ticketedChangeOf } from '../member-changes.ts'
+import { findUrlOwner } from '../membership-rules.ts'
+import type { MembershipView } from '../transport/peers.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
@@ -9,6 +11,7 @@ export class Membership {
   readonly #raft: Raft
   /** The IDs of current and removed members. */
   readonly #usedIds = new Set<MemberId>()
+  readonly #peerUrls = new Map<MemberId, readonly string[]>()
   #others: readonly MemberId[] = []
   #isAlone = false
   /** The index of the latest promotion that this member proposed. */
@@ -38,16 +41,31 @@ export class Membership {
     this.#isAlone = status.configuration.voters.includes(id) && this.#others.length === 0
   }
 
-  noteRemoved(removed: readonly MemberId[]): void {
+  noteView({ members, removed }: Pick<MembershipView, 'members' | 'removed'>): void {
     for (const member of removed) this.#usedIds.add(member)
+    for (const { id, peerUrls } of members) this.#peerUrls.set(id, peerUrls)
   }
 
-  /** Whether a change has taken effect already. A repeated addition would demote a voter, or revive a removed member. */
-  isRedundant(change: ConfigurationChange): boolean {
+  /** Learns the URLs of added members from committed entries, because the apply thread's view arrives later. */
+  noteCommitted(entries: readonly Entry[]): void {
+    for (const { kind, data } of entries) {
+      const change = kind === 'configuration' ? ticketedChangeOf(decodeChange(data))?.change : undefined
+      if (change?.kind === 'add') this.#peerUrls.set(change.id, change.peerUrls)
+    }
+  }
+
+  /**
+   * False for a change that has taken effect already, and for a new member whose URL is in use. A repeated addition would
+   * demote a voter, or revive a removed member. The leader's check cannot race with another change, because Raft accepts
+   * a change only when all earlier ones are committed and applied.
+   */
+  admits(change: ConfigurationChange): boolean {
     const requested = ticketedChangeOf(change)?.change
-    if (requested === undefined || !this.#usedIds.has(requested.id)) return false
-    if (requested.kind === 'add') return true
-    return requested.kind === 'remove' && !membersOf(this.#raft.status.configuration).includes(requested.id)
+    const members = membersOf(this.#raft.status.configuration)
+    if (requested?.kind === 'remove') return members.includes(requested.id) || !this.#usedIds.has(requested.id)
+    if (requested?.kind !== 'add') return true
+    const listed = members.map((id) => ({ id, peerUrls: this.#peerUrls.get(id) ?? [] }))
+    return !this.#usedIds.has(requested.id) && findUrlOwner(requested, listed) === undefined
   }
 
   /** On the leader, proposes to make a voter of one learner that has nearly caught up. */

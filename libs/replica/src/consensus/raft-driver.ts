@@ -151,6 +151,7 @@ export class RaftDriver {
     const raft = this.#raft
     const { toApply, monotonicMs } = this.#options
     const { from } = message
+    this.#health.noteHeard(from)
     switch (message.type) {
       case 'proposals':
         if (toApply.waitingBytes <= applyBacklogBytesMax) this.#forwarding.accept(message)
@@ -159,8 +160,7 @@ export class RaftDriver {
         if (message.entries.length === 0 || toApply.waitingBytes <= applyBacklogBytesMax) raft.step(message)
         return
       case 'forward-proposal':
-        if (message.kind !== 'configuration' || !this.#membership.isRedundant(decodeChange(message.data)))
-          raft.step(message)
+        if (message.kind !== 'configuration' || this.#membership.admits(decodeChange(message.data))) raft.step(message)
         return
       case 'install-snapshot':
         if (this.#snapshotReceiver.onOffer(message)) this.#health.report()
@@ -232,7 +232,7 @@ export class RaftDriver {
         log.writeHardState()
         return
       case 'propose-change':
-        if (!this.#membership.isRedundant(message.change)) this.#raft.proposeChange(message.change)
+        if (this.#membership.admits(message.change)) this.#raft.proposeChange(message.change)
         return
       case 'health':
         this.#health.problems = message.problems
@@ -320,6 +320,7 @@ export class RaftDriver {
     }
     if (committed.length > 0) this.#commits.deliver(committed)
     if (committed.some(({ kind }) => kind === 'configuration')) {
+      this.#membership.noteCommitted(committed)
       this.#onConfigurationChange()
       // Store the commit index, so that the new voters elect the leader after a restart.
       log.writeHardState()
@@ -328,7 +329,7 @@ export class RaftDriver {
   }
 
   #setView(view: MembershipView): void {
-    this.#membership.noteRemoved(view.removed)
+    this.#membership.noteView(view)
     this.#options.peers.know(view, () => this.#health.status)
   }
 
@@ -337,6 +338,8 @@ export class RaftDriver {
     const { others } = this.#membership
     this.#commits.noteMemberCount(others.length + 1)
     this.#snapshotSender.retainOnly(others)
+    // Without this, a member that has just started or joined could count as silent for another second.
+    for (const to of others) this.#options.peers.send({ type: 'alive', from: this.#raft.id, to })
   }
 
   /** A follower takes the cluster time from its leader. A leader that has just started asks all other members. */

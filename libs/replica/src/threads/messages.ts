@@ -43,6 +43,8 @@ export type ConsensusToApply =
   | { readonly type: 'findings'; readonly findings: Findings }
   /** Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
+  /** The members that have sent nothing for some seconds. Sent when the list changes. */
+  | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }
   | { readonly type: 'peer-hash'; readonly from: MemberId; readonly hash: StateHash }
   | { readonly type: 'clock-request'; readonly from: MemberId; readonly request: ClockRequest }
   | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
