@@ -351,6 +351,17 @@ describe('a deadline', () => {
 })
 
 describe('health and members', () => {
+  it.each(['kvctl', 'etcdctl'] as const)(
+    '%s calls a member unhealthy if another one answers at its URL',
+    async (program) => {
+      await using store = await startFakeStore()
+      store.answers.set('GET /health', [200, '{"health": "true"}'])
+      store.answers.set('GET /status', [200, '{"member":"f9","problems":[]}'])
+      const { exit, stdout } = await run(['cluster-health'], { url: store.url, program })
+      expect([exit, stdout]).toEqual([5, expect.stringContaining('member a1 is unhealthy')])
+    },
+  )
+
   it('a cluster is healthy if one member is', async () => {
     await using store = await startFakeStore()
     await using sick = await startFakeStore()

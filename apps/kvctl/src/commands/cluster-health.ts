@@ -55,25 +55,29 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
     if (checked.kind === 'failed') {
       io.stdout.write(`failed to check the health of member ${id} on ${url}: ${checked.reason}\n`)
       // A member whose disk hangs is too slow for the check, and can say so.
-      await printProblems(context, api, url)
+      if (program !== 'etcdctl') printProblems(context, url, (await readStatus(api, url, signal)).problems)
       continue
     }
-    const { kind, reason = '' } = checked
+    const { memberId = id, problems } = await readStatus(api, url, signal)
+    // After a restore, a member of a new cluster can answer at the old URL.
+    const { kind, reason = '' } =
+      memberId === id ? checked : { kind: 'unhealthy', reason: `member ${memberId} answers there, not this one` }
     // Why it is not is our addition: scripts compare etcdctl's line as a whole.
     const because = reason === '' || program === 'etcdctl' ? '' : `: ${reason}`
     io.stdout.write(`member ${id} is ${kind}: got ${kind} result from ${url}${because}\n`)
-    await printProblems(context, api, url)
+    if (program !== 'etcdctl') printProblems(context, url, problems)
     return kind === 'healthy'
   }
   io.stdout.write(`member ${id} is unreachable: [${clientUrls.join(' ')}] are all unreachable\n`)
   return false
 }
 
-/** Our addition. Scripts compare what etcdctl prints as a whole. */
-async function printProblems({ program, io, signal }: Context, api: V2Api, url: string): Promise<void> {
-  if (program === 'etcdctl') return
-  for (const problem of await api.problems(url, { signal }).catch(() => []))
-    io.stdout.write(`  ${url} says: ${problem}\n`)
+const readStatus = (api: V2Api, url: string, signal: AbortSignal): ReturnType<V2Api['status']> =>
+  api.status(url, { signal }).catch(() => ({ memberId: undefined, problems: [] }))
+
+/** Only kvctl prints these lines, because scripts compare etcdctl's whole output. */
+function printProblems({ io }: Context, url: string, problems: readonly string[]): void {
+  for (const problem of problems) io.stdout.write(`  ${url} says: ${problem}\n`)
 }
 
 type Checked =

@@ -45,8 +45,11 @@ export type V2Api = AsyncDisposable & {
   readonly auth: V2Auth
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>
-  /** Gets the health problems that a kvd member reports; empty for etcd. @throws HttpError if it does not answer */
-  readonly problems: (clientUrl: string, options?: V2Signal) => Promise<readonly string[]>
+  /** The ID and the problems of the kvd at one client URL. etcd reports neither. @throws HttpError without an answer */
+  readonly status: (
+    clientUrl: string,
+    options?: V2Signal,
+  ) => Promise<{ readonly memberId: string | undefined; readonly problems: readonly string[] }>
 }
 
 /**
@@ -100,17 +103,18 @@ export function createV2Api({
       if (health === undefined) return { kind: 'unclear' }
       return { kind: 'unhealthy', ...(reason ? { reason } : {}) }
     },
-    problems: async (clientUrl, { signal } = {}) => {
+    status: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
       const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/status`, signal)
-      return tryParseBody(statusSchema, text)?.problems ?? []
+      const { member, problems = [] } = tryParseBody(statusSchema, text) ?? {}
+      return { memberId: member, problems }
     },
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
   }
 }
 
 const healthSchema = v.object({ health: v.optional(v.unknown()), reason: v.fallback(v.string(), '') })
-const statusSchema = v.object({ problems: v.array(v.string()) })
+const statusSchema = v.object({ member: v.optional(v.string()), problems: v.array(v.string()) })
 
 const withoutSlash = (endpoint: string): string => endpoint.replace(/\/+$/, '')
 
