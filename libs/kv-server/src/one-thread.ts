@@ -7,3 +7,4 @@
 export { bootstrap } from './bootstrap.ts'
 export type { Replica, Settled } from './replica/replica.ts'
 export { type RunningReplica, type StoreReplicaOptions, startStoreReplica } from './replica/store-replica.ts'
+export { submit } from './replica/submit.ts'

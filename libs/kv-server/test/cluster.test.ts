@@ -5,12 +5,16 @@ import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
+import { submit } from '../src/replica/submit.ts'
 import { createStats } from '../src/v2/stats.ts'
 import { FakeExchange } from './fake-exchange.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
 
 const isLeader = (replica: RunningReplica): boolean => replica.status.isLeader
+
+const quorumRead = (replica: RunningReplica, path: string) =>
+  new Promise((resolve) => submit(replica, { kind: 'get', path, isRecursive: false, isSorted: false }, resolve))
 
 describe('three members', () => {
   it('agree on every write, whichever member it was given to', async () => {
@@ -111,6 +115,17 @@ describe('three members', () => {
     )
     expect((await settle(Promise.all(additions))).sort()).toEqual(['added', 'replica/invalid-member'])
     expect(members.map((member) => member.members.length)).toEqual([4, 4, 4])
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('answer a quorum read with the latest write, and append nothing to the log for it', async () => {
+    const { settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    await settle(propose(leader, set('key', 'latest')))
+    const read = { outcome: { node: { value: 'latest' } }, index: leader.appliedIndex }
+    const answers = await settle(Promise.all(members.map((member) => quorumRead(member, '/1/key'))))
+    expect(answers).toMatchObject([read, read, read])
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
@@ -515,7 +530,7 @@ describe('three members', () => {
     const { memberId } = old.status
     network.passes = ({ from, to }) => from !== memberId && to !== memberId
     await settle(propose(other, set('lock', 'renewed', other.nowMs() + 60_000)))
-    const read = propose(old, { kind: 'get', path: '/1/lock', isRecursive: false, isSorted: false })
+    const read = quorumRead(old, '/1/lock')
     await pass(500)
     network.passes = () => true
     expect(await settle(read)).toMatchObject({ outcome: { node: { value: 'renewed' } } })

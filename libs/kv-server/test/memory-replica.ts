@@ -81,6 +81,11 @@ export function createMemoryReplica({
       }
       settle(apply(command))
     },
+    readIndex: (settle) => {
+      const { failure, held } = replica
+      if (failure === undefined && held !== undefined) held.push(() => settle(undefined))
+      else settle(failure)
+    },
     sync: () => {
       apply({ kind: 'sync', timeMs: clock.nowMs })
     },

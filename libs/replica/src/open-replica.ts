@@ -51,6 +51,10 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   readonly workerFile?: string | URL | undefined
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
+  /** Called after each batch of commands or a snapshot, with the last applied index. Not called during recovery. */
+  readonly onApplied?: ((index: number) => void) | undefined
+  /** Called when the leader changes; `leaderId` is undefined during an election. The first leader is in `status`. */
+  readonly onLeaderChange?: ((leaderId: string | undefined) => void) | undefined
   /** Called once when this member was removed, or its disk or its state machine has failed. Close it then. */
   readonly onFatal?: ((error: Error) => void) | undefined
 }
@@ -59,7 +63,7 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
 export interface Replica<Command, Outcome> extends AsyncDisposable {
   /** Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. */
   readonly propose: (command: Command) => Promise<Outcome>
-  /** Resolves when this member has applied everything that any member had answered before. Call it before a read. */
+  /** Resolves when this member has applied everything that any member had answered before. Call it before a linearizable read; it uses Raft's ReadIndex and writes nothing. */
   readonly catchUp: () => Promise<void>
   readonly status: ReplicaStatus
   /** As of the last applied entry, in the order of their ids. */
@@ -86,9 +90,10 @@ export async function openReplica<Command, Outcome>(
   const place = resolveSettings(options)
   const state = withMembership(options.machine, codec)
   const running = await start(options, place, state)
-  const catchUp = async (): Promise<void> => {
-    await commit(running, { kind: envelopeKind.barrier, content: new Uint8Array(0) })
-  }
+  const catchUp = (): Promise<void> =>
+    new Promise((resolve, reject) => {
+      running.readIndex((failure) => (failure === undefined ? resolve() : reject(new NotCommitted('a read', failure))))
+    })
   let closing: Promise<void> | undefined
   const close = (graceMs = 2000): Promise<void> => {
     closing ??= running.close(graceMs)
@@ -172,6 +177,8 @@ async function start<Command, Outcome>(
     log,
     meter: options.meter ?? silentMeter,
     metricsPrefix: 'replica',
+    onApplied: options.onApplied,
+    onLeaderChange: options.onLeaderChange,
     onFatal: (error) => options.onFatal?.(error),
   })
 }

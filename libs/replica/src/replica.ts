@@ -42,6 +42,9 @@ export type ReplicaStatus = {
   readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
+/** Gets undefined if the read may proceed. */
+export type ReadCallback = (failure: ProposalFailure | undefined) => void
+
 export type ChangeOptions = {
   /** Removes a member even if the remaining members that answer are no majority. */
   readonly isForced?: boolean | undefined
@@ -63,6 +66,11 @@ export interface ReplicaPort<Command, Outcome> {
   nowMs(): number
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
   propose(command: Command, settle: (settled: Settled<Outcome>) => void): void
+  /**
+   * Calls back exactly once, when this member has applied every command that was committed before the call. A read of the
+   * state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
+   */
+  readIndex(settle: ReadCallback): void
   /**
    * Adds or removes a member. Resolves when that is in force here.
    *

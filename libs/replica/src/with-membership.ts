@@ -25,8 +25,6 @@ export const envelopeKind = {
   command: 1,
   /** A `Member` as JSON, from that member. */
   started: 2,
-  /** Changes nothing. */
-  barrier: 3,
 } as const
 
 export type Envelope = { readonly kind: number; readonly content: Uint8Array }

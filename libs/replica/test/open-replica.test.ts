@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
 import { freePort } from '@cluster/testing/support/free-port'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type OpenReplicaOptions, openReplica, type StateMachine } from '../src/index.ts'
 
 let built: Built
@@ -61,6 +61,28 @@ async function openJournal(id: string, members: Record<string, string>, options:
 describe.each(['workers', 'one thread'])('with %s', (threads) => {
   const open = (id: string, members: Record<string, string>, options?: Options) =>
     openJournal(id, members, { workerFile: threads === 'workers' ? built.file('worker') : undefined, ...options })
+
+  it('tells listeners of applied entries and of a new leader', async () => {
+    const members = { a: await freeUrl(), b: await freeUrl(), c: await freeUrl() }
+    const applied = new Map<string, number>()
+    const leaders = new Map<string, string | undefined>()
+    const listeners = (id: string): Options => ({
+      onApplied: (index) => void applied.set(id, index),
+      onLeaderChange: (leaderId) => void leaders.set(id, leaderId),
+    })
+    const all = await Promise.all(Object.keys(members).map((id) => open(id, members, listeners(id))))
+    const leader = await vi.waitUntil(() => all.find(({ status }) => status.isLeader), { timeout: 30_000 })
+    const follower = all.find((one) => one !== leader) ?? leader
+    const { memberId } = follower.status
+    const before = applied.get(memberId) ?? 0
+    await leader.propose('x')
+    await follower.catchUp()
+    expect(follower.lines).toEqual(['x'])
+    expect(applied.get(memberId)).toBeGreaterThan(before)
+    await leader.close()
+    const successors = Object.keys(members).filter((id) => id !== leader.status.memberId)
+    await expect.poll(() => leaders.get(memberId), { timeout: 30_000 }).toBeOneOf(successors)
+  })
 
   it('a new member gets the snapshot and what came behind it, and ends when it is removed', async () => {
     const [a, b] = [await freeUrl(), await freeUrl()]

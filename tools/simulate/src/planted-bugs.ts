@@ -407,9 +407,15 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'local-quorum-read',
     about: 'a quorum read is answered from the local tree',
     file: replica,
-    find: 'else this.#submit(command, settle)',
-    replace:
-      "else if (command.kind === 'get') settle({ kind: 'applied', outcome: this.#options.machine.apply(command, {}) })\nelse this.#submit(command, settle)",
+    find: 'this.#parts.reads.add(settle)',
+    replace: 'settle(undefined)',
+  },
+  {
+    name: 'read-joins-round',
+    about: 'a quorum read joins a ReadIndex round that began before it',
+    file: 'libs/replica/src/apply/reads.ts',
+    find: 'this.#next.push({ startMs: monotonicMs(), settle })',
+    replace: 'void (this.#current ?? this.#next).push({ startMs: monotonicMs(), settle })',
   },
   {
     name: 'members-not-restored',

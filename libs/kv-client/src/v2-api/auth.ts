@@ -52,7 +52,7 @@ const roleName = v.union([
 ])
 const patterns = optionalArray(v.string())
 
-const statusSchema = v.object({ member: v.optional(v.string()), enabled: v.nullish(v.boolean()) })
+const statusSchema = v.object({ enabled: v.nullish(v.boolean()) })
 const usersSchema = v.object({ users: optionalArray(userName) })
 const userSchema = v.object({ user: optionalString, roles: optionalArray(roleName) })
 const rolesSchema = v.object({ roles: optionalArray(roleName) })

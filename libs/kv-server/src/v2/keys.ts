@@ -12,6 +12,7 @@ import { detached } from '../buffer-latin1.ts'
 import type { Authorizer, Permission } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
 import type { Replica, Settled } from '../replica/replica.ts'
+import { submit } from '../replica/submit.ts'
 import { causeOfFailure, type Refusal, respondError } from './errors.ts'
 import { createEventBodies } from './event-bodies.ts'
 import { addFields, bodyFormOf, emptyForm, soleValueOf } from './form.ts'
@@ -109,7 +110,7 @@ export function createKeys({ replica, authorizer, gate, timers, events }: KeysOp
   ): void => {
     if (request.kind === 'read') read(exchange, path, request)
     else if (request.kind === 'watch') watch(exchange, key, path, request)
-    else replica.propose(request.command, (settled) => settle(exchange, settled, path, request))
+    else submit(replica, request.command, (settled) => settle(exchange, settled, path, request))
   }
 
   return (exchange, key, query) => {

@@ -8,6 +8,7 @@ import { ConsensusLink } from './consensus-link.ts'
 import { ReplicaHealth } from './health.ts'
 import { AppliedMembership } from './membership.ts'
 import { Proposals } from './proposals.ts'
+import { Reads } from './reads.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 import { Snapshots } from './snapshots.ts'
 import { TimeExchange } from './time-exchange.ts'
@@ -76,6 +77,14 @@ export function createComponents<Command, Outcome>(
     onSlow: () => health.problems.note(membership.members.length === 1 ? slowDisk : {}),
     onFailed: health.noteFailedProposal,
   })
+  const reads = new Reads({
+    link,
+    timers,
+    monotonicMs: () => clock.monotonicMs(),
+    log,
+    timeoutMs,
+    countMax: options.waitingLimits.waitingWritesMax,
+  })
   const applier = new Applier({
     machine,
     codec,
@@ -103,5 +112,5 @@ export function createComponents<Command, Outcome>(
     minimumIndex: () => membership.lastAdditionIndex,
     hasEnded,
   })
-  return { link, time, timeExchange, health, membership, proposals, applier, snapshots }
+  return { link, time, timeExchange, health, membership, proposals, reads, applier, snapshots }
 }

@@ -8,7 +8,7 @@ import { lostLog, refusedAsRemoved } from '../errors.ts'
 import { alone } from '../founding.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
-import type { ChangeOptions, ReplicaStatus, Settled } from '../replica.ts'
+import type { ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
 import type { ConsensusToApply, LogPosition, Opened } from '../threads/messages.ts'
 import { recordKind } from '../threads/records.ts'
 import { type Components, createComponents } from './components.ts'
@@ -47,6 +47,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #state: 'starting' | 'serving' | 'closing' | 'closed' | 'failed' = 'starting'
   #opened: Opened | undefined
   #leadership: Leadership = { sinceMs: 0, followers: {} }
+  /** The index that `onApplied` was last called with. */
+  #announcedIndex = 0
   #isTurnScheduled = false
   #isWaitingForWork = false
   /** While a snapshot is restored, no record is read from the consensus thread. */
@@ -133,6 +135,10 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#leadership.role?.kind === 'leader'
   }
 
+  get #isIdle(): boolean {
+    return this.#parts.proposals.count === 0 && this.#parts.reads.count === 0
+  }
+
   get #hasEnded(): boolean {
     return this.#state === 'failed' || this.#state === 'closed'
   }
@@ -149,6 +155,15 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else this.#submit(command, settle)
   }
 
+  readIndex(settle: ReadCallback): void {
+    if (this.#state !== 'serving') {
+      settle('stopped')
+      return
+    }
+    this.#parts.reads.add(settle)
+    this.#scheduleTurn()
+  }
+
   changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void> {
     return this.#parts.membership
       .request(change, options)
@@ -161,13 +176,13 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   async close(graceMs: number): Promise<void> {
     if (this.#state === 'closing' || this.#state === 'closed') return
-    const { snapshots, proposals, link } = this.#parts
+    const { snapshots, link } = this.#parts
     const { pipeline } = this.#options
     const wasServing = this.#state === 'serving'
     if (wasServing) this.#state = 'closing'
     this.#expiry?.stop()
     await snapshots.close()
-    if (wasServing && proposals.count > 0) await this.#waitUntil('idle', graceMs)
+    if (wasServing && !this.#isIdle) await this.#waitUntil('idle', graceMs)
     if (wasServing && !this.#hasEnded) {
       pipeline.expectEnd()
       link.trySend({ type: 'close' })
@@ -187,7 +202,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#scheduleTurn()
   }
 
-  /** All proposals of one event loop turn are published together, which wakes the consensus thread only once. */
+  /** All proposals and reads of one event loop turn are published together, which wakes the consensus thread only once. */
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return
     this.#isTurnScheduled = true
@@ -197,6 +212,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readonly #turn = (): void => {
     this.#isTurnScheduled = false
     if (this.#hasEnded) return
+    this.#parts.reads.flush()
     this.#parts.proposals.publish()
     if (this.#options.pipeline.committed.reader.hasNext() && !this.#isRestoring) this.#drain()
     this.#waitForWork()
@@ -249,7 +265,11 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const bytes = applier.takeDecodedBytes() + proposals.takeWrittenBytes()
     snapshots.noteApplied({ index: applier.index, term: applier.term }, bytes)
     this.#options.pipeline.takeFlushes(health.noteFlush)
-    if (proposals.count === 0 && this.#closeWait?.until === 'idle') this.#closeWait.resolve()
+    if (applier.index !== this.#announcedIndex && !this.#isRestoring) {
+      this.#announcedIndex = applier.index
+      this.#announce(this.#options.onApplied, applier.index)
+    }
+    if (this.#isIdle && this.#closeWait?.until === 'idle') this.#closeWait.resolve()
   }
 
   #onMessage(message: ConsensusToApply): void {
@@ -266,6 +286,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case 'caught-up':
         this.#onCaughtUp(message.electionMs)
+        return
+      case 'read-ready':
+        this.#parts.reads.onReady()
         return
       case 'excluded':
         throw message.why === 'removed'
@@ -326,10 +349,21 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   #onRole(role: Role): void {
     const { clock, log } = this.#options
+    const isNewLeader = role.leader !== this.#leadership.role?.leader
     this.#leadership = { role, sinceMs: clock.nowMs(), followers: {} }
     if (this.#state === 'serving' && role.leader !== undefined)
       log.info('the store has a leader', { member: role.leader, term: role.term })
     this.#parts.timeExchange.noteNewLeader()
+    if (isNewLeader) this.#announce(this.#options.onLeaderChange, role.leader)
+  }
+
+  /** A listener that throws is logged, and does not end the member. */
+  #announce<Value>(listener: ((value: Value) => void) | undefined, value: Value): void {
+    try {
+      if (this.#state === 'serving') listener?.(value)
+    } catch (error) {
+      this.#options.log.error('a listener of the replica threw', { reason: describeError(error).join('; ') })
+    }
   }
 
   /** The member serves as soon as it also knows the cluster time. */
@@ -409,6 +443,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     timeExchange.stop()
     health.hashes.stop()
     proposals.end()
+    this.#parts.reads.stop()
     membership.stop()
   }
 

@@ -38,6 +38,10 @@ export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
   readonly loopDelaySeconds?: () => number
   /** Translates an error into the application's terms before it is logged or thrown. */
   readonly explain?: (error: Error, memberId: string | undefined) => Error
+  /** Called while the member serves, after each batch of entries or a snapshot, with the last applied index. */
+  readonly onApplied?: ((index: number) => void) | undefined
+  /** Called while the member serves, when its leader changes. `leaderId` is undefined during an election. */
+  readonly onLeaderChange?: ((leaderId: string | undefined) => void) | undefined
   /** Called once when the member has failed. All pending proposals have failed by then, and no more are acknowledged. */
   readonly onFatal: (error: Error) => void
 }

@@ -51,6 +51,7 @@ export class RaftDriver {
   readonly #health: ConsensusHealth
   /** Holds back clients until this member has everything that was committed before it started. */
   readonly #startup: ReadBarrier
+  readonly #reads: ReadBarrier
   readonly #retained = new RetainedEntries()
   readonly #removalClaims = new RemovalClaims()
   readonly #elections = new QuickElections()
@@ -92,6 +93,7 @@ export class RaftDriver {
     }))
     this.#startup = new ReadBarrier(context)
     this.#startup.request()
+    this.#reads = new ReadBarrier(context)
     this.#nextTickMs = monotonicMs() + timing.heartbeatMs
     this.#setView(options.view)
     this.#onConfigurationChange()
@@ -119,6 +121,7 @@ export class RaftDriver {
     this.#forwarding.flush()
     if (this.#startup.poll(this.#commits.appliedIndex))
       toApply.send({ type: 'caught-up', electionMs: timing.electionMs })
+    if (this.#reads.poll(this.#commits.appliedIndex)) toApply.send({ type: 'read-ready' })
     worked = this.#handleReadys() || worked
     return this.#closeLogIfDue() || worked
   }
@@ -231,6 +234,9 @@ export class RaftDriver {
         // Store the commit index, so that the next start knows these members before it hears from a leader.
         log.writeHardState()
         return
+      case 'read-index':
+        this.#reads.request()
+        return
       case 'propose-change':
         if (this.#membership.admits(message.change)) this.#raft.proposeChange(message.change)
         return
@@ -326,6 +332,7 @@ export class RaftDriver {
       log.writeHardState()
     }
     this.#startup.onReads(reads)
+    this.#reads.onReads(reads)
   }
 
   #setView(view: MembershipView): void {

@@ -19,6 +19,8 @@ import type {
 export type ApplyToConsensus =
   /** The answer to `recovered`; sent again whenever the member list changes. */
   | { readonly type: 'membership'; readonly view: MembershipView }
+  /** Starts a ReadIndex round. The next one is sent only after `read-ready`. */
+  | { readonly type: 'read-index' }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   /** Sent once a second. */
   | { readonly type: 'health'; readonly problems: readonly string[]; readonly hash: StateHash | undefined }
@@ -39,6 +41,8 @@ export type ConsensusToApply =
   | { readonly type: 'role'; readonly role: Role }
   /** All entries that were committed when this member started have been delivered. */
   | { readonly type: 'caught-up'; readonly electionMs: number }
+  /** All entries that were committed when `read-index` was sent have been delivered. */
+  | { readonly type: 'read-ready' }
   | { readonly type: 'excluded'; readonly why: Exclusion }
   | { readonly type: 'findings'; readonly findings: Findings }
   /** Sent once a second while this member leads. */

@@ -1,5 +1,5 @@
 /** Clients of the store: they write and read a few keys, and tell the judge what they were answered. */
-import type { RunningReplica } from '@cluster/kv-server/one-thread'
+import { type RunningReplica, submit } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
 import { timeOfEntry } from '@cluster/replica/formats'
 import type { PeerMessage } from '@cluster/replica/parts'
@@ -38,11 +38,11 @@ export class Clients {
     const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
     this.#waiting.add(call)
     const proposal = `${id} ${replica.nowMs()}`
-    replica.propose(command, (settled) =>
+    submit(replica, command, (settled) =>
       this.#check(() => {
         if (!this.#waiting.delete(call)) broken('every call gets one answer', `${call.what} got two`)
         if (settled.kind === 'applied') judge.ended(call.what, command, began, settled.outcome)
-        else if (settled.failure === 'timeout') this.#timedOut.set(proposal, call.what)
+        else if (settled.failure === 'timeout' && command.kind !== 'get') this.#timedOut.set(proposal, call.what)
         if (!('value' in command)) return
         if (settled.kind === 'applied') onWritten()
         else if (settled.failure === 'no-space') judge.refused(command.value)

@@ -1,0 +1,16 @@
+/** Runs a client's command linearizably: a write through the log, a quorum read by Raft's ReadIndex. */
+import type { Command } from '@cluster/kv-store/v2'
+import type { Replica, Settled } from './replica.ts'
+
+/** Calls back exactly once, in the same turn in which the outcome was computed. */
+export function submit(replica: Replica, command: Command, settle: (settled: Settled) => void): void {
+  if (command.kind !== 'get') {
+    replica.propose(command, settle)
+    return
+  }
+  replica.readIndex((failure) => {
+    if (failure !== undefined) return settle({ kind: 'failed', failure })
+    const { store, appliedIndex: index, appliedTerm: term } = replica
+    settle({ kind: 'applied', outcome: store.read(command.path, command), index, term })
+  })
+}

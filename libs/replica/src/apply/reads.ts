@@ -1,0 +1,91 @@
+/**
+ * Linearizable reads by ReadIndex (Raft dissertation §6.4), which write nothing to the log. One round is in flight at a
+ * time. Reads that arrive meanwhile share the next round, because the current one may have started before they did.
+ */
+import { describeError, type Logger } from '@cluster/prelude'
+import type { ProposalFailure, ReadCallback } from '../replica.ts'
+import type { Timers } from '../timers.ts'
+import type { ConsensusLink } from './consensus-link.ts'
+
+export type ReadsOptions = {
+  readonly link: Pick<ConsensusLink, 'send'>
+  readonly timers: Pick<Timers, 'after'>
+  readonly monotonicMs: () => number
+  readonly log: Logger
+  readonly timeoutMs: number
+  /** Further reads fail with `too-many`. */
+  readonly countMax: number
+}
+
+type Read = { readonly startMs: number; readonly settle: ReadCallback }
+
+const sweepMs = 500
+
+export class Reads {
+  readonly #options: ReadsOptions
+  /** The reads of the round in flight. Undefined if there is no round; empty if all its reads have timed out. */
+  #current: Read[] | undefined
+  #next: Read[] = []
+  #cancelSweep: (() => void) | undefined
+
+  constructor(options: ReadsOptions) {
+    this.#options = options
+  }
+
+  get count(): number {
+    return (this.#current?.length ?? 0) + this.#next.length
+  }
+
+  add(settle: ReadCallback): void {
+    const { countMax, monotonicMs, timers } = this.#options
+    if (this.count >= countMax) {
+      settle('too-many')
+      return
+    }
+    this.#next.push({ startMs: monotonicMs(), settle })
+    this.#cancelSweep ??= timers.after(sweepMs, this.#sweep)
+  }
+
+  /** Starts a round for the queued reads, unless one is in flight. */
+  flush(): void {
+    if (this.#current !== undefined || this.#next.length === 0) return
+    this.#current = this.#next
+    this.#next = []
+    this.#options.link.send({ type: 'read-index' })
+  }
+
+  /** The round has ended, and the state machine has reached its read index. */
+  onReady(): void {
+    const reads = this.#current ?? []
+    this.#current = undefined
+    // First, so that the next round travels while these reads are answered.
+    this.flush()
+    this.#settle(reads, undefined)
+  }
+
+  /** Fails all pending reads. */
+  stop(): void {
+    this.#cancelSweep?.()
+    this.#settle([...(this.#current?.splice(0) ?? []), ...this.#next.splice(0)], 'stopped')
+  }
+
+  readonly #sweep = (): void => {
+    const { monotonicMs, timeoutMs, timers } = this.#options
+    const cutoffMs = monotonicMs() - timeoutMs
+    const expired = [this.#current ?? [], this.#next].flatMap((reads) =>
+      reads.splice(0, reads.findLastIndex(({ startMs }) => startMs <= cutoffMs) + 1),
+    )
+    this.#cancelSweep = this.count === 0 ? undefined : timers.after(sweepMs, this.#sweep)
+    this.#settle(expired, 'timeout')
+  }
+
+  #settle(reads: readonly Read[], failure: ProposalFailure | undefined): void {
+    for (const { settle } of reads) {
+      try {
+        settle(failure)
+      } catch (error) {
+        this.#options.log.error('the callback of a read threw', { reason: describeError(error).join('; ') })
+      }
+    }
+  }
+}
