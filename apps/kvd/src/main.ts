@@ -108,7 +108,8 @@ async function main(): Promise<void> {
 function endIfRemoved(error: unknown, log: KvdLog): void {
   if (!isClusterError(error, 'kv-server/removed')) throw error
   log.say('E', 'etcdserver: the member has been permanently removed from the cluster')
-  log.say('I', 'etcdserver: the data-dir used by this member must be removed.')
+  // etcd always advises deleting the data. The hint does so only if the removal is in this member's own log.
+  log.say('I', `etcdserver: ${error.hint}`)
 }
 
 async function serve(
@@ -183,14 +184,13 @@ function makeWayTo(dataDirectory: string): void {
 /** The lines that scripts and test rigs wait for (docs/rules/etcd-v2.md §6). */
 function announce(
   config: KvdConfig,
-  { memberId, clusterId, leaderId = memberId, isLeader }: Server['replica']['status'],
+  { memberId, clusterId, leaderId = memberId }: Server['replica']['status'],
   term: number,
   log: KvdLog,
 ): void {
   log.say('I', `etcdserver: starting member ${memberId} in cluster ${clusterId}`)
   log.say('I', `raft.node: ${memberId} elected leader ${leaderId} at term ${term}`)
-  // Term 1 founds a cluster, and the first leader has term 2.
-  if (term === 2 && isLeader) log.say('N', 'etcdserver: set the initial cluster version to 2.3')
+  log.say('N', 'etcdserver: set the initial cluster version to 2.3')
   const urls = config.advertiseClientUrls.join(' ')
   log.say('I', `etcdserver: published {Name:${config.name} ClientURLs:[${urls}]} to cluster ${clusterId}`)
 }

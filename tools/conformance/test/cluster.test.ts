@@ -66,6 +66,8 @@ it('a member joins, is removed, and ends without a failure, also when it is star
   ctl('member', 'remove', id)
   const gone = [0, expect.stringContaining('the member has been permanently removed from the cluster')]
   expect(await ended).toEqual(gone)
+  // etcd's end-to-end tests wait for this line on every member, also on one that has never led.
+  expect((await ended)[1]).toContain('set the initial cluster version to 2.3')
   expect(await run()).toEqual(gone)
   await expect.poll(() => ctl('cluster-health')).toContain('cluster is healthy')
 })
