@@ -213,13 +213,25 @@ describe('operations', () => {
       'DELETE /v2/keys/a?prevIndex=3&recursive=true',
       { kind: 'compare-and-delete', path: '/1/a', compare: { value: undefined, index: 3 } },
     ],
-    ['GET /v2/keys/a?quorum=true&wait=true', { kind: 'get', path: '/1/a', isRecursive: false, isSorted: false }],
-    ['GET /v2/keys/a?quorum=T&recursive=1&sorted=1', { kind: 'get', path: '/1/a', isRecursive: true, isSorted: true }],
   ])('%s', (line, command) => {
     const api = createTestApi()
     api.send(line)
     expect(api.replica.proposed.length).toBe(1)
     expect(api.replica.proposed[0]).toMatchObject(command)
+  })
+
+  it.each([
+    ['GET /v2/keys/a?quorum=true&wait=true', '"nodes":[{"key":"/a/d","dir":true,"modifiedIndex"'],
+    ['GET /v2/keys/a?quorum=T&recursive=1&sorted=1', '"nodes":[{"key":"/a/d/1"'],
+  ])('%s waits for the read index, and proposes nothing', (line, listing) => {
+    const api = createTestApi()
+    for (const name of ['2', '1']) api.send(`PUT /v2/keys/a/d/${name} value=x`)
+    const held: (() => void)[] = []
+    api.replica.held = held
+    const reading = api.send(line)
+    expect(reading.answer).toBeUndefined()
+    for (const confirm of held) confirm()
+    expect([reading.answer?.body, api.replica.proposed.length]).toEqual([expect.stringContaining(listing), 2])
   })
 
   it('reads do not go through the log', () => {

@@ -82,7 +82,7 @@ describe('a large directory in a quorum read', () => {
     }
     const before = api.replica.store.stats.getsSuccess
     const reading = api.send('GET /v2/keys/big?quorum=true&sorted=true')
-    expect(reading.answer?.headers).toMatchObject({ 'X-Etcd-Index': '1100', 'X-Raft-Index': '1105' })
+    expect(reading.answer?.headers).toMatchObject({ 'X-Etcd-Index': '1100', 'X-Raft-Index': '1104' })
     expect([reading.answer?.status, reading.isEnded]).toEqual([200, false])
     api.send('DELETE /v2/keys/big?recursive=true')
     api.settle()
