@@ -1,4 +1,4 @@
-/** Checks who a member is and where the others are, and derives what its log and its peer port need. */
+/** Validates a member's settings, and derives the cluster ID, entry 1 and the peer port from them. */
 import { createHash } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
@@ -6,11 +6,14 @@ import { encodeFounders } from './founding.ts'
 import type { PeerPort } from './threads/consensus-worker.ts'
 
 export type ClusterSettings = {
-  /** This member: up to 64 letters, digits, dots, dashes and underscores. The id of a removed member is never used again. */
+  /**
+   * This member's ID: up to 64 letters, digits, dots, dashes and underscores. The ID of a removed member cannot be
+   * reused.
+   */
   readonly id: string
   /**
-   * The URL of each member by its id, this one included. All founders must be given the same. After the first start the
-   * log knows the members.
+   * The URL of each member by its ID, including this one. All founding members need the same list. After the first
+   * start, the list in the log applies.
    */
   readonly members: Readonly<Record<string, string>>
   /** For a member that was added to a running cluster: that cluster's `status.clusterId`. */
@@ -19,13 +22,13 @@ export type ClusterSettings = {
   readonly listen?: ListenAddress | undefined
   /** For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. */
   readonly tls?: PeerTls | undefined
-  /** Allows listening beyond loopback without `tls.ca`. Whoever reaches the port can then change the state. */
+  /** Allows listening beyond loopback without `tls.ca`. Any host that reaches the port can then change the state. */
   readonly trustsNetwork?: boolean | undefined
 }
 
 export type ResolvedSettings = {
   readonly url: string
-  /** For a log that is new, as is `founding`. */
+  /** Like `founding`, used only if the log is new. */
   readonly clusterId: string
   readonly founding: Uint8Array | null
   readonly peerPort: PeerPort

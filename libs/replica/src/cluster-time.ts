@@ -1,22 +1,22 @@
-/** The store's time: the wall clock is read once at the start, then a clock that never jumps counts on. */
+/** A member's estimate of the cluster time: the wall clock at start, advanced by the monotonic clock. */
 import type { Clock } from '@cluster/prelude'
 
 export interface ClusterTime {
   nowMs(): number
   /** The latest time found in the log or a snapshot; 0: none. */
   readonly loggedMs: number
-  /** A time found in the log or a snapshot: from now on time is not before it. */
+  /** Records a time from the log or a snapshot. `nowMs` is never earlier from then on. */
   notBefore(timeMs: number): void
-  /** Another member has read `timeMs` from the cluster's clock, at some moment in the last `withinMs`. */
+  /** Adjusts to `timeMs`, which another member read from the cluster's clock within the last `withinMs`. */
   follow(timeMs: number, withinMs: number): void
 }
 
-/** For less, the time does not jump. */
+/** Smaller differences are not corrected. */
 const toleranceMs = 250
 
 /**
- * Time that no setting of the wall clock moves. Across a restart it goes on by the wall clock, unless that stands before
- * the last time in the log: then time goes on from there.
+ * Creates a clock that ignores changes of the wall clock. After a restart it continues from the wall clock, or from the
+ * last time in the log if that is later.
  */
 export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): ClusterTime {
   let offsetMs = clock.nowMs() - clock.monotonicMs()
@@ -34,7 +34,7 @@ export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): 
     },
     notBefore,
     follow: (timeMs, withinMs) => {
-      // Only as far as it is proved wrong: so a late answer never makes it worse.
+      // Corrects only by the provable error, so that a delayed answer never makes the time worse.
       const ownMs = nowMs()
       const behindMs = Math.min(Math.max(ownMs, timeMs), timeMs + withinMs) - ownMs
       if (Math.abs(behindMs) <= toleranceMs) return

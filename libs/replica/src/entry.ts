@@ -1,13 +1,10 @@
-/**
- * The data of a log entry: who proposed it, the number of the proposal, the time, and the command. Format:
- * docs/formats/entry.md.
- */
+/** The data of a command entry: origin, proposal number, time and command. Format: docs/formats/entry.md. */
 import type { Configuration, Entry } from '@cluster/raft'
 import { ReplicaError } from './errors.ts'
 
-/** Kinds of entries, as the log keeps them with each. */
+/** The codes under which the log stores the kind of an entry. */
 export const entryKind = {
-  /** A command for the state machine, behind an entry head. */
+  /** A command for the state machine, after `entryDataHeadBytes` of header. */
   command: 1,
   /** Begins a leader's term, without data. Entry 1 founds the cluster: see founding.ts. */
   empty: 2,
@@ -15,7 +12,7 @@ export const entryKind = {
   configuration: 3,
 } as const satisfies { readonly [Kind in Entry['kind']]: number }
 
-/** What the consensus core calls a kind; undefined: a newer version wrote it. */
+/** Raft's name for a stored kind. Undefined if a newer version wrote it. */
 export function nameOfKind(kind: number): Entry['kind'] | undefined {
   switch (kind) {
     case entryKind.command:
@@ -45,14 +42,14 @@ export function writeEntryDataHead(
   view.setFloat64(offset + 8, timeMs, true)
 }
 
-/** Its place among the proposals of its process, from 0. */
+/** The proposal's sequence number within its process, from 0. */
 export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
 
 /** `numberOfEntry` without a `DataView`, which would cost an allocation per entry. */
 export const proposalNumberOf = (data: Uint8Array): number =>
   ((data[4] ?? 0) | ((data[5] ?? 0) << 8) | ((data[6] ?? 0) << 16) | ((data[7] ?? 0) << 24)) >>> 0
 
-/** When an entry was proposed, by the store's time. */
+/** The cluster time at which the entry was proposed. */
 export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
 
 const scratch = new DataView(new ArrayBuffer(8))
@@ -63,15 +60,15 @@ export function proposalTimeOf(data: Uint8Array): number {
   return scratch.getFloat64(0, true)
 }
 
-/** What the snapshot of a store begins with: the part before those of the state machine. */
+/** The first part of a snapshot, before those of the state machine. */
 export type SnapshotHead = {
   readonly formatVersion: 1
-  /** The last entry in it. */
+  /** The last entry that the snapshot contains. */
   readonly index: number
   readonly term: number
-  /** The store's time when it was taken, in ms since 1970: time goes on from here. */
+  /** The cluster time when the snapshot was taken, in ms since 1970. Time never goes back before it. */
   readonly timeMs: number
-  /** Who belonged to the cluster at that entry. Undefined, in files of older versions: this member alone. */
+  /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined
 }
 
@@ -81,9 +78,9 @@ const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 export const encodeSnapshotHead = (head: SnapshotHead): Uint8Array => utf8.encode.encode(JSON.stringify(head))
 
 /**
- * The head from the first part of a snapshot.
+ * Parses the first part of a snapshot.
  *
- * @throws ReplicaError `replica/unknown-snapshot`: a newer version, or no snapshot of a store at all
+ * @throws ReplicaError `replica/unknown-snapshot` if a newer version or another program wrote it
  */
 export function decodeSnapshotHead(part: Uint8Array): SnapshotHead {
   let parsed: Partial<SnapshotHead>

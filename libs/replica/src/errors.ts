@@ -1,9 +1,9 @@
 import { ClusterError } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
 
-/** What can go wrong with a member. Errors of its log are those of `@cluster/wal`, passed on. */
+/** The error codes of a member. Errors of its log keep the codes of `@cluster/wal`. */
 export type ReplicaErrorCode =
-  /** This member was here before, and its data directory is empty. */
+  /** This member has run before, and its data directory is empty or outdated. */
   | 'replica/lost-log'
   /** The snapshot in the data directory is of a newer version, or of another program. */
   | 'replica/unknown-snapshot'
@@ -13,15 +13,15 @@ export type ReplicaErrorCode =
   | 'replica/wrong-identity'
   /** The data directory is a copy of that of another member of the same cluster. */
   | 'replica/other-member'
-  /** The state of this member has another hash than that of the majority. */
+  /** The hash of this member's state differs from that of the majority. */
   | 'replica/wrong-state'
-  /** A thread ended: nothing more is acknowledged. */
+  /** A worker thread has ended, so no more commands are acknowledged. */
   | 'replica/thread-died'
   /** This member was removed from its cluster. */
   | 'replica/removed'
   /** A command or a membership change was refused, or not committed in time. */
   | 'replica/not-committed'
-  /** An id, a URL or a membership change cannot work. Nothing was changed. */
+  /** An ID, a URL or a membership change is invalid. Nothing was changed. */
   | 'replica/invalid-member'
   /** A removal was refused, because the remaining members that answer would be no majority. */
   | 'replica/quorum-at-risk'
@@ -54,7 +54,7 @@ export class NotCommitted extends ReplicaError {
   }
 }
 
-/** The data of another cluster, or a copy: it names members, and this one is none of them. */
+/** The data directory lists members, and this one is not among them: it is a backup, or from another cluster. */
 export const foreignData = (self: string, others: readonly string[]): ReplicaError =>
   new ReplicaError(
     'replica/wrong-identity',

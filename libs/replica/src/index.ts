@@ -1,6 +1,6 @@
 /**
- * Keeps a state machine the same on several machines, and loses nothing that it has answered. You write `apply`, `snapshot`
- * and `restore`. `openReplica` brings Raft, the log on the disk, snapshots, membership and the connections between members.
+ * Replicates a state machine across several machines, and never loses an acknowledged command. You write `apply`,
+ * `snapshot` and `restore`. `openReplica` provides Raft, the write-ahead log, snapshots, membership and the transport.
  * @packageDocumentation
  */
 

@@ -1,6 +1,6 @@
 /**
- * Members that come and go at run time. A change is one entry of the log: it changes who votes, and the
- * roster. A new member gets the log first, and its vote when it has caught up; so nobody waits for it.
+ * Membership changes at run time. One log entry changes both Raft's configuration and the member list. A new member
+ * starts as a learner and is promoted when it has caught up, so commits never wait for it.
  */
 import { type ConfigurationChange, decodeChange, type MemberId } from '@cluster/raft'
 import type { Founder } from './founding.ts'
@@ -11,40 +11,40 @@ export type MembershipChange =
       readonly kind: 'add'
       readonly id: MemberId
       readonly peerUrls: readonly string[]
-      /** It counts before it has the log. Until it runs, the cluster is as if one member had failed. */
+      /** Adds the member as a voter. Until it runs, it counts as a failed member. */
       readonly votesAtOnce?: boolean
     }
   | { readonly kind: 'remove'; readonly id: MemberId }
   /**
-   * For a forced new cluster: this member has a vote, then the others have none. At once nothing changes; but the next start
-   * reads the log from its beginning, and must come to the same members.
+   * Records a forced new cluster: `keep` makes this member a voter, and `forget` drops another. The running member has
+   * already made these changes; the entries let the next start reach the same configuration.
    */
   | { readonly kind: 'keep' | 'forget'; readonly id: MemberId }
 
-/** A change that somebody waits for, by its ticket. */
+/** A change and the ticket by which its requester recognizes it. */
 type Ticketed = { readonly ticket: string; readonly change: MembershipChange }
 
 const usualEffects = { add: 'add-learner', keep: 'add-voter', remove: 'remove', forget: 'remove' } as const
 const effectOf = (change: MembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
-/** What goes through the log. */
+/** Converts a request into Raft's form. The request travels as its context. */
 export const toConfigurationChange = (ticketed: Ticketed): ConfigurationChange => ({
   changes: [{ kind: effectOf(ticketed.change), member: ticketed.change.id }],
   context: JSON.stringify(ticketed),
 })
 
-/** What was asked for; undefined when a leader made the change by itself, as when it gives a member its vote. */
+/** The request behind a change. Undefined if the leader made the change itself, as when it promotes a learner. */
 export const ticketedChangeOf = ({ context }: ConfigurationChange): Ticketed | undefined =>
   context === undefined ? undefined : JSON.parse(context)
 
-/** The same from the data of an entry. */
+/** The request in the data of a configuration entry, if there is one. */
 export const decodeMembershipChange = (data: Uint8Array): MembershipChange | undefined =>
   ticketedChangeOf(decodeChange(data))?.change
 
 /** The list of members and their addresses. It is part of the replicated state: the machine's snapshots must contain it. */
 export interface MembershipStore {
-  /** Applies entry 1. It names nobody if one member founds the cluster alone. */
+  /** Applies entry 1. `founders` is empty for a one-member cluster. */
   found(founders: readonly Founder[]): void
   /** Applies the entry at `index`. */
   change(change: MembershipChange, index: number): void

@@ -6,14 +6,14 @@ export interface ReplicaMetrics {
   readonly flushed: (seconds: number, entries: number) => void
   readonly snapshotEnded: (outcome: 'written' | 'failed', seconds: number) => void
   readonly proposalFailed: (failure: ProposalFailure) => void
-  /** What is looked at now and then. */
+  /** Sets the gauges. Called once a second. */
   readonly state: (state: {
     readonly appliedIndex: number
     readonly term: number
     readonly pending: number
     readonly problems: number
     readonly hasRoom: boolean
-    /** Undefined: nobody measures it. */
+    /** Undefined if the delay is not measured. */
     readonly loopDelaySeconds: number | undefined
   }) => void
 }

@@ -1,4 +1,4 @@
-/** One call for a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
+/** Starts a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
 import { existsSync } from 'node:fs'
 import { assert, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -32,14 +32,16 @@ import {
 } from './with-membership.ts'
 
 export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
-  /** For log and snapshots; made when it does not exist. Its parent must. One process at a time. */
+  /** The directory for log and snapshots. It is created if its parent exists. Only one process can use it at a time. */
   readonly directory: string
   readonly machine: StateMachine<Command, Outcome>
   /** Default: JSON. */
   readonly codec?: Codec<Command> | undefined
-  /** Makes this member a cluster of its own, with the data that it has. Only for a majority that is gone for good. */
+  /**
+   * Makes this member a one-member cluster with the data that it has. Use it only if the majority is permanently lost.
+   */
   readonly isForcedNewCluster?: boolean | undefined
-  /** Gives up opening: a member waits until a majority runs. */
+  /** Aborts the start, which otherwise waits until a majority runs. */
   readonly signal?: AbortSignal | undefined
   readonly timing?: ElectionTiming | undefined
   /** How long a command waits at most for its commit; default 7 s. */
@@ -59,22 +61,25 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   readonly onFatal?: ((error: Error) => void) | undefined
 }
 
-/** A member at work. Calls that go through the log reject with `NotCommitted`. */
+/** A running member. A call that times out or is refused rejects with `NotCommitted`. */
 export interface Replica<Command, Outcome> extends AsyncDisposable {
   /** Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. */
   readonly propose: (command: Command) => Promise<Outcome>
-  /** Resolves when this member has applied everything that any member had answered before. Call it before a linearizable read; it uses Raft's ReadIndex and writes nothing. */
+  /**
+   * Resolves when this member has applied everything that any member had acknowledged before the call. Call it before a
+   * linearizable read. It uses Raft's ReadIndex and writes nothing.
+   */
   readonly catchUp: () => Promise<void>
   readonly status: ReplicaStatus
   /** As of the last applied entry, in the order of their ids. */
   readonly members: readonly Member[]
-  /** Lets a member in. Start it with `joins`; it gets its vote when it has caught up. */
+  /** Adds a learner. Start it with `joins`; it becomes a voter when it has caught up. */
   readonly addMember: (member: Pick<Member, 'id' | 'url'>) => Promise<void>
   /** Removes a member permanently. Rejects with `replica/quorum-at-risk` if that would cost the majority. */
   readonly removeMember: (id: string, options?: ChangeOptions) => Promise<void>
   /** Writes a snapshot now. A failure is logged. */
   readonly snapshot: () => Promise<void>
-  /** Waits up to `graceMs` (default 2000) for commands under way, hands over leadership, and closes port and log. */
+  /** Waits up to `graceMs` (default 2000) for pending commands, transfers leadership, and closes port and log. */
   readonly close: (graceMs?: number) => Promise<void>
 }
 
@@ -183,9 +188,9 @@ async function start<Command, Outcome>(
   })
 }
 
-/** A program that runs from source or from a bundle has no worker beside it, and a replica all the same. */
+/** The worker file beside this module. It is missing when the program runs from source or from a bundle. */
 function usualWorker(log: Logger): URL | undefined {
-  // A bundle in CommonJS does not know where it is.
+  // `import.meta.url` is undefined in a CommonJS bundle.
   const file = import.meta.url === undefined ? undefined : new URL('./worker.js', import.meta.url)
   if (file !== undefined && existsSync(file)) return file
   log.warn('the replica runs in the main thread: its worker file was not found', {
@@ -196,7 +201,7 @@ function usualWorker(log: Logger): URL | undefined {
 
 function envelopeOf<Command>(command: Command, codec: Codec<Command>): Envelope {
   try {
-    // A copy: the codec may use its memory again.
+    // Copied, because the codec may reuse its buffer.
     return { kind: envelopeKind.command, content: new Uint8Array(codec.encode(command)) }
   } catch (cause) {
     throw new NotCommitted('a command', 'not-encodable', cause)

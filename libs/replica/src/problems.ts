@@ -1,12 +1,14 @@
-/** What is wrong with a member now. A problem is logged when it begins and when it is over; in between it is in the status. */
+/**
+ * A member's current problems. Each is logged when it begins and when it ends, and is shown in the status in between.
+ */
 import type { Logger } from '@cluster/prelude'
 
-/** By topic. A text is a short title, a colon, and the particulars. */
+/** Problem texts by topic. A text is a short title, a colon, and the details. */
 export type Findings = Readonly<Record<string, string>>
 
-/** A problem that is not found again for so long is over. */
+/** A problem ends when it has not been reported for this long. */
 const lastsSeconds = 4
-/** Of one problem whose particulars keep changing. */
+/** The limit of log lines for one problem whose details keep changing. */
 const linesMax = 4
 
 export class Problems {
@@ -47,7 +49,7 @@ export const noTime: Findings = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",
 }
 
-/** @param aheadMs the wall clock less the cluster's time */
+/** @param aheadMs the wall clock minus the cluster time */
 export function clockFindings(aheadMs: number): Findings {
   const minutes = Math.round(Math.abs(aheadMs) / 60_000)
   if (minutes === 0) return {}

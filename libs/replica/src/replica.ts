@@ -1,26 +1,26 @@
-/** A member as its program sees it: a way to apply commands, and the position of the log. */
+/** The application's interface to a member: proposals, linearizable reads, membership and status. */
 
 import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
 
-/** What became of a proposal. A failed one may still be applied later. */
+/** The result of a proposal. One that timed out or was stopped may still be applied, if it had reached a leader. */
 export type Settled<Outcome> =
   | { readonly kind: 'applied'; readonly outcome: Outcome; readonly index: number; readonly term: number }
   | { readonly kind: 'failed'; readonly failure: ProposalFailure }
 
 export type ProposalFailure =
-  /** Not committed within the deadline (5 s + 2 × election timeout). */
+  /** Not committed within `proposalTimeoutMs`. */
   | 'timeout'
   | 'timeout-leader-lost'
   | 'timeout-connection-lost'
   | 'stopped'
   /** The disk has no room left: nothing was written. */
   | 'no-space'
-  /** More than the limit of proposals waits already. */
+  /** Too many proposals are pending already. */
   | 'too-many'
   /** The encoded command is larger than an entry may be. */
   | 'too-large'
-  /** The command cannot be encoded: a bug of whoever made it. Nothing was written, and everybody else's go on. */
+  /** The codec threw, which is a bug in the application. Nothing was written, and other proposals are unaffected. */
   | 'not-encodable'
 
 export type ReplicaStatus = {
@@ -34,11 +34,11 @@ export type ReplicaStatus = {
   readonly isLeader: boolean
   /** False: the disk has no room left, and writes of clients are refused. */
   readonly hasRoom: boolean
-  /** What is wrong now, a sentence each. Each is in the log, too. */
+  /** The current problems, one sentence each. They are also logged. */
   readonly problems: readonly string[]
   /** The last entry after which a majority had the same hash of the state as this member; 0: none since its start. */
   readonly comparedIndex: number
-  /** At the leader: how each member that it has sent heartbeats to answers them. Up to a second old. */
+  /** On the leader, the heartbeat statistics of each follower. Up to a second old. */
   readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
@@ -55,13 +55,13 @@ export interface ReplicaPort<Command, Outcome> {
   readonly appliedIndex: number
   readonly appliedTerm: number
   readonly status: ReplicaStatus
-  /** The ids of all members that count, as of the last applied entry. */
+  /** The IDs of all voters and learners, as of the last applied entry. */
   readonly members: readonly string[]
-  /** Members in the log that a forced new cluster does not have. */
+  /** The members that a forced new cluster has dropped at this start. */
   readonly forgotten: readonly string[]
   /**
-   * The cluster's time: wall time at start, monotonic from there on, never behind a time in the log. Deadlines are made
-   * from it and what is shown is counted from it, so that a clock that jumps neither loses a TTL nor ends one early.
+   * The cluster time: monotonic, and never before a time in the log. Compute deadlines and remaining TTLs from it, so
+   * that a jump of the wall clock neither extends nor shortens them.
    */
   nowMs(): number
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
@@ -79,7 +79,7 @@ export interface ReplicaPort<Command, Outcome> {
   changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void>
 }
 
-/** Writes into the log whom a forced new cluster has left behind. Otherwise the next start would look for them. */
+/** Records in the log which members a forced new cluster has dropped. Otherwise the next start would wait for them. */
 export async function recordForcedCluster(replica: ReplicaPort<never, unknown>): Promise<void> {
   if (replica.forgotten.length > 0) await replica.changeMembers({ kind: 'keep', id: replica.status.memberId })
   for (const id of replica.forgotten) await replica.changeMembers({ kind: 'forget', id })

@@ -1,6 +1,6 @@
-/** What a replica is given: the state that it replicates, and a way to write commands as bytes. */
+/** The interfaces that an application implements: the replicated state, and the encoding of commands. */
 
-/** Where a command stands in the log. It is the same on all members. */
+/** The position and time of a command. They are the same on all members. */
 export type AppliedAt = {
   readonly index: number
   /** The cluster's time when the command was proposed, in ms since 1970. Use it instead of a clock. */
@@ -15,8 +15,8 @@ export interface StateMachine<Command, Outcome> {
    */
   apply(command: Command, at: AppliedAt): Outcome
   /**
-   * The state as it is now, in parts. The first part is taken at once. The others are taken while commands are applied, and
-   * must not show them. A part may be overwritten when the next one is taken.
+   * Returns the current state in parts. The first part is read at once. Later parts are read while commands are
+   * applied, and must not reflect those commands. A part's buffer may be reused for the next part.
    */
   snapshot(): Iterable<Uint8Array>
   /**
@@ -26,7 +26,7 @@ export interface StateMachine<Command, Outcome> {
   restore(parts: AsyncIterable<Uint8Array>): Promise<void>
   /** Whether a command is refused while the disk is full. Default: all are. */
   takesRoom?(command: Command): boolean
-  /** With it, members compare hashes of their state, and one that the majority contradicts ends. */
+  /** If set, members compare hashes of their state, and a member that differs from the majority shuts down. */
   readonly content?: StateContent | undefined
   /** For state that changes when time passes, such as leases. */
   readonly deadlines?: Deadlines<Command> | undefined
@@ -34,31 +34,31 @@ export interface StateMachine<Command, Outcome> {
 
 /** The state as bytes that are the same on all members. */
 export type StateContent = {
-  /** Raise it when the same state gives other bytes. Only members of one version are compared. */
+  /** Increase it when the encoding changes. Only members with the same version are compared. */
   readonly version: number
-  /** Taken like the parts of `snapshot`. They may be the same. */
+  /** Read under the same rules as `snapshot`, and may return the same parts. */
   readonly parts: () => Iterable<Uint8Array>
 }
 
 /** When a deadline has passed, the leader proposes a command; at most twice a second. */
 export type Deadlines<Command> = {
-  /** The earliest one, in the cluster's time; undefined: there is none. */
+  /** The earliest deadline in cluster time, if there is one. */
   readonly nextMs: () => number | undefined
-  /** The command that ends everything which is due at this time. */
+  /** The command that expires everything that is due at this time. */
   readonly commandAt: (timeMs: number) => Command
 }
 
 /**
- * Writes commands straight into the memory that the threads share. The member that proposed a command applies it as it was
- * given, so it must not be changed, and `decode` must give an equal one.
+ * Encodes commands directly into the memory that the threads share. The proposing member applies the original object,
+ * so a command must not be mutated, and `decode` must return an equal one.
  */
 export type InPlaceCodec<Command> = {
-  /** Bytes that a command needs at most. */
+  /** An upper bound for the encoded size of a command. */
   readonly encodedSizeMax: (command: Command) => number
-  /** Writes a command; returns where it ends. */
+  /** Writes a command, and returns the offset after it. */
   readonly encode: (command: Command, bytes: Uint8Array, offset: number) => number
-  /** The bytes are gone after the command was applied. */
+  /** `bytes` is valid only until the command has been applied. */
   readonly decode: (bytes: Uint8Array) => Command
-  /** What a command holds in memory while it waits. Never throws. */
+  /** The memory that a pending command holds. Must not throw. */
   readonly heldBytesOf: (command: Command) => number
 }

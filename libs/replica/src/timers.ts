@@ -1,8 +1,8 @@
 /** The timers that the replica needs. Tests pass their own, and decide when they fire. */
 export type Timers = {
-  /** Calls back once after `ms`; gives a way to call it off. Keeps no process alive. */
+  /** Calls back once after `ms`, and returns a function that cancels the call. Does not keep the process alive. */
   readonly after: (ms: number, callback: () => void) => () => void
-  /** Calls back in the next turn, after what is ready to be read now has been read. */
+  /** Calls back after pending I/O has been handled, like `setImmediate`. */
   readonly nextTurn: (callback: () => void) => void
 }
 

@@ -1,12 +1,14 @@
 /**
- * Keeps the list of members beside a state machine that knows nothing of members. The first byte of each command says whom it
- * is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
+ * Wraps an application's state machine, and keeps the member list beside it. The first byte of each command says which
+ * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
 import { assert } from '@cluster/prelude'
 import type { MembershipStore } from './member-changes.ts'
 import type { InPlaceCodec, StateMachine } from './state-machine.ts'
 
-/** Commands as bytes. Every member applies what `decode` gives, also the one that proposed the command. */
+/**
+ * Encodes commands as bytes. Every member applies the result of `decode`, including the one that proposed the command.
+ */
 export type Codec<Command> = {
   readonly encode: (command: Command) => Uint8Array
   readonly decode: (bytes: Uint8Array) => Command
@@ -14,7 +16,7 @@ export type Codec<Command> = {
 
 export type Member = {
   readonly id: string
-  /** Where the other members reach it. */
+  /** The member's peer URL. */
   readonly url: string
   /** False: it was added, and has not run yet. */
   readonly hasStarted: boolean
@@ -23,13 +25,13 @@ export type Member = {
 export const envelopeKind = {
   /** For the state machine. */
   command: 1,
-  /** A `Member` as JSON, from that member. */
+  /** A member announces that it has started. The content is its `Member` as JSON. */
   started: 2,
 } as const
 
 export type Envelope = { readonly kind: number; readonly content: Uint8Array }
 
-/** What an envelope gives; undefined if it was not for the state machine. */
+/** The outcome of an envelope. Undefined if it was not a command for the state machine. */
 export type Result<Outcome> = { readonly outcome: Outcome } | undefined
 
 export type WithMembership<Outcome> = {
@@ -43,7 +45,7 @@ const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 export const json = {
   encode: (value: unknown): Uint8Array => {
     const text: string | undefined = JSON.stringify(value)
-    // No member could read it, and all would end at its entry.
+    // Such a command could not be decoded, and would end every member that applies it.
     if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
     return utf8.encode.encode(text)
   },
@@ -104,7 +106,7 @@ export function withMembership<Command, Outcome>(
     *snapshot() {
       const parts = inner.snapshot()[Symbol.iterator]()
       try {
-        // Before our own part: the machine must begin at the same entry.
+        // Taken before the member list is yielded, so that both show the same entry.
         let part = parts.next()
         yield json.encode(listed)
         for (; part.done !== true; part = parts.next()) yield part.value

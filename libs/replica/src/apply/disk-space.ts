@@ -1,16 +1,16 @@
-/** Has the disk space for writes of clients? Logs each change once. */
+/** Checks whether the disk has space for client writes, and logs each change once. */
 import type { Logger } from '@cluster/prelude'
 
 export type DiskSpaceCheckOptions = {
   readonly hasRoom: () => boolean
-  /** Before and after, nobody asks for a write. */
+  /** Changes are logged only while the member serves clients. */
   readonly isServing: () => boolean
   readonly log: Logger
-  /** Where log and snapshots are. */
+  /** The data directory, for the log messages. */
   readonly directory: string
 }
 
-/** Returns the check. */
+/** Returns a function that tells whether the disk has space. */
 export function createDiskSpaceCheck({ hasRoom, isServing, log, directory }: DiskSpaceCheckOptions): () => boolean {
   let isFull = false
   return () => {

@@ -1,6 +1,6 @@
 /**
- * Ends what is due: proposes an entry with the current time, and every member ends what has expired by then. Looks every
- * 500 ms. While nothing has a deadline, it writes no entries.
+ * Expires state through the log. When a deadline has passed, the leader proposes a command with the current time, and
+ * every member applies it. It proposes at most every 500 ms, and never while there is no deadline.
  */
 import type { Timers } from '../timers.ts'
 
@@ -13,13 +13,13 @@ export type ExpiryOptions = {
 }
 
 export interface Expiry {
-  /** Something may have a deadline now that had none, or an earlier one. */
+  /** Reschedules the timer. Call it whenever the earliest deadline may have changed. */
   look(): void
   stop(): void
 }
 
 const cadenceMs = 500
-/** A timer does not reach further than 24 days. */
+/** `setTimeout` overflows after about 24 days, so longer waits are split. */
 const timerMsMax = 86_400_000
 
 export function createExpiry({ nextDeadlineMs, nowMs, propose, timers }: ExpiryOptions): Expiry {
@@ -46,7 +46,7 @@ export function createExpiry({ nextDeadlineMs, nowMs, propose, timers }: ExpiryO
     if (dueMs === armedForMs) return
     disarm()
     armedForMs = dueMs
-    // A timer may fire a fraction early; a full millisecond later it never is.
+    // A timer may fire slightly early, so one millisecond is added.
     cancel = timers.after(Math.min(Math.max(Math.ceil(dueMs - nowMs()), 0) + 1, timerMsMax), onTimer)
   }
 

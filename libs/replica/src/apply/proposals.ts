@@ -1,6 +1,6 @@
 /**
- * Puts commands into the ring of proposals, in order, and returns each result to the caller who waits for it. If the
- * ring is full, commands wait here; if they wait for too long, they fail.
+ * Encodes commands into the ring to the consensus thread, in order, and routes each result to its caller. Commands
+ * queue here while the ring is full, and fail when they time out.
  */
 import { assert, describeError, type Logger } from '@cluster/prelude'
 import { entryDataHeadBytes, writeEntryDataHead } from '../entry.ts'
@@ -11,7 +11,7 @@ import { recordKind } from '../threads/records.ts'
 import type { Timers } from '../timers.ts'
 import { type Waiter, Waiters } from './waiters.ts'
 
-/** Beyond either, a proposal fails with `too-many`. */
+/** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
 export type WaitingLimits = {
   /** A power of two. */
   readonly waitingWritesMax: number
@@ -24,15 +24,15 @@ export type ProposalsOptions<Command> = {
   readonly codec: InPlaceCodec<Command>
   readonly timers: Timers
   readonly log: Logger
-  /** The store's time. */
+  /** The cluster time. */
   readonly nowMs: () => number
-  /** The data of an entry at most: less than a segment of the log. */
+  /** The size limit of an entry's data. It must be smaller than a log segment. */
   readonly entryBytesMax: number
-  /** How long a proposal waits at most for its commit. */
+  /** How long a proposal waits for its commit before it fails. */
   readonly timeoutMs: number
-  /** Told twice a second while a proposal has waited for more than `slowSeconds`. */
+  /** Called twice a second while a proposal has waited for more than `slowSeconds`. */
   readonly onSlow: () => void
-  /** Told of each proposal that is given back before it is in the log. */
+  /** Called for each proposal that is refused before it reaches the log. */
   readonly onFailed: (failure: ProposalFailure) => void
 }
 
@@ -42,7 +42,7 @@ const sweepMs = 500
 export class Proposals<Command, Outcome> {
   readonly #options: ProposalsOptions<Command>
   readonly #waiters: Waiters<Command, Outcome>
-  /** The first that is not in the ring yet. */
+  /** The number of the first proposal that is not in the ring yet. */
   #unwritten = 0
   #writtenBytes = 0
   #cancelSweep: (() => void) | undefined
@@ -56,12 +56,12 @@ export class Proposals<Command, Outcome> {
     )
   }
 
-  /** How many wait for the log. */
+  /** The number of pending proposals. */
   get count(): number {
     return this.#waiters.count
   }
 
-  /** Puts a command on its way. Must be followed by `publish` in this turn of the loop or the next. */
+  /** Queues a command. The caller must call `publish` in this event loop turn or the next. */
   add(command: Command, settle: (settled: Settled<Outcome>) => void): void {
     if (this.#waiters.isFull) {
       this.refuse(settle, 'too-many')
@@ -70,44 +70,44 @@ export class Proposals<Command, Outcome> {
     const number = this.#waiters.nextNumber
     const { codec, nowMs } = this.#options
     this.#waiters.add({ command, timeMs: nowMs(), valueBytes: codec.heldBytesOf(command), settle })
-    // In order: as long as an older one waits for room, this one does too.
+    // To keep the order, a proposal is not written while an older one waits for space in the ring.
     if (this.#unwritten === number) this.#writeNext()
     if (this.#cancelSweep === undefined) this.#sweepLater()
   }
 
-  /** Gives a command back that never was on its way. */
+  /** Fails a command that was never queued. */
   refuse(settle: (settled: Settled<Outcome>) => void, failure: ProposalFailure): void {
     this.#options.onFailed(failure)
     settle({ kind: 'failed', failure })
   }
 
-  /** Writes what found no room earlier. */
+  /** Writes the proposals that did not fit into the ring earlier. */
   writeWaiting(): void {
     const { sender } = this.#options.pipeline
     if (sender.isBusy && !sender.resume()) return
     while (this.#unwritten !== this.#waiters.nextNumber && this.#writeNext()) {
-      // As long as there is room.
+      // The loop condition does the writing.
     }
   }
 
-  /** Lets the log see what was written. */
+  /** Makes the written proposals visible to the consensus thread. */
   publish(): void {
     this.#options.pipeline.proposals.publish()
   }
 
-  /** Who waits for a proposal that was committed. */
+  /** Removes and returns the waiter of a committed proposal. */
   take(number: number): Waiter<Command, Outcome> {
     const waiter = this.#waiters.take(number)
     assert(waiter !== undefined, 'what is committed was proposed')
     return waiter
   }
 
-  /** Nobody will ever say what became of the proposals up to this one. */
+  /** Fails the proposals up to this number, which the consensus thread no longer tracks. */
   giveUp(number: number): void {
     this.#waiters.tell(this.#waiters.take(number), { kind: 'failed', failure: 'timeout-leader-lost' })
   }
 
-  /** Tells whoever waits, once. */
+  /** Answers a waiter, unless it has been answered already. */
   tell(waiter: Waiter<Command, Outcome>, settled: Settled<Outcome>): void {
     this.#waiters.tell(waiter, settled)
   }
@@ -119,14 +119,14 @@ export class Proposals<Command, Outcome> {
     return bytes
   }
 
-  /** Tells everybody that the store has ended. */
+  /** Fails all pending proposals with `stopped`. */
   end(): void {
     this.#cancelSweep?.()
     this.#options.pipeline.withdrawBefore(this.#waiters.nextNumber)
     this.#waiters.failAll('stopped')
   }
 
-  /** Puts the first proposal that is not in the ring yet into it, or gives it back to its asker. False: no room now. */
+  /** Writes the next proposal into the ring, or fails it if it cannot be encoded. Returns false if the ring is full. */
   #writeNext(): boolean {
     const { codec, entryBytesMax, log, onFailed } = this.#options
     const number = this.#unwritten
@@ -139,7 +139,7 @@ export class Proposals<Command, Outcome> {
       if (sizeMax > entryBytesMax) failure = 'too-large'
       else if (!this.#write(number, waiter, sizeMax)) return false
     } catch (error) {
-      // The ring has nothing of it: only what is whole is committed there.
+      // The ring is unaffected, because a record is committed to it only after encoding has succeeded.
       failure = 'not-encodable'
       log.error('a write was refused: it cannot be encoded', { reason: describeError(error).join('; ') })
     }

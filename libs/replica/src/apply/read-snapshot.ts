@@ -12,9 +12,9 @@ export type ReadSnapshotOptions = {
 }
 
 /**
- * Returns what the snapshot says of itself.
+ * Returns the head of the snapshot.
  *
- * @throws ReplicaError `replica/unknown-snapshot`, and what reading and restoring throw
+ * @throws ReplicaError `replica/unknown-snapshot`, and errors from the disk or from `restore`
  */
 export async function readSnapshot(
   at: LogPosition,

@@ -1,6 +1,6 @@
 /**
- * Snapshots from one member to another, in the parts in which the store writes them. The one who needs a snapshot asks for
- * one part after the other; so a lost part is asked for again, and nobody sends faster than the other's disk writes.
+ * Reads and writes the snapshot files of a transfer between members. The follower requests one part at a time, so a
+ * lost part is requested again, and the leader never sends faster than the follower's disk writes.
  */
 import { describeError, type Logger } from '@cluster/prelude'
 import type { Configuration, MemberId } from '@cluster/raft'
@@ -22,16 +22,16 @@ export type SnapshotExchangeOptions = {
 
 type Writer = Awaited<ReturnType<SnapshotFiles['create']>>
 
-/** What is on its way to a member. */
+/** A snapshot that is being sent to a follower. */
 type Outgoing = {
   readonly at: LogPosition
   readonly parts: AsyncIterator<Uint8Array>
-  /** Read ahead, to know which one is the last. */
+  /** The next part is read ahead, to tell whether the current one is the last. */
   next: IteratorResult<Uint8Array>
   sent: SnapshotPart | undefined
 }
 
-/** What is coming in. */
+/** The snapshot that is being received from the leader. */
 type Incoming = {
   readonly at: LogPosition
   readonly writer: Writer
@@ -45,9 +45,9 @@ export class SnapshotExchange {
   /** For each member, its latest request if that one was out of sequence. */
   readonly #unanswered = new Map<MemberId, number>()
   #incoming: Incoming | undefined
-  /** The disk has refused what came in, and what it had of it is gone. */
+  /** Set when storing a part has failed. The partial file is then lost, and the transfer must restart. */
   #mustBeginAgain = false
-  /** Requests and parts are worked off one after the other. */
+  /** Serializes the handling of requests and parts. */
   #working: Promise<void> = Promise.resolve()
   #isClosed = false
 
@@ -55,15 +55,16 @@ export class SnapshotExchange {
     this.#options = options
   }
 
-  /** Another member asks for a part. */
+  /** Handles a follower's request for a part. */
   request(request: SnapshotRequest): void {
     this.#queue(`the snapshot for member ${request.member} cannot be sent`, () => this.#answer(request))
   }
 
-  /** A part has come. */
+  /** Handles a part from the leader. */
   receive(part: SnapshotPart): void {
     this.#queue('the snapshot of the leader cannot be stored', async () => {
-      // Only when the refused part comes again, seconds later: a full disk must not be tried without a pause.
+      // The restart waits until the failed part arrives again, seconds later, so that a full disk is not retried in a
+      // tight loop.
       if (this.#mustBeginAgain && part.number > 0)
         return this.#options.askFor({ member: part.member, number: 0, atLeast: 0 })
       this.#mustBeginAgain = true
@@ -93,7 +94,7 @@ export class SnapshotExchange {
   }
 
   #queue(what: string, work: () => Promise<void>): void {
-    // A file that was closed half way would look as if it ended there.
+    // After `close`, a half-read file would look as if it had ended, and be sent as a complete snapshot.
     if (this.#isClosed) return
     // After a failure the receiver requests the part again.
     this.#working = this.#working.then(work).catch(this.#warn(what))
@@ -117,7 +118,7 @@ export class SnapshotExchange {
   async #send({ member, number, atLeast }: SnapshotRequest): Promise<void> {
     const { snapshots, sendPart } = this.#options
     let outgoing = this.#outgoing.get(member)
-    // Asked twice while it was made: the first part goes out again.
+    // If the request was repeated while the snapshot was being written, part 0 is sent again from the same snapshot.
     const isBegun = outgoing?.sent?.number === 0 && outgoing.at.index >= atLeast
     if (number === 0 && !isBegun) {
       this.#outgoing.delete(member)
@@ -131,7 +132,8 @@ export class SnapshotExchange {
     if (outgoing.sent?.number !== number) {
       const { at, parts, next } = outgoing
       if (next.done === true) return
-      // A read that fails must not look like the end of the snapshot when it is tried again.
+      // The transfer is unregistered during the read. After a read error the iterator would look as if the snapshot had
+      // ended.
       this.#outgoing.delete(member)
       outgoing.next = await parts.next()
       this.#outgoing.set(member, outgoing)
@@ -158,7 +160,8 @@ export class SnapshotExchange {
   async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#discardIncoming()
     const head = decodeSnapshotHead(firstPart)
-    // Whoever wrote it for itself was alone; this member must not believe that of itself.
+    // A head without a configuration means that its writer was the only member. The sender's ID is filled in, or the
+    // receiver would read it as "I am the only member".
     const configuration = head.configuration ?? alone(member)
     const writer = await this.#options.snapshots.create(at)
     this.#incoming = { at, writer, configuration, expected: 0 }

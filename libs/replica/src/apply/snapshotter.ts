@@ -1,11 +1,10 @@
 /**
- * Writes a snapshot after a certain number of entries or bytes, in slices while the store keeps working, one at a time.
- * Then the log can drop old entries.
+ * Writes a snapshot after a number of entries or bytes, so that the log can be compacted. It writes one part per event
+ * loop turn while commands are applied, and one snapshot at a time.
  *
- * A store that gets 10,000 entries four times a second would do little else. So
- * after each snapshot there is a pause: ten seconds, or nine times as long as the snapshot took, whichever is longer.
- * Snapshots then take at most a tenth of the time. Only a log that has grown by `logBytes` ends the pause early, to
- * limit the time of a restart and the space on the disk.
+ * Under heavy load the entry limit is reached several times a second. So each snapshot is followed by a pause of ten
+ * seconds, or nine times its duration if that is longer, which limits snapshots to a tenth of the time. Only `logBytes`
+ * ends the pause early, to bound restart time and disk usage.
  */
 
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
@@ -15,7 +14,7 @@ import type { StateMachine } from '../state-machine.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
 
-/** Where snapshots go, as the replica needs it; `openSnapshots` of `@cluster/wal` gives it. */
+/** The storage for snapshots. `openSnapshots` of `@cluster/wal` implements it. */
 export type SnapshotFiles = {
   readonly create: (at: LogPosition) => Promise<{
     readonly write: (part: Uint8Array) => Promise<void>
@@ -26,20 +25,17 @@ export type SnapshotFiles = {
 }
 
 export type SnapshotLimits = {
-  /** Entries applied since the last snapshot, default 10,000. */
+  /** A snapshot is due after this many entries. Default 10,000. */
   readonly entryCount: number
-  /** Bytes of log since the last snapshot at most, default 256 MiB. */
+  /** A snapshot is due after this many bytes of log, even during the pause. Default 256 MiB. */
   readonly logBytes: number
-  /**
-   * Milliseconds without a snapshot after one, unless `logBytes` have come; longer after one that took long. Default 10 s,
-   * and 0 where `entryCount` is below its default.
-   */
+  /** The minimum pause between snapshots. Default 10 s, or 0 if `entryCount` is below its default. */
   readonly restMs: number
   /** Entries before the snapshot that the log keeps for members that lag, default 5,000. */
   readonly entriesKept: number
 }
 
-/** The limits with what was not given filled in. Whoever wants fewer entries than usual in the log gets no rest from it. */
+/** Fills in the defaults. A small `entryCount` disables the pause, which would otherwise defeat it. */
 export function fullSnapshotLimits({
   entryCount = 10_000,
   logBytes = 256 * 1024 * 1024,
@@ -56,38 +52,41 @@ export type SnapshotterOptions = {
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly timers: Timers
   readonly log: Logger
-  /** The store's time. */
+  /** The cluster time. */
   readonly nowMs: () => number
   /** Who belongs to the cluster now. */
   readonly configuration: () => Configuration
-  /** A snapshot is durable; the log may forget what is not after `keepAfterIndex`. */
+  /** Called when a snapshot is durable. The log may then drop the entries up to `keepAfterIndex`. */
   readonly release: (snapshot: LogPosition, keepAfterIndex: number) => void
   readonly measured: (outcome: 'written' | 'failed', seconds: number) => void
 }
 
 export interface Snapshotter {
-  /** The newest one that is durable; index 0 for none. */
+  /** The newest durable snapshot; index 0 if there is none. */
   readonly newest: LogPosition
-  /** Entries up to `at` have been applied, `logBytes` more of them. Must be called when nothing is half applied. */
+  /**
+   * Reports the applied position and the log bytes since the last call, and starts a snapshot if one is due. Call it
+   * only between entries.
+   */
   applied(at: LogPosition, logBytes: number): void
-  /** Takes one now, whatever the limits say; waits until it is durable, or until the one at work is. */
+  /** Takes a snapshot now, regardless of the limits. Resolves when it is durable or has failed. */
   take(): Promise<void>
-  /** Gives up the snapshot at work, leaving no part of it. */
+  /** Aborts the snapshot in progress, and removes its file. */
   close(): Promise<void>
 }
 
 const retryMs = 30_000
-/** How many times as long as a snapshot took is the rest after it. */
+/** The pause after a snapshot, as a multiple of its duration. */
 const restsPerSnapshot = 9
 
-/** @param last where the newest snapshot stands; index 0 for none */
+/** @param last the position of the newest snapshot; index 0 if there is none */
 export function createSnapshotter(last: LogPosition, options: SnapshotterOptions): Snapshotter {
   const { machine, snapshots, limits, clock, timers, log, nowMs, configuration, release, measured } = options
   let newest = last
   let applied = last
   let logBytes = 0
   let working: Promise<void> | undefined
-  /** After a failure nothing is tried before this. */
+  /** After a failure, no snapshot starts before this time. */
   let notBeforeMs = Number.NEGATIVE_INFINITY
   let restsUntilMs = Number.NEGATIVE_INFINITY
   let isClosed = false
@@ -95,7 +94,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
 
   const write = async (at: LogPosition): Promise<boolean> => {
-    // The view first: it must show the store as it is at `at`, before anything else happens.
+    // The first part is taken before any `await`, which fixes the state machine's view at entry `at`.
     const parts = machine.snapshot()[Symbol.iterator]()
     const first = parts.next()
     const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs(), configuration: configuration() })
@@ -166,7 +165,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
     },
     take: async () => {
       await working
-      // Another caller has begun the next one meanwhile.
+      // Another caller may have started the next snapshot during the wait.
       if (working !== undefined) await working
       else if (!isClosed && applied.index > newest.index) await start()
     },

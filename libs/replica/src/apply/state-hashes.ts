@@ -1,6 +1,7 @@
 /**
- * Do all members have the same state? Each hashes it after the same entries, and tells the others. The log itself says which
- * entries these are: the first command of each process, and the first one in every five minutes of the cluster's time.
+ * Detects diverged state machines. Each member hashes its state after the same entries, and sends the hash to the
+ * others. The log determines these entries: the first command of each process, and the first command in every five
+ * minutes of cluster time.
  *
  * @see docs/rules/raft.md §9.5
  */
@@ -28,7 +29,7 @@ export class StateHashes {
     this.#timers = timers
   }
 
-  /** The latest one of this member. */
+  /** This member's latest complete hash. */
   get own(): StateHash | undefined {
     return this.#own
   }
@@ -38,14 +39,17 @@ export class StateHashes {
     return this.#comparedIndex
   }
 
-  /** Must be asked for every command, with the number of its proposal and its time. */
+  /**
+   * Whether the state is to be hashed after this command. Call it for every command, with the number and time of its
+   * proposal.
+   */
   isDue(number: number, timeMs: number): boolean {
     if (timeMs < this.#nextPeriodMs) return number === 0
     this.#nextPeriodMs = (Math.floor(timeMs / periodMs) + 1) * periodMs
     return true
   }
 
-  /** Hashes the state as it is now, one part in a turn. An unfinished hash is given up, as on the other members. */
+  /** Hashes the current state, one part per event loop turn. An unfinished earlier hash is aborted. */
   begin(index: number): void {
     if (this.#content === undefined) return
     this.stop()
@@ -75,9 +79,9 @@ export class StateHashes {
   }
 
   /**
-   * Names the members that have another hash.
+   * Reports the voters whose hash differs from this member's.
    *
-   * @throws ReplicaError `replica/wrong-state` when a majority of the voters agrees on another one
+   * @throws ReplicaError `replica/wrong-state` when a majority of the voters agrees on a different hash
    */
   compare(self: MemberId, voters: readonly MemberId[]): Findings {
     const own = this.#own

@@ -1,6 +1,6 @@
 /**
- * How a member gets the cluster's time. It asks, and measures how long the answer took: so it knows how old the answer can
- * be, wherever it has waited. See docs/decisions/013-replication.md.
+ * Synchronizes a member with the cluster time. The member asks the leader and measures the round trip, which bounds the
+ * age of the answer. See docs/decisions/013-replication.md.
  */
 import type { MemberId } from '@cluster/raft'
 import type { ClusterTime } from '../cluster-time.ts'
@@ -9,21 +9,21 @@ import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 
 export type TimeExchangeOptions = {
   readonly time: ClusterTime
-  /** Marks this life of the process. */
+  /** Identifies this process, so that answers to an earlier run are ignored. */
   readonly origin: number
   readonly monotonicMs: () => number
   readonly timers: Timers
   readonly isLeader: () => boolean
-  /** Whether this member and those are most of the voters. */
+  /** Whether this member and `others` are a majority of the voters. */
   readonly isMajorityWith: (others: ReadonlySet<MemberId>) => boolean
-  /** To the leader; from a leader, to all others. It may get lost. */
+  /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
   readonly send: (question: ClockRequest) => void
-  /** Told again and again when a start has waited for long. */
+  /** Called repeatedly when a start has waited long for the time. */
   readonly onWaiting: () => void
 }
 
 const askEveryMs = 100
-/** So many times a leader that starts asks in vain before its own wall clock may count. */
+/** A starting leader asks the others this many times before it may fall back to its own wall clock. */
 const asksOfLeader = 3
 const asksUntilProblem = 50
 
@@ -40,13 +40,16 @@ export class TimeExchange {
     this.#options = options
   }
 
-  /** The time, or the latest one in the log as long as this member has only its wall clock. */
+  /** The cluster time if it is known, and otherwise the latest time in the log. */
   get provedMs(): number {
     const { time } = this.#options
     return this.#isKnown ? time.nowMs() : time.loggedMs
   }
 
-  /** Asks until an answer takes at most `answerMsMax`, or this member leads and nobody knows better. */
+  /**
+   * Asks until an answer arrives within `answerMsMax`, or until this member leads and a majority does not know the
+   * time.
+   */
   learn(answerMsMax: number, onKnown: () => void): void {
     this.#start = { answerMsMax, onKnown }
     this.#askAgain()
@@ -64,7 +67,7 @@ export class TimeExchange {
     this.#cancel = timers.after(askEveryMs, this.#askAgain)
   }
 
-  /** This member's time counts from now on. */
+  /** Accepts this member's current time as the cluster time. */
   know(): void {
     const start = this.#start
     this.stop()
@@ -72,7 +75,7 @@ export class TimeExchange {
     start?.onKnown()
   }
 
-  /** Others are asked from now on. */
+  /** Discards the answers collected under the previous leader. */
   noteNewLeader(): void {
     this.#asks = 0
     this.#unknowing.clear()
@@ -104,7 +107,7 @@ export class TimeExchange {
     return this.#isKnown && this.#options.isLeader()
   }
 
-  /** Gives up a start. */
+  /** Stops asking. */
   stop(): void {
     this.#start = undefined
     this.#cancel?.()

@@ -1,16 +1,16 @@
 /**
- * Who waits for which proposal? Proposals are numbered, and each answer finds its caller here. The command stays here
- * too, so it does not have to be decoded again.
+ * The pending proposals of this process and their callbacks, in a ring indexed by proposal number. Each keeps its
+ * command, so that it need not be decoded when it commits.
  */
 import type { ProposalFailure, Settled } from '../replica.ts'
 
 export type Waiter<Command, Outcome> = {
   readonly command: Command
-  /** When it was proposed, by the store's time. */
+  /** The cluster time at which the command was proposed. */
   readonly timeMs: number
-  /** What it holds in memory beside itself. */
+  /** The memory that the command holds. */
   readonly valueBytes: number
-  /** Undefined: it has been told of a failure already; the command may be applied nonetheless. */
+  /** Undefined once the caller has been answered. After a timeout the command may still be applied. */
   settle: ((settled: Settled<Outcome>) => void) | undefined
 }
 
@@ -25,8 +25,8 @@ export class Waiters<Command, Outcome> {
 
   /**
    * @param countMax a power of two
-   * @param valueBytesMax what the values of all that wait may take
-   * @param onThrow told when somebody fails at being told: the others are told all the same
+   * @param valueBytesMax the limit for the sum of `valueBytes`
+   * @param onThrow called when a callback throws; the other callbacks still run
    */
   constructor(countMax: number, valueBytesMax: number, onThrow: (error: unknown) => void) {
     this.#valueBytesMax = valueBytesMax
@@ -59,7 +59,7 @@ export class Waiters<Command, Outcome> {
     return this.#slots[number & this.#mask]
   }
 
-  /** Takes the waiter of a proposal that was committed. Older ones will not be any more: they fail. */
+  /** Removes and returns the waiter of a committed proposal. Older proposals are no longer tracked, and fail. */
   take(number: number): Waiter<Command, Outcome> | undefined {
     while (this.#oldest !== number && this.count > 0) this.#drop('timeout-leader-lost')
     const waiter = this.#clear(number)
@@ -68,14 +68,14 @@ export class Waiters<Command, Outcome> {
     return waiter
   }
 
-  /** Takes back a proposal that never went into the log, wherever it stands in the line. */
+  /** Fails a proposal that never reached the log, at any position in the queue. */
   withdraw(number: number, failure: ProposalFailure): void {
     const waiter = this.#clear(number)
     this.#passGaps()
     this.tell(waiter, { kind: 'failed', failure })
   }
 
-  /** Tells whoever waits, once. What goes wrong there stays there. */
+  /** Calls a waiter's callback, at most once. An exception goes to `onThrow`. */
   tell(waiter: Waiter<Command, Outcome> | undefined, settled: Settled<Outcome>): void {
     const settle = waiter?.settle
     if (waiter === undefined || settle === undefined) return
@@ -95,7 +95,7 @@ export class Waiters<Command, Outcome> {
     return waiter
   }
 
-  /** The oldest is always one that waits. */
+  /** Skips withdrawn proposals, so that `#oldest` always points at a pending one. */
   #passGaps(): void {
     while (this.#oldest !== this.#next && this.#slots[this.#oldest & this.#mask] === undefined) {
       this.#oldest = (this.#oldest + 1) >>> 0
@@ -108,7 +108,7 @@ export class Waiters<Command, Outcome> {
     this.tell(waiter, { kind: 'failed', failure })
   }
 
-  /** When the oldest was proposed; undefined: nobody waits. */
+  /** The time of the oldest pending proposal, if there is one. */
   get oldestTimeMs(): number | undefined {
     return this.count === 0 ? undefined : this.at(this.#oldest)?.timeMs
   }
@@ -127,7 +127,7 @@ export class Waiters<Command, Outcome> {
       this.tell(this.at(number), { kind: 'failed', failure: 'timeout' })
   }
 
-  /** Tells everybody, for good. */
+  /** Fails and removes all pending proposals. */
   failAll(failure: ProposalFailure): void {
     while (this.count > 0) this.#drop(failure)
   }

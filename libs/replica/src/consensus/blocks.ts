@@ -1,6 +1,7 @@
 /**
- * Copies of many small pieces of bytes, in a few large blocks: an `ArrayBuffer` for each piece would cost more than the
- * copy. A block is freed when nobody uses any of its pieces; so keep pieces that live equally long.
+ * An arena that copies many small byte arrays into a few large blocks, because an `ArrayBuffer` for each would cost
+ * more than the copy. A block is freed only when all its copies are unreferenced, so use one arena for data of similar
+ * lifetime.
  */
 const blockBytes = 256 * 1024
 

@@ -1,10 +1,13 @@
 /** How quickly and how often each follower answers the heartbeats of this leader. */
 import type { MemberId } from '@cluster/raft'
 
-/** Since this member began to lead. Times are from a heartbeat to its answer; 0 before the first answer. */
+/**
+ * One follower's heartbeat statistics since this member became leader. Times are round trips, and 0 before the first
+ * answer.
+ */
 export type FollowerMetrics = {
   readonly answered: number
-  /** Skipped by the follower, or without an answer for an election timeout. */
+  /** Heartbeats that the follower skipped, or did not answer within an election timeout. */
   readonly missed: number
   readonly latestMs: number
   readonly averageMs: number

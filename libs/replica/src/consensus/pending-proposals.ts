@@ -1,21 +1,21 @@
 /**
- * The proposals of this process that are not committed yet, in order. They can be passed to a leader again without being
- * applied twice: the leader takes each once (`ProposalDeduplicator`), and the first committed entry of a term settles what was
- * passed on in earlier ones. Why this holds: docs/decisions/013-replication.md.
+ * The uncommitted proposals of this process, in order. They can be forwarded again without being applied twice: the
+ * leader accepts each one once (`ProposalDeduplicator`), and the first committed entry of a term decides the fate of
+ * those forwarded in earlier terms. See docs/decisions/013-replication.md.
  */
 import type { MemberId } from '@cluster/raft'
 
-/** Proposals on their way from a member to the leader of `term`. */
+/** Proposals that a member forwards to the leader of `term`. */
 export type ForwardedProposals = {
   readonly type: 'proposals'
   readonly from: MemberId
   readonly to: MemberId
   readonly term: number
-  /** The life of the process that made them. */
+  /** Identifies the process that made the proposals. */
   readonly origin: number
-  /** The oldest one that is not committed yet: what came before is settled. */
+  /** The sequence number of the sender's oldest pending proposal. The leader must not accept an earlier one. */
   readonly oldest: number
-  /** The place of the first one in `data`. */
+  /** The sequence number of the first proposal in `data`. */
   readonly first: number
   /** The leader refuses a proposal that is older than this, by the cluster time. */
   readonly ageMsMax?: number | undefined
@@ -24,14 +24,14 @@ export type ForwardedProposals = {
 
 export class PendingProposals {
   #waiting: (Uint8Array | undefined)[] = []
-  /** Where in `#waiting` the oldest one is, and the first that was not passed on in this term. */
+  /** Indexes into `#waiting`: the oldest proposal, and the first that was not sent in this term. */
   #oldestAt = 0
   #unsentAt = 0
-  /** The place of the first one in `#waiting` among all of this process. */
+  /** The sequence number of `#waiting[0]`. */
   #start = 0
   #inflightBytes = 0
 
-  /** Bytes that were passed on in this term, and are not committed yet. */
+  /** The size of the proposals that were sent in this term and are not committed yet. */
   get inflightBytes(): number {
     return this.#inflightBytes
   }
@@ -40,12 +40,12 @@ export class PendingProposals {
     return this.#waiting.length - this.#oldestAt
   }
 
-  /** The place of the oldest one. */
+  /** The sequence number of the oldest proposal. */
   get oldest(): number {
     return this.#start + this.#oldestAt
   }
 
-  /** The place of the first one that was not passed on. */
+  /** The sequence number of `next`. */
   get firstUnsent(): number {
     return this.#start + this.#unsentAt
   }
@@ -55,24 +55,24 @@ export class PendingProposals {
     this.#waiting.push(data)
   }
 
-  /** The next one to be passed on; undefined: all are. */
+  /** The next proposal to send, if there is one. */
   get next(): Uint8Array | undefined {
     return this.#unsentAt < this.#waiting.length ? this.#waiting[this.#unsentAt] : undefined
   }
 
-  /** The next one is passed on. */
+  /** Records that `next` was sent. */
   markSent(): void {
     this.#inflightBytes += this.next?.length ?? 0
     this.#unsentAt += 1
   }
 
-  /** Whatever is not committed yet may be lost. */
+  /** Marks all proposals as unsent, because they may have been lost. */
   rewind(): void {
     this.#unsentAt = this.#oldestAt
     this.#inflightBytes = 0
   }
 
-  /** Forgets all of them, whatever became of them, and returns the latest. */
+  /** Removes all proposals, and returns the newest. */
   clear(): Uint8Array | undefined {
     const latest = this.count === 0 ? undefined : this.#waiting[this.#waiting.length - 1]
     this.#start += this.#waiting.length
@@ -121,13 +121,13 @@ export class PendingProposals {
   }
 }
 
-/** What a leader has taken from other members in its term: each proposal once, and none before those that precede it. */
+/** Lets a leader accept each forwarded proposal once per term, and only in sequence. */
 export class ProposalDeduplicator {
   #term = 0
-  /** For each origin the place of the next one. */
+  /** For each origin, the next expected sequence number. */
   readonly #next = new Map<number, number>()
 
-  /** @param propose puts one into the log; false: it cannot now, and the member passes it on again */
+  /** @param propose appends one proposal. If it returns false, the rest is skipped, and the sender retries. */
   take({ term, origin, oldest, first, data }: ForwardedProposals, propose: (data: Uint8Array) => boolean): void {
     if (term !== this.#term) {
       this.#term = term

@@ -1,16 +1,17 @@
 /**
- * Ticks the core, and saves it a second election timeout in three cases. None of this bears on safety: Raft lets a member
- * stand for election at any time.
+ * Ticks Raft, and avoids a second election timeout in three cases. None affects safety, because Raft lets a member
+ * campaign at any time.
  *
- * - A leader that steps down (its disk hangs, or it hears nobody) tells a follower. Its heartbeats have kept them waiting.
- * - A member that asked for pre-votes while the others still protected the leader asks once more.
- * - Of two candidates in one term, the one with the better log stands once more.
+ * - A leader that steps down (its disk hangs, or it has lost its quorum) sends `timeout-now` to a follower, whose
+ *   election timer its heartbeats have just reset.
+ * - A pre-candidate that was refused because of the leader lease campaigns once more.
+ * - After a split vote, the candidate with the better log campaigns once more.
  */
 import type { MemberId, Message, Raft } from '@cluster/raft'
 
 const ticksPerTry = 2
 
-/** The voter that should lead next; undefined: there is no other, or this member does not lead. */
+/** The best voter to transfer leadership to. Undefined if there is none, or if this member does not lead. */
 export function pickTransferee({ status: { configuration, peers } }: Raft): MemberId | undefined {
   return peers
     .filter(({ member }) => configuration.voters.includes(member))
@@ -18,12 +19,15 @@ export function pickTransferee({ status: { configuration, peers } }: Raft): Memb
 }
 
 export class QuickElections {
-  /** Since there was a leader. Each is tried once: on slow disks, votes need their time. */
+  /**
+   * Ticks as a pre-candidate, and in a split vote, since the last leader. Each case is retried only once, because votes
+   * take long on slow disks.
+   */
   #ticksAsking = 0
   #ticksSplit = 0
   #splitTerm = 0
 
-  /** Returns a message to be sent. */
+  /** Returns the `timeout-now` message to send, if the leader has just stepped down. */
   tick(raft: Raft): Message | undefined {
     const heir = pickTransferee(raft)
     raft.tick()
@@ -41,7 +45,7 @@ export class QuickElections {
     return undefined
   }
 
-  /** Another member stands for election. */
+  /** Notes another member's vote request, to detect a split vote that this member should win. */
   noteRival(raft: Raft, rival: Extract<Message, { type: 'request-vote' }>): void {
     const { lastIndex } = raft.status
     const lead = (raft.termAt(lastIndex) ?? 0) - rival.lastTerm || lastIndex - rival.lastIndex

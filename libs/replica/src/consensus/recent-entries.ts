@@ -1,13 +1,13 @@
 /**
- * How much of the applied log stays in memory: enough for a member that was away for a moment. Others get a snapshot.
- * Forgets half of it at a time, which is cheaper than one by one.
+ * Decides how many applied entries stay in memory: enough for a follower that was briefly away. Others get a snapshot.
+ * Half of the entries are dropped at a time, which is cheaper than one by one.
  */
 export const recentEntriesMax = 5000
 const bytesMax = 8 * 1024 * 1024
 
 export class RecentEntries {
   countMax: number
-  /** Of the younger half. */
+  /** The count and size of the entries in the newer half. */
   #count = 0
   #bytes = 0
   /** The last entry of the older half. */
@@ -17,7 +17,7 @@ export class RecentEntries {
     this.countMax = countMax
   }
 
-  /** An entry was applied. Returns up to which one all may be forgotten now, if to any. */
+  /** Records an applied entry. Returns the index up to which the log may now be compacted, if that has advanced. */
   add(index: number, sizeBytes: number): number | undefined {
     this.#count += 1
     this.#bytes += sizeBytes

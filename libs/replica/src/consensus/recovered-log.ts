@@ -1,12 +1,12 @@
 /**
- * What the log held when it was opened, for the consensus core: the entries that are not known to be committed, and the
- * latest ones before them, which members that were away for a moment will ask for.
+ * Collects Raft's initial state from the recovered log: the entries that are not known to be committed, and the most
+ * recent committed ones, which lagging followers may need.
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
 import type { Opened } from '../threads/messages.ts'
 import { RecentEntries } from './recent-entries.ts'
 
-/** What a `Raft` starts from. */
+/** The stored state with which a `Raft` is constructed. */
 export type RaftStart = {
   readonly snapshot: Snapshot | undefined
   readonly hardState: HardState
@@ -16,11 +16,14 @@ export type RaftStart = {
 export class RecoveredLog {
   readonly self: string
   readonly #hardState: HardState
-  /** Entries up to here go to the store at once. Entry 1 is the same on all founding members. */
+  /**
+   * Entries up to this index are applied during recovery. Entry 1 always is, because all founding members write the
+   * same one.
+   */
   readonly #committed: number
   readonly #recent: RecentEntries
   #entries: Entry[] = []
-  /** The last entry that went to the store, or is in its snapshot. */
+  /** The last entry that was sent to the apply thread, or is in the snapshot. */
   #passed: { readonly index: number; readonly term: number }
 
   constructor({ identity, hardState, snapshot }: Opened, recentMax: number) {
@@ -31,12 +34,12 @@ export class RecoveredLog {
     this.#committed = Math.max(hardState.commit, this.#passed.index, 1)
   }
 
-  /** Nothing was stored, but a vote perhaps. */
+  /** Whether the log has no entry and no snapshot. It may still hold a vote. */
   get isEmpty(): boolean {
     return this.#passed.index === 0
   }
 
-  /** Takes the next entry. True: it is committed, and the store may have it. */
+  /** Adds the next entry. Returns true if it is committed and may be applied. */
   add(entry: Entry): boolean {
     const { index, term, data } = entry
     this.#entries.push(entry)
@@ -47,15 +50,15 @@ export class RecoveredLog {
     return true
   }
 
-  /** @param configuration who belonged to the cluster at the last entry that went to the store */
+  /** @param configuration the configuration as of the last applied entry */
   start(configuration: Configuration): RaftStart {
-    // A snapshot can be of a term in which this member has neither voted nor heard a leader. And the process may have died
-    // between the first entries of a term and the hard state behind them: then it had promised nothing in that term.
+    // The log can be ahead of the stored term: a snapshot may be from a later term, or the process died after writing a
+    // term's first entries and before its hard state. In both cases the member has not voted in that term.
     const { term } = this.#entries[this.#entries.length - 1] ?? this.#passed
     const isNewTerm = term > this.#hardState.term
     const hardState = isNewTerm ? { ...this.#hardState, term, votedFor: undefined } : this.#hardState
     if (this.isEmpty) return { snapshot: undefined, hardState, entries: [] }
-    // The store has everything up to here. For the core, that is a snapshot without content.
+    // The state machine has everything up to here, so Raft gets it as a snapshot without data.
     const snapshot = { ...this.#passed, configuration, data: new Uint8Array(0) }
     return { snapshot, hardState, entries: this.#entries }
   }

@@ -1,19 +1,19 @@
 /**
- * Entries that a leader keeps for members that need a snapshot: while they fetch it, store it, and take the entries behind
- * it. If they were forgotten earlier, a member of a busy cluster would need one snapshot after the other.
+ * Delays log compaction on a leader while a follower fetches a snapshot and catches up after it. Otherwise a follower
+ * in a busy cluster would need one snapshot after another.
  */
 import type { MemberId, RaftStatus } from '@cluster/raft'
 
-/** Beside its data, what an entry takes. */
+/** The estimated memory overhead of an entry. */
 const entryBytes = 200
-/** Nothing is kept for a member that is silent for so long. */
+/** Entries are not retained for a follower that has been silent for this many ticks. */
 const silentTicksMax = 40
 
 export class RetainedEntries {
   readonly #bytesMax: number
-  /** When each of these members was heard last. */
+  /** For each follower that entries are retained for, the tick of its latest message. */
   readonly #heardTicks = new Map<MemberId, number>()
-  /** Runs of entries that only these members need, oldest first. */
+  /** Ranges of entries that are kept only for those followers, oldest first. */
   #runs: { readonly lastIndex: number; readonly bytes: number }[] = []
   #newBytes = 0
 
@@ -34,7 +34,9 @@ export class RetainedEntries {
     this.#newBytes += entryBytes + sizeBytes
   }
 
-  /** Entries up to `lastIndex` are not recent any more. Returns up to which one all may be forgotten, if to any. */
+  /**
+   * Takes the index up to which the log would normally be compacted. Returns the index up to which it may be, if any.
+   */
   release(lastIndex: number, peers: RaftStatus['peers'], tick: number): number | undefined {
     this.#runs.push({ lastIndex, bytes: this.#newBytes })
     this.#newBytes = 0

@@ -1,4 +1,4 @@
-/** The consensus part in a thread of its own; with an event loop if it talks to other members. */
+/** Runs the consensus part in a worker thread. The thread uses its event loop only if it has a peer port. */
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createConsensusPart } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
@@ -14,7 +14,7 @@ export type ConsensusWorkerData = {
   readonly origin: number
   /** The data of entry 1 if the log is new; null: this member joins a cluster. */
   readonly founding: Uint8Array | null
-  /** Where to listen for other members. Undefined: this member is alone, and stays so. */
+  /** Where to listen for other members. Without it, the member cannot have any. */
   readonly peerPort: PeerPort | undefined
   readonly timing: ElectionTiming | undefined
 }
@@ -22,9 +22,9 @@ export type ConsensusWorkerData = {
 export type PeerPort = Pick<SocketPeersOptions, 'listen' | 'members'>
 
 /**
- * Runs until the pipeline is closed. A member that is alone blocks its thread while it has nothing to do.
+ * Runs until the pipeline is closed. Without a peer port, the thread blocks while it is idle.
  *
- * @param say told of what an operator should know
+ * @param say logs a line for the operator
  * @throws HttpError when the peer port cannot be listened on
  */
 export async function runConsensusWorker(
@@ -62,9 +62,9 @@ export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
   }
 }
 
-/** After so many steps without a rest the event loop has its turn. */
+/** After this many consecutive steps the thread yields to its event loop. */
 const stepsPerTurn = 16
-/** How precisely the part's own timers fire. */
+/** The resolution of the part's timers. */
 const timerMs = 20
 
 /** As `runPart`, in a thread that also has sockets. */

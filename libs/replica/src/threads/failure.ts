@@ -4,7 +4,7 @@
  */
 import { isClusterError } from '@cluster/prelude'
 
-/** What a worker says when it cannot go on. */
+/** The message that a worker posts when it fails. */
 export type WorkerFailure = {
   readonly type: 'failed'
   readonly code: string | undefined

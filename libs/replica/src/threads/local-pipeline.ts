@@ -23,13 +23,13 @@ import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { Wake } from './wake.ts'
 
-/** Runs a callback in a later turn, and gives a way to call it off. */
+/** Runs a callback in a later turn, and returns a function that cancels it. */
 export type Schedule = (callback: () => void, afterMs: number) => () => void
 
 export type LocalPipelineOptions = {
-  /** An open log and what was found in it. The pipeline closes it. */
+  /** An open log and its recovered contents. The pipeline closes the log. */
   readonly opened: { readonly log: Log; readonly recovered: Recovered }
-  /** Unsigned 32-bit, another one in each life of the member. */
+  /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
   readonly monotonicMs: () => number
   /** Default: none. */
@@ -44,11 +44,11 @@ export type LocalPipelineOptions = {
   /** Default: `setImmediate`, and timers that keep no process alive. */
   readonly schedule?: Schedule
   readonly sizes?: PipelineSizes
-  /** Stands between the pipeline and the part at the disk; for simulations that make it slow. */
+  /** Wraps the log part, so that a simulation can slow it down. */
   readonly atDisk?: ((log: Part) => Part) | undefined
 }
 
-/** The pipeline over an open log. */
+/** Creates the pipeline over an open log. */
 export function createLocalPipeline({
   opened,
   origin,
@@ -104,7 +104,7 @@ export function createLocalPipeline({
     cancelTurn = undefined
     try {
       for (;;) {
-        // Both, one after the other: what one did may be work for the other.
+        // Both parts step until neither has work, because each produces work for the other.
         const didConsensus = consensus.step()
         const didLog = log.step()
         if (!didConsensus && !didLog) break

@@ -1,6 +1,6 @@
 /**
- * The part at the disk. Everything that arrives during a flush becomes the next batch: one write and one flush. Then it
- * reports how far the log is durable. At the start, it sends what the log contains.
+ * The log thread. Records that arrive during a flush form the next batch, which takes one write and one flush (group
+ * commit). After each flush the thread reports how many records are durable.
  */
 import { isClusterError } from '@cluster/prelude'
 import type { Log, Recovered } from '@cluster/wal'
@@ -18,23 +18,23 @@ export type LogPartOptions = {
   readonly wakes: { readonly consensus: Wake }
   readonly log: Log
   readonly recovered: Recovered
-  /** Milliseconds that only grow. */
   readonly monotonicMs: () => number
 }
 
-/** While writes come the housekeeping gets a turn this often; a slice of it delays a flush by about a millisecond. */
+/** The interval of log housekeeping under load. One slice of it delays a flush by about a millisecond. */
 const tendEveryMs = 20
-/** And without writes. */
+/** The same interval while there are no writes. */
 const idleTendEveryMs = 5
-/** How often the disk is looked at when nobody writes: others may fill it, and free it again. */
+/** How often an idle log checks the free space, which other programs may use up or release. */
 const roomCheckEveryMs = { full: 1000, free: 10_000 }
-/** How long a batch that found no room waits before it tries again. */
+/** The delay before a batch is retried on a full disk. */
 const noSpaceRetryMs = 100
 
 /**
- * The part over an open log.
+ * Creates the log part over an open log.
  *
- * @throws (from `step`) WalError `wal/broken`: the thread must end; what it did not report as durable is not
+ * @throws (from `step`) WalError `wal/broken`. The thread must then end, and only the records that it has reported are
+ *   durable.
  */
 export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: LogPartOptions): Part {
   const appends = new MessageReceiver<ConsensusToLog>(new RingReader(memory.appends, wakes.consensus))
@@ -61,7 +61,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     Atomics.store(control, controlWord.hasRoom, hasRoom ? 1 : 0)
   }
 
-  /** False: there was no room. Nothing was written, and it is tried again. */
+  /** Returns false if the disk is full. Nothing was written then, and the caller retries later. */
   const findsRoom = (write: () => void): boolean => {
     try {
       write()
@@ -80,12 +80,12 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
   const writeBatch = (): boolean => {
     const { entries, hardState } = batch
     if (!findsRoom(() => log.append(hardState === undefined ? { entries } : { entries, hardState }))) return false
-    // The log has copied it; durable is another matter.
+    // The log has copied the batch, so its space in the ring is free even before the flush.
     appends.reader.release(appends.reader.position)
     const startMs = monotonicMs()
     log.sync()
     writeFlush(flushes, control, { seconds: (monotonicMs() - startMs) / 1000, entries: entries.length })
-    // Before anybody hears of this batch: a health check that went through the log knows of the room, too.
+    // Before the batch is reported, so that a health check that waits for it sees the current disk state.
     checkRoom()
     reportDurable(batch.recordCount)
     batch.clear()
@@ -132,7 +132,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
       if (monotonicMs() - lastTendMs >= tendEveryMs) tend()
       return true
     }
-    // Pieces of a large entry are copies: their room is needed for the rest of it.
+    // The pieces of a large entry have been copied, and their space is needed for the remaining pieces.
     appends.reader.release(appends.reader.position)
     const { after } = batch
     if (after !== undefined) {

@@ -12,10 +12,10 @@ export type LogWorkerData = {
   readonly log: LogLocation
 }
 
-/** Which log to open, or to make. */
+/** The log to open or create. */
 export type LogLocation = {
   readonly directory: string
-  /** For a fresh log; one that exists keeps its own. */
+  /** Used only for a new log. An existing log keeps its identity. */
   readonly identity: { readonly clusterId: string; readonly memberId: string; readonly extra: string }
   readonly segmentSizeBytes?: number | undefined
 }

@@ -12,12 +12,12 @@ export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'worker
   readonly monotonicMs: () => number
 }
 
-/** The data of an entry at most: a segment of the log, less what it holds beside the entry. */
+/** The size limit of an entry's data: a log segment minus its overhead. */
 export const entryBytesMaxOf = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
 
 /** @throws WalError, HttpError; with workers they come through `onFatal` */
 export async function openPipeline({ workerFile, monotonicMs, ...options }: OpenPipelineOptions): Promise<Pipeline> {
-  // Any number but those of earlier lives: their entries in the log must not be taken for ours.
+  // Random, so that log entries from an earlier run are not mistaken for proposals of this one.
   const origin = randomInt(2 ** 32)
   if (workerFile !== undefined) return startWorkerPipeline({ ...options, workerFile, origin })
   const { log, peerPort, say, founding, timing } = options

@@ -4,13 +4,13 @@ import { entryKind } from '../entry.ts'
 import { type ControlMessage, encodeControl, MessageSender, recordKind } from './records.ts'
 import type { RingWriter } from './ring.ts'
 
-/** An entry, a run of own proposals, or a message as it is. Kept by reference until it is out. */
+/** A queued record. Its data is held by reference until it is written to the ring. */
 type Outgoing =
   | { readonly what: 'entry'; readonly entry: Entry }
   | { readonly what: 'run'; readonly run: OwnRun }
   | { readonly what: 'message'; readonly kind: number; readonly message: Uint8Array }
 
-/** Own proposals that were committed one after the other. */
+/** Local proposals with consecutive numbers that were committed at consecutive indexes. */
 export type OwnRun = {
   readonly firstIndex: number
   readonly term: number
@@ -18,9 +18,9 @@ export type OwnRun = {
   count: number
 }
 
-/** Beside its data, what one that waits takes at most. */
+/** The estimated memory overhead of a queued record. */
 const outgoingBytes = 200
-/** The places of what has gone out are given up at the latest when they are so many. */
+/** The queue's array is compacted at the latest when this many of its slots have been sent. */
 const goneMax = 4096
 
 export class Outbox<Message extends ControlMessage = never> {
@@ -33,12 +33,12 @@ export class Outbox<Message extends ControlMessage = never> {
     this.#sender = new MessageSender(writer)
   }
 
-  /** Whether everything has gone out. */
+  /** Whether all records have been written to the ring. */
   get isEmpty(): boolean {
     return this.#at === this.#waiting.length && !this.#sender.isBusy
   }
 
-  /** Memory of what waits. */
+  /** The estimated memory of the queued records. */
   get waitingBytes(): number {
     return this.#bytes
   }
@@ -66,9 +66,9 @@ export class Outbox<Message extends ControlMessage = never> {
     this.#bytes += sizeOf(outgoing)
   }
 
-  /** Sends what there is room for and shows it to the other end. True: something went. */
+  /** Writes and publishes as many records as fit. Returns true if it made progress. */
   flush(): boolean {
-    // The end of a large one counts: whoever waited for it may go on.
+    // Finishing a partly sent record counts as progress, because the caller may be waiting for `isEmpty`.
     let sent = this.#sender.isBusy ? 1 : 0
     if (!this.#sender.resume()) return false
     while (!this.#sender.isBusy) {

@@ -4,13 +4,13 @@
 import { createRingMemory, type RingMemory } from './ring.ts'
 import { createWakeMemory } from './wake.ts'
 
-/** Sizes of the rings, powers of two. What does not fit waits in the store part, up to the limit of proposals. */
+/** The ring sizes, each a power of two. Proposals that do not fit wait in the apply thread. */
 export type PipelineSizes = {
-  /** Proposals until they are committed. */
+  /** For proposals on their way to the consensus thread. */
   readonly proposalsBytes: number
-  /** Entries until the log has taken them. */
+  /** For entries on their way to the log thread. */
   readonly appendsBytes: number
-  /** Entries on their way back, when they are not answered by number; at start the whole log passes. */
+  /** For committed entries on their way to the apply thread, and for the replay of the log at start. */
   readonly committedBytes: number
 }
 
@@ -20,15 +20,15 @@ export const defaultPipelineSizes: PipelineSizes = {
   committedBytes: 1024 * 1024,
 }
 
-/** Can be posted to a worker as it is, when it is shared. */
+/** If it is shared memory, it can be posted to a worker as it is. */
 export type PipelineMemory = {
-  /** store → consensus */
+  /** apply → consensus */
   readonly proposals: RingMemory
   /** consensus → log */
   readonly appends: RingMemory
   /** log → consensus */
   readonly recovered: RingMemory
-  /** consensus → store */
+  /** consensus → apply */
   readonly committed: RingMemory
   readonly applyWord: SharedArrayBuffer
   readonly consensusWord: SharedArrayBuffer
@@ -38,13 +38,13 @@ export type PipelineMemory = {
   readonly flushes: SharedArrayBuffer
 }
 
-/** Where what stands in the words of `PipelineMemory.control`, a cache line apart. */
+/** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
 export const controlWord = {
   /** Records from the consensus part that are durable, since the start, modulo 2^32. */
   durableCount: 0,
   /** 1: the disk has room for client writes. */
   hasRoom: 16,
-  /** 1: give up what waits, and end. */
+  /** 1: the threads must end at once, and drop pending work. */
   stop: 32,
   /** Flushes measured since the start, modulo 2^32. */
   flushCount: 48,
@@ -52,10 +52,10 @@ export const controlWord = {
   failedBefore: 64,
 } as const
 
-/** How many of the last flushes are kept for the one who takes the figures. */
+/** The number of flush measurements that are buffered for the apply thread. */
 export const flushesKept = 4096
 
-/** Fresh memory; of nothing but zeros, which is where everything begins. */
+/** Allocates the memory. All zeros is the valid initial state. */
 export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'local'): PipelineMemory {
   return {
     proposals: createRingMemory(sizes.proposalsBytes, kind),
@@ -73,7 +73,7 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
 /** One flush of the log: how long the sync took, how many entries it made durable. */
 export type Flush = { readonly seconds: number; readonly entries: number }
 
-/** Keeps the figures of a flush where the other side finds them. */
+/** Stores a flush measurement for `createFlushReader`. */
 export function writeFlush(flushes: Float32Array, control: Int32Array, flush: Flush): void {
   const count = Atomics.load(control, controlWord.flushCount)
   const at = (count & (flushesKept - 1)) * 2
@@ -82,7 +82,7 @@ export function writeFlush(flushes: Float32Array, control: Int32Array, flush: Fl
   Atomics.store(control, controlWord.flushCount, (count + 1) | 0)
 }
 
-/** Gives each flush since the last call, at most the last `flushesKept`. */
+/** Returns a function that reports each flush since its last call, at most the last `flushesKept`. */
 export function createFlushReader({ flushes, control }: PipelineMemory): (each: (flush: Flush) => void) => void {
   const values = new Float32Array(flushes)
   const words = new Int32Array(control)

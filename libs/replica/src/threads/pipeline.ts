@@ -1,7 +1,4 @@
-/**
- * The way of a proposal through consensus and log and back, as the store sees it. It does not matter in which threads
- * the other parts run.
- */
+/** The apply thread's interface to the consensus and log parts, whether they run in worker threads or in this one. */
 
 import type { ApplyToConsensus, ConsensusToApply } from './messages.ts'
 import type { Flush } from './pipeline-memory.ts'
@@ -9,25 +6,25 @@ import type { MessageReceiver, MessageSender } from './records.ts'
 import type { RingWriter } from './ring.ts'
 
 export interface Pipeline {
-  /** Marks the proposals of this life of the member; unsigned 32-bit. */
+  /** Identifies the proposals of this process; an unsigned 32-bit number. */
   readonly origin: number
   /** For proposals written in place. */
   readonly proposals: RingWriter
-  /** For everything else, in the same order: what is too large for one record, and control messages. */
+  /** Writes to the same ring: control messages, and proposals that are too large for one record. */
   readonly sender: MessageSender<ApplyToConsensus>
-  /** What the log held, then what is committed. */
+  /** Delivers the recovered log, and then committed entries and control messages. */
   readonly committed: MessageReceiver<ConsensusToApply>
   /** Whether the disk has room for client writes. */
   readonly hasRoom: boolean
   /** Takes effect at once, unlike a message: proposals before this number are no longer sent to a leader. */
   readonly withdrawBefore: (number: number) => void
-  /** Gives each flush since the last call. */
+  /** Reports each flush since the last call. */
   readonly takeFlushes: (each: (flush: Flush) => void) => void
-  /** Calls back once, in a later turn, when something has come or there is room again for what found none. */
+  /** Calls back once, in a later turn, when a record has arrived or the full proposal ring has space again. */
   readonly whenWork: (callback: () => void) => void
   /** Calls back once, when a part has failed: nothing will be committed any more. */
   readonly onFatal: (callback: (error: Error) => void) => void
-  /** A `close` message is on its way: parts that end now have not failed. */
+  /** Call it with the `close` message, so that the exit of a worker is not reported as a failure. */
   readonly expectEnd: () => void
   /** Waits until the other parts have ended, as they do after a `close` message; those that have not are ended by force. */
   readonly end: () => Promise<void>

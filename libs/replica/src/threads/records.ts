@@ -20,7 +20,7 @@ export const recordKind = {
 /** A message of messages.ts. All fields except `data` must survive JSON. */
 export type ControlMessage = { readonly type: string; readonly data?: Uint8Array }
 
-/** The flag of a piece that others follow. */
+/** Set on every piece of a message except the last. */
 const moreFlag = 1
 
 /** Index, term and kind before the data of an entry. */
@@ -28,8 +28,8 @@ export const entryHeadBytes = 24
 export const ownRunBytes = 24
 
 /**
- * Writes whole messages into a ring: small ones as one record, large ones in pieces as room comes. One at a time: while
- * `isBusy`, call `resume` when there is room again.
+ * Writes messages into a ring: a small one as one record, a large one in pieces as space becomes free. While `isBusy`,
+ * no other message can be sent; call `resume` when the ring has space again.
  */
 export class MessageSender<Message extends ControlMessage = never> {
   readonly #writer: RingWriter
@@ -46,7 +46,10 @@ export class MessageSender<Message extends ControlMessage = never> {
     return this.#rest !== undefined
   }
 
-  /** False: the ring is full and nothing was sent. The message is kept by reference until it is out. */
+  /**
+   * Returns false, and sends nothing, if the ring is full. A large message is held by reference until its last piece is
+   * written.
+   */
   send(kind: number, message: Uint8Array): boolean {
     assert(this.#rest === undefined, 'one message at a time')
     if (message.length > this.#writer.recordSizeBytesMax) {
@@ -70,7 +73,7 @@ export class MessageSender<Message extends ControlMessage = never> {
     return true
   }
 
-  /** An entry, without a copy in between when it fits. False as `send`. */
+  /** Sends an entry, without an intermediate copy if it fits into one record. Returns false if the ring is full. */
   sendEntry(index: number, term: number, kind: number, data: Uint8Array): boolean {
     const sizeBytes = entryHeadBytes + data.length
     if (sizeBytes > this.#writer.recordSizeBytesMax) {
@@ -88,7 +91,7 @@ export class MessageSender<Message extends ControlMessage = never> {
     return true
   }
 
-  /** Own proposals that were committed in a row: they go back as numbers. False as `send`. */
+  /** Sends a run of committed local proposals by number. Returns false if the ring is full. */
   sendOwnRun(firstIndex: number, term: number, firstNumber: number, count: number): boolean {
     assert(this.#rest === undefined, 'one message at a time')
     const offset = this.#reserve(ownRunBytes)
@@ -102,14 +105,14 @@ export class MessageSender<Message extends ControlMessage = never> {
     return true
   }
 
-  /** What waits unseen would never be given back: no room means that the consumer must see what there is. */
+  /** Publishes when the ring is full, because the consumer can only release records that it has seen. */
   #reserve(sizeBytes: number): number {
     const offset = this.#writer.reserve(sizeBytes)
     if (offset === -1) this.#writer.publish()
     return offset
   }
 
-  /** Sends what it can of a half-sent message; true when nothing is left of it. */
+  /** Continues a partly sent message. Returns true when none of it is left. */
   resume(): boolean {
     const rest = this.#rest
     if (rest === undefined) return true
@@ -134,7 +137,7 @@ export class MessageSender<Message extends ControlMessage = never> {
 /** Reads whole messages from a ring: in place when they are one record, from a copy when they came in pieces. */
 export class MessageReceiver<Message extends ControlMessage = never> {
   readonly reader: RingReader
-  /** Of the message that `next` found. */
+  /** These fields describe the message that `next` found. */
   kind = 0
   bytes: Uint8Array
   view: DataView
@@ -149,8 +152,8 @@ export class MessageReceiver<Message extends ControlMessage = never> {
   }
 
   /**
-   * Goes on to the next whole message; false: there is none yet. Pieces are copied, so whoever keeps the ring's records
-   * back must release up to `reader.position` when false is returned and nothing before it is in use.
+   * Advances to the next complete message, and returns false if there is none yet. Pieces are copied, so after false
+   * the caller must release up to `reader.position` as soon as it no longer uses earlier records.
    */
   next(): boolean {
     const { reader } = this

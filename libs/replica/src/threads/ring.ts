@@ -15,7 +15,10 @@ const freedWord = 16
 const producerWaitsWord = 32
 const controlBytes = 256
 
-/** Before each record: its length (4 bytes), its kind (1), flags (1), two bytes of nothing. Records are padded to 8. */
+/**
+ * Each record begins with its length (4 bytes), kind (1), flags (1) and two unused bytes. Records are padded to 8
+ * bytes.
+ */
 const headBytes = 8
 /** The kind that fills the rest of the memory when the next record does not fit before its end. */
 const skipKind = 0
@@ -36,12 +39,12 @@ export function createRingMemory(capacityBytes: number, kind: 'shared' | 'local'
   return kind === 'shared' ? new SharedArrayBuffer(sizeBytes) : new ArrayBuffer(sizeBytes)
 }
 
-/** The side that writes. `consumer` is who sleeps at the other end. */
+/** The producer's end of a ring. `consumer` wakes the reading thread. */
 export class RingWriter {
-  /** The whole memory of records: what `reserve` gives is an offset into it. */
+  /** The record area. `reserve` returns offsets into it. */
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** What one record may hold: a quarter of the ring, so that each fits in some time, wherever the last one ended. */
+  /** The size limit of a record: a quarter of the ring, so that it eventually fits wherever the previous one ended. */
   readonly recordSizeBytesMax: number
   readonly #control: Int32Array
   readonly #capacity: number
@@ -61,9 +64,9 @@ export class RingWriter {
   }
 
   /**
-   * Room for one record of at most `sizeBytes`.
+   * Reserves space for one record of at most `sizeBytes`.
    *
-   * @returns its offset, or -1 when the ring is full: the producer's wake is then called when there is room again
+   * @returns its offset, or -1 if the ring is full; the producer is then woken when there is space again
    */
   reserve(sizeBytes: number): number {
     const needed = headBytes + padded(sizeBytes)
@@ -84,7 +87,7 @@ export class RingWriter {
     if (((this.#position - this.#freed) | 0) <= limit) return true
     this.#freed = Atomics.load(this.#control, freedWord)
     if (((this.#position - this.#freed) | 0) <= limit) return true
-    // Say that we wait, then look again: the consumer looks the other way round.
+    // Set the flag, then check again. The consumer frees first and then reads the flag, so no wake-up is lost.
     Atomics.store(this.#control, producerWaitsWord, 1)
     this.#isWaiting = true
     this.#freed = Atomics.load(this.#control, freedWord)
@@ -94,7 +97,7 @@ export class RingWriter {
     return true
   }
 
-  /** Whether something was given back since `reserve` found no room: a look that belongs before going to sleep. */
+  /** Whether the consumer has freed space since `reserve` failed. Check it before sleeping. */
   hasRoomAgain(): boolean {
     return this.#isWaiting && Atomics.load(this.#control, producerWaitsWord) === 0
   }
@@ -107,7 +110,7 @@ export class RingWriter {
     this.#position = (this.#position + headBytes + padded(sizeBytes)) | 0
   }
 
-  /** Shows the consumer all that was committed and wakes it if it sleeps. Nothing new: nothing happens. */
+  /** Makes the committed records visible, and wakes the consumer. Does nothing if there are no new ones. */
   publish(): void {
     if (this.#published === this.#position) return
     this.#published = this.#position
@@ -116,11 +119,11 @@ export class RingWriter {
   }
 }
 
-/** The side that reads. `producer` is who may wait for room at the other end. */
+/** The consumer's end of a ring. `producer` wakes the writing thread when space becomes free. */
 export class RingReader {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** Of the record that `next` found: kind, flags, where it begins in `bytes`, how long it is. */
+  /** These fields describe the record that `next` found. `offset` points into `bytes`. */
   kind = 0
   flags = 0
   offset = 0
@@ -165,17 +168,17 @@ export class RingReader {
     return this.bytes.subarray(this.offset, this.offset + this.sizeBytes)
   }
 
-  /** Whether there is something to read; the look that belongs before going to sleep. */
+  /** Whether there is a record to read. Check it before sleeping. */
   hasNext(): boolean {
     return this.#position !== Atomics.load(this.#control, publishedWord)
   }
 
-  /** Just after the record that `next` found last: what `release` takes. */
+  /** The position after the record that `next` found last. Pass it to `release`. */
   get position(): number {
     return this.#position
   }
 
-  /** Gives back everything before a position; the records there must not be looked at any more. */
+  /** Frees all records before a position. They must not be read afterwards. */
   release(position: number): void {
     if (position === this.#freed) return
     this.#freed = position

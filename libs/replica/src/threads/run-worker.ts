@@ -1,4 +1,4 @@
-/** What a worker thread of a replica does; `role` says which one it is. */
+/** The main function of a replica's worker threads. `role` selects the log or the consensus part. */
 import type { MessagePort } from 'node:worker_threads'
 import { type ConsensusWorkerData, runConsensusWorker } from './consensus-worker.ts'
 import { describeFailure } from './failure.ts'

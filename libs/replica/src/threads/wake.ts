@@ -1,7 +1,7 @@
 /**
  * Sleeping and waking across threads. Each thread has one word, which is 1 while it sleeps. Before a thread sleeps, it
- * sets the word and looks for work once more. Whoever brings work wakes a thread only if its word is set. So no wake-up
- * is lost, and a busy thread costs its producers only one read.
+ * sets the word and checks for work once more. A producer wakes a thread only if its word is set. So no wake-up is
+ * lost, and a busy thread costs its producers only one read.
  */
 /// <reference lib="es2024.sharedmemory" />
 

@@ -1,4 +1,4 @@
-/** Runs consensus and log in a worker thread each. The store stays in this thread. */
+/** Runs the consensus and log parts in one worker thread each. The state machine stays in this thread. */
 import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
 import type { ElectionTiming } from '../consensus/timing.ts'
@@ -23,7 +23,7 @@ export type WorkerPipelineOptions = {
   /** The built file of `src/worker.ts`. */
   readonly workerFile: string | URL
   readonly log: LogLocation
-  /** Unsigned 32-bit, another one in each life of the member. */
+  /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
   readonly sizes?: PipelineSizes | undefined
   /** The data of entry 1 if the log is new; null: this member joins a cluster. */
@@ -31,11 +31,11 @@ export type WorkerPipelineOptions = {
   /** Where to listen for other members. */
   readonly peerPort?: PeerPort | undefined
   readonly timing?: ElectionTiming | undefined
-  /** Told of what an operator should know of other members. */
+  /** Logs a line about other members for the operator. */
   readonly say: (text: string) => void
 }
 
-/** Starts the two threads. What fails later, opening the log included, comes through `onFatal`. */
+/** Starts the two threads. Later failures, including a log that cannot be opened, are reported through `onFatal`. */
 export function startWorkerPipeline({
   workerFile,
   log,
@@ -110,7 +110,8 @@ export function startWorkerPipeline({
       consensusWake.signal()
       logWake.signal()
       const ended = Promise.all(workers.map(({ exited }) => exited))
-      // A thread that hangs in the disk cannot hear; the lock of the log goes with the process.
+      // A thread that is blocked in disk I/O cannot see the stop flag. The log's lock is then released when the process
+      // exits.
       const timer = setTimeout(() => {
         for (const { worker } of workers) void worker.terminate()
       }, 2000)

@@ -6,10 +6,10 @@ import { entryKind, nameOfKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
 const formatVersion = 2
-/** The latest first. With the one before it, a cluster can be upgraded member by member. */
+/** The latest version first. Supporting the previous one too allows rolling upgrades. */
 export const spokenVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
-/** The first version that has this message. A member that speaks an older one must do without it. */
+/** The first format version that has this message. It is not sent on streams of an older version. */
 export const versionOf = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)
 
 const utf8 = new TextDecoder()
@@ -44,7 +44,7 @@ export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   }
 }
 
-/** @throws when these bytes are no message */
+/** @throws if the frame is malformed */
 export function decodePeerMessage(frame: Uint8Array): PeerMessage {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
   const headEnd = lengthBytes + view.getUint32(0, true)

@@ -1,4 +1,4 @@
-/** The other members, as the consensus part sees them. */
+/** The messages between members, and the transport's interface to the consensus thread. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
 import type { Findings } from '../problems.ts'
@@ -6,40 +6,45 @@ import type { Findings } from '../problems.ts'
 export type PeerMessage =
   | Message
   | ForwardedProposals
-  /** Another member says that this one cannot take part, for good. */
+  /**
+   * Made by the local transport when a handshake shows that this member can no longer take part. Never sent in a frame.
+   */
   | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
   /** See time-exchange.ts. */
   | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & ClockRequest)
   | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
-  /** Once a second to every other member. So each knows whom it reaches, and its streams are open when an election needs them. */
+  /**
+   * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
+   * election.
+   */
   | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
   /** See consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
 
-/** The life of the process that asks, and its monotonic clock at that moment. */
+/** Identifies the requesting process, and carries its monotonic clock at the time of the request. */
 export type ClockRequest = { readonly origin: number; readonly askedMs: number }
 
-/** The question, and the store's time. Without one: this member does not know it yet. */
+/** Echoes the request, with the cluster time unless the responder does not know it yet. */
 export type ClockResponse = ClockRequest & { readonly timeMs?: number | undefined }
 
 /** The hash of the state after the entry at `index`. */
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
 
 export type SnapshotRequest = {
-  /** The other one: who asks, or who is asked. */
+  /** The peer: the requester on the leader, and the leader on the requester. */
   readonly member: MemberId
-  /** Of the part: 0 begins anew. */
+  /** The number of the part. 0 starts a new transfer. */
   readonly number: number
-  /** The snapshot must contain this entry, because the leader's log begins behind it. */
+  /** The snapshot must contain this entry, because the leader's log begins after it. */
   readonly atLeast: number
 }
 
 export type SnapshotPart = {
-  /** The other one: to whom it goes, or from whom it comes. */
+  /** The peer: the recipient on the leader, and the leader on the recipient. */
   readonly member: MemberId
   readonly number: number
-  /** Of the last entry in the snapshot. */
+  /** The index and term of the last entry in the snapshot. */
   readonly index: number
   readonly term: number
   readonly isLast: boolean
@@ -47,12 +52,12 @@ export type SnapshotPart = {
 }
 
 export type Exclusion =
-  /** It was removed from the cluster. */
+  /** The member was removed from the cluster. */
   | 'removed'
-  /** It has taken part before, and its log is empty now: it has forgotten its votes, and entries that it acknowledged. */
+  /** The member has run before and has lost its log, and with it its votes and the entries that it acknowledged. */
   | 'lost-log'
 
-/** Brings messages to other members. It may lose, delay and repeat them; it does not change them. */
+/** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
 export interface Peers {
   /** Returns at once. */
   readonly send: (message: PeerMessage) => void
@@ -61,27 +66,30 @@ export interface Peers {
   readonly hasMessage: () => boolean
   /** Calls back whenever a message comes in. */
   readonly onMessage: (callback: () => void) => void
-  /** Who this member is, how it is, and where the others are. Before the first call nobody is reached. */
+  /**
+   * Sets this member's identity, the member list, and the source of its status. No peer is contacted before the first
+   * call.
+   */
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
-  /** Who is not reached, and who was turned away. */
+  /** Describes the members that are unreachable, and peers that were refused. */
   readonly problems?: () => Findings
 }
 
-/** What a member says of itself to whoever asks at its peer port. */
+/** The answer to `GET /status` on the peer port. */
 export type MemberStatus = {
-  /** Whom it follows; itself when it leads; absent during an election. */
+  /** The leader's ID, which may be this member's own. Absent during an election. */
   readonly leader?: MemberId | undefined
   readonly term: number
-  /** The last entry of which it knows that a majority has it. */
+  /** The member's commit index. */
   readonly commit: number
   /** The last entry in its log. */
   readonly lastIndex: number
   readonly voters: readonly MemberId[]
-  /** What is wrong, a sentence each. */
+  /** The current problems, one sentence each. */
   readonly problems?: readonly string[]
 }
 
-/** Who belongs to the cluster: what the store knows as of the last entry it has applied. */
+/** The cluster's identity and members, as of the last applied entry. */
 export type MembershipView = {
   /** This member. */
   readonly self: MemberId
@@ -90,18 +98,18 @@ export type MembershipView = {
   readonly members: readonly {
     readonly id: MemberId
     readonly peerUrls: readonly string[]
-    /** Empty or absent: it has not taken part yet. */
+    /** Empty or absent if the member has never started. */
     readonly name?: string | undefined
   }[]
-  /** They never come back. */
+  /** The IDs of removed members, which are never used again. */
   readonly removed: readonly MemberId[]
-  /** All of them as the peer port shows them. */
+  /** The body of `GET /members` on the peer port. */
   readonly rendered: string
-  /** Sent with what the peer port shows. */
+  /** The response headers for plain requests on the peer port. */
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** For a member that is alone. */
+/** The transport of a member without a peer port. */
 export const noPeers: Peers = {
   send: () => undefined,
   take: () => undefined,
