@@ -95,7 +95,7 @@ module.exports = {
         path: sources('service'),
         pathNot: [
           tests,
-          '^libs/replica/src/(threads/|transport/socket-peers\\.ts$|open-replica\\.ts$|worker\\.ts$)',
+          '^libs/replica/src/(threads/|transport/|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
           // `@cluster/trust/files`: the storage ports on disk.
           '^libs/trust/src/trust-directory\\.ts$',

@@ -11,8 +11,8 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()))
 })
 
-async function open(patienceMs?: number): Promise<SocketPeers> {
-  const peers = await openSocketPeers({ listen: [{ address: listen }], say: () => undefined, patienceMs })
+async function open(silenceTimeoutMs?: number): Promise<SocketPeers> {
+  const peers = await openSocketPeers({ listen: [{ address: listen }], say: () => undefined, silenceTimeoutMs })
   closers.push(peers.close)
   return peers
 }

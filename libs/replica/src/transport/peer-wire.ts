@@ -7,7 +7,7 @@ import type { PeerMessage } from './peers.ts'
 
 const formatVersion = 2
 /** The latest version first. Supporting the previous one too allows rolling upgrades. */
-export const spokenVersions: readonly number[] = [formatVersion, formatVersion - 1]
+export const supportedVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
 /** The first format version that has this message. It is not sent on streams of an older version. */
 export const versionOf = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)

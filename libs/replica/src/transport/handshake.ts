@@ -1,0 +1,69 @@
+/** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
+import type { FrameHeaders } from '@cluster/http'
+import { supportedVersions } from './peer-wire.ts'
+import type { Exclusion, MembershipView } from './peers.ts'
+
+export const protocol = 'cluster-peer'
+
+/** The HTTP status for another format version, cluster or member. */
+export const mismatchStatus = 412
+
+const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Exclusion, number>
+
+export type Refusal = {
+  readonly status: number
+  readonly reason: string
+  /** Shown in the status of the member that refuses. */
+  readonly problem?: string
+}
+
+/** The body names member and cluster, so that an unrelated server's 409 or 410 is not mistaken for an exclusion. */
+const exclusion = (why: Exclusion, member: string, clusterId: string): Refusal => ({
+  status: exclusionStatus[why],
+  reason:
+    why === 'removed'
+      ? `member ${member} was removed from cluster ${clusterId}`
+      : `member ${member} of cluster ${clusterId} has lost its log`,
+})
+
+/** The receiver's decision: returns why the stream is refused, or undefined to accept it. */
+export function checkHandshake(headers: FrameHeaders, view: MembershipView): Refusal | undefined {
+  const { self, clusterId } = view
+  const from = String(headers['x-from'])
+  if (headers['x-cluster'] !== clusterId) {
+    const peer = `member ${printable(from)} of cluster ${printable(headers['x-cluster'])} at ${printable(headers['x-urls'])}`
+    const problem = `a peer of another cluster was refused: ${peer}; check its flags and its data directory`
+    return { status: mismatchStatus, reason: `this member belongs to cluster ${clusterId}`, problem }
+  }
+  if (headers['x-to'] !== self) return { status: mismatchStatus, reason: `this is member ${self}` }
+  const version = Number(headers['x-format'])
+  if (!supportedVersions.includes(version)) {
+    const known = supportedVersions.join(' and ')
+    const reason = `format version ${version}; this member knows ${known}: upgrade one release at a time`
+    return { status: mismatchStatus, reason }
+  }
+  if (view.removed.includes(from)) return exclusion('removed', from, clusterId)
+  // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
+  const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
+  if (headers['x-log'] !== 'empty' || !hasStarted) return undefined
+  const problem = `member ${from} came back with an empty data directory: replace it by a new member`
+  return { ...exclusion('lost-log', from, clusterId), problem }
+}
+
+/** The sender's reading of a refusal. `lost-log` counts only if the sender itself said that its log is empty. */
+export function exclusionIn(
+  { status, reason }: Refusal,
+  sender: { readonly self: string; readonly clusterId: string; readonly isLogEmpty: boolean },
+): Exclusion | undefined {
+  const possible: readonly Exclusion[] = sender.isLogEmpty ? ['removed', 'lost-log'] : ['removed']
+  return possible.find((why) => {
+    const expected = exclusion(why, sender.self, sender.clusterId)
+    return status === expected.status && reason === expected.reason
+  })
+}
+
+/** Makes a header from an unknown peer safe to log. */
+const printable = (header: unknown): string =>
+  String(header)
+    .replace(/[^!-~]/g, '?')
+    .slice(0, 100)

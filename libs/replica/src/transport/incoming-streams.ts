@@ -1,0 +1,92 @@
+/** The streams from other members to this one: accepts or refuses them, and decodes their frames. */
+import type { FrameHeaders, FrameReception } from '@cluster/http'
+import { describeError } from '@cluster/prelude'
+import type { MemberId } from '@cluster/raft'
+import { checkHandshake, type Refusal } from './handshake.ts'
+import type { OutgoingStreams } from './outgoing-streams.ts'
+import { decodePeerMessage } from './peer-wire.ts'
+import type { MembershipView, PeerMessage } from './peers.ts'
+
+export type IncomingStreamsOptions = {
+  /** Undefined until the log is recovered. No stream is accepted before that. */
+  readonly view: () => MembershipView | undefined
+  readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'resetStale'>
+  readonly deliver: (message: PeerMessage) => void
+  readonly say: (text: string) => void
+}
+
+type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonly close: () => void }
+
+/** How long the status shows that a peer was refused. */
+const refusalShownMs = 5000
+
+export class IncomingStreams {
+  readonly #options: IncomingStreamsOptions
+  /** The latest stream of each peer and channel. */
+  readonly #streams = new Map<string, Stream>()
+  #lastProblem: { readonly atMs: number; readonly text: string } | undefined
+
+  constructor(options: IncomingStreamsOptions) {
+    this.#options = options
+  }
+
+  /** Describes a peer that was refused recently. */
+  get problem(): string | undefined {
+    const last = this.#lastProblem
+    return last !== undefined && performance.now() - last.atMs < refusalShownMs ? last.text : undefined
+  }
+
+  /** The URLs that a peer advertised when it connected. */
+  urlsOf(member: MemberId): readonly string[] {
+    const urls = String(this.#streams.get(`${member} control`)?.headers['x-urls'] ?? '')
+    return urls.split(',').filter((url) => URL.canParse(url))
+  }
+
+  readonly receive = (headers: FrameHeaders, close: () => void): FrameReception => {
+    const view = this.#options.view()
+    if (view === undefined) return { kind: 'refuse', status: 503, reason: 'this member is starting' }
+    const refusal = checkHandshake(headers, view)
+    if (refusal !== undefined) return this.#refuse(refusal)
+    const from = String(headers['x-from'])
+    // In a one-way partition this member still hears the peer, so it would not notice the fault itself.
+    if (headers['x-heard'] === 'nothing') this.#options.outgoing.resetStale(from)
+    const name = `${from} ${headers['x-channel']}`
+    // Frames still buffered in the previous stream must not arrive after those of the new one.
+    this.#streams.get(name)?.close()
+    const stream: Stream = { from, headers, close }
+    this.#streams.set(name, stream)
+    return {
+      kind: 'accept',
+      onFrame: (frame) => {
+        if (this.#streams.get(name) === stream) this.#onFrame(stream, frame)
+      },
+      onClose: () => {
+        if (this.#streams.get(name) === stream) this.#streams.delete(name)
+      },
+    }
+  }
+
+  /** Closes the streams that a new view no longer admits. Their peers reconnect, and then get the reason. */
+  recheck(view: MembershipView): void {
+    for (const { from, close } of this.#streams.values()) if (view.removed.includes(from)) close()
+  }
+
+  #refuse({ status, reason, problem }: Refusal): FrameReception {
+    if (problem !== undefined) this.#lastProblem = { atMs: performance.now(), text: problem }
+    return { kind: 'refuse', status, reason }
+  }
+
+  #onFrame({ from, close }: Stream, frame: Uint8Array): void {
+    const { outgoing, deliver, say } = this.#options
+    outgoing.noteHeard(from)
+    try {
+      const message = decodePeerMessage(frame)
+      // An exclusion comes only from a handshake, never in a frame.
+      if (message.from !== from || message.type === 'excluded') throw new Error(`a ${message.type} of ${message.from}`)
+      deliver(message)
+    } catch (error) {
+      say(`member ${from} sent what cannot be read: ${describeError(error).join('; ')}`)
+      close()
+    }
+  }
+}

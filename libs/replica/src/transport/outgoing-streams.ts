@@ -1,0 +1,205 @@
+/**
+ * The streams from this member to the others. Each peer gets one for entries, one for snapshots and one for everything
+ * else, so that a vote or a heartbeat never waits behind data.
+ */
+import { type FrameClientOptions, type FrameSender, openFrames, type PeerTls } from '@cluster/http'
+import { describeError } from '@cluster/prelude'
+import type { MemberId } from '@cluster/raft'
+import { exclusionIn, mismatchStatus, protocol } from './handshake.ts'
+import { encodePeerMessage, supportedVersions, versionOf } from './peer-wire.ts'
+import type { MembershipView, PeerMessage } from './peers.ts'
+
+export type OutgoingStreamsOptions = {
+  /** Undefined until the log is recovered. No stream is opened before that. */
+  readonly view: () => MembershipView | undefined
+  readonly urlsOf: (member: MemberId) => readonly string[]
+  /** Whether the log holds nothing but entry 1. */
+  readonly isLogEmpty: () => boolean
+  readonly tls: PeerTls | undefined
+  /** Streams to a peer are reopened after it has been silent for this long. */
+  readonly silenceTimeoutMs: number
+  readonly deliver: (message: PeerMessage) => void
+}
+
+type Channel = 'control' | 'entries' | 'snapshot'
+
+type Stream = {
+  readonly to: MemberId
+  readonly channel: Channel
+  open?: { readonly sender: FrameSender; readonly version: number; readonly sinceMs: number } | undefined
+  isOpening: boolean
+  /** Messages that wait for the stream to open. */
+  queue: PeerMessage[]
+  attempts: number
+  /** The error of the last attempt to open it. */
+  failure?: string | undefined
+}
+
+const openTimeoutMs = 2000
+const retryMs = 200
+/** Further messages are dropped. */
+const queueLengthMax = 64
+
+export class OutgoingStreams {
+  readonly #options: OutgoingStreamsOptions
+  readonly #streams = new Map<string, Stream>()
+  /** For each peer, the times of the first and the latest message sent since it was last heard. */
+  readonly #unanswered = new Map<MemberId, { readonly firstMs: number; readonly latestMs: number }>()
+  /** For each peer that is still silent, the time at which its streams last timed out. */
+  readonly #timedOutMs = new Map<MemberId, number>()
+  #isClosed = false
+
+  constructor(options: OutgoingStreamsOptions) {
+    this.#options = options
+  }
+
+  /** A message that cannot be sent is dropped, which Raft tolerates. */
+  send(message: PeerMessage): void {
+    const stream = this.#streamTo(message.to, channelOf(message))
+    if (stream.open !== undefined && versionOf(message) > stream.open.version) return
+    this.#noteSent(message.to)
+    if (stream.open !== undefined) stream.open.sender.send(encodePeerMessage(message))
+    else {
+      if (stream.queue.length < queueLengthMax) stream.queue.push(message)
+      void this.#open(stream)
+    }
+  }
+
+  /** Opens the streams to a peer before they are needed. */
+  connect(to: MemberId): void {
+    for (const channel of ['control', 'entries'] as const) void this.#open(this.#streamTo(to, channel))
+  }
+
+  noteHeard(from: MemberId): void {
+    this.#unanswered.delete(from)
+    this.#timedOutMs.delete(from)
+  }
+
+  /** Closes the streams to a peer, except those younger than `ageMsMin`. The next message reopens them. */
+  reset(to: MemberId, ageMsMin: number): void {
+    for (const stream of this.#streams.values()) {
+      if (stream.to !== to || stream.open === undefined || performance.now() - stream.open.sinceMs < ageMsMin) continue
+      stream.open.sender.close()
+      stream.open = undefined
+    }
+  }
+
+  /** Spares new streams, or two members would make each other reconnect forever. */
+  resetStale(to: MemberId): void {
+    this.reset(to, this.#options.silenceTimeoutMs / 2)
+  }
+
+  /** The streams to a peer fail together, so the control stream speaks for all. */
+  problemWith(id: MemberId): string | undefined {
+    const { silenceTimeoutMs, urlsOf } = this.#options
+    const stream = this.#streams.get(`${id} control`)
+    if (stream?.failure !== undefined) return `member ${id} is not reached: ${stream.failure}`
+    const isSilent = performance.now() - (this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY) < 2 * silenceTimeoutMs
+    if (!isSilent || stream?.open === undefined) return undefined
+    return `member ${id} does not answer: it takes connections at ${urlsOf(id).join()}; check the way back`
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const { open } of this.#streams.values()) open?.sender.close()
+  }
+
+  #streamTo(to: MemberId, channel: Channel): Stream {
+    const name = `${to} ${channel}`
+    const known = this.#streams.get(name)
+    if (known !== undefined) return known
+    const stream: Stream = { to, channel, isOpening: false, queue: [], attempts: 0 }
+    this.#streams.set(name, stream)
+    return stream
+  }
+
+  /** After a partition, TCP's backoff can last as long as the partition did. So streams to a silent peer are replaced. */
+  #noteSent(to: MemberId): void {
+    const { silenceTimeoutMs } = this.#options
+    const nowMs = performance.now()
+    const { firstMs, latestMs } = this.#unanswered.get(to) ?? { firstMs: nowMs, latestMs: nowMs }
+    const isContinuous = nowMs - latestMs < silenceTimeoutMs
+    if (!isContinuous || nowMs - firstMs < silenceTimeoutMs) {
+      this.#unanswered.set(to, { firstMs: isContinuous ? firstMs : nowMs, latestMs: nowMs })
+      return
+    }
+    this.#unanswered.delete(to)
+    this.#timedOutMs.set(to, nowMs)
+    this.resetStale(to)
+  }
+
+  async #open(stream: Stream): Promise<void> {
+    const view = this.#options.view()
+    const urls = this.#options.urlsOf(stream.to)
+    // The URLs of a member are tried in turn.
+    const url = urls[stream.attempts % urls.length]
+    if (view === undefined || url === undefined || stream.open !== undefined || stream.isOpening || this.#isClosed)
+      return
+    stream.isOpening = true
+    stream.attempts += 1
+    try {
+      await this.#handshake(stream, url, view)
+      stream.failure = undefined
+    } catch (error) {
+      stream.failure = describeError(error).join('; ')
+    }
+    stream.queue = []
+    const allowNext = (): void => {
+      stream.isOpening = false
+    }
+    setTimeout(allowNext, stream.open === undefined ? retryMs : 0).unref()
+  }
+
+  async #handshake(stream: Stream, url: string, { self, clusterId }: MembershipView): Promise<void> {
+    const { tls, urlsOf, deliver } = this.#options
+    const { to, channel } = stream
+    const isLogEmpty = this.#options.isLogEmpty()
+    let sender: FrameSender | undefined
+    const opened = await openInCommonVersion({
+      url,
+      tls,
+      protocol,
+      headers: {
+        'X-Cluster': clusterId,
+        'X-From': self,
+        'X-To': to,
+        'X-Channel': channel,
+        'X-Urls': urlsOf(self).join(),
+        ...(isLogEmpty ? { 'X-Log': 'empty' } : {}),
+        ...(this.#timedOutMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
+      },
+      timeoutMs: openTimeoutMs,
+      onClose: () => {
+        // A newer connection may have replaced this one.
+        if (stream.open?.sender === sender) stream.open = undefined
+      },
+    })
+    if (opened.kind === 'refused') {
+      const why = exclusionIn(opened, { self, clusterId, isLogEmpty })
+      if (why !== undefined) deliver({ type: 'excluded', from: to, to: self, why })
+      throw new Error(`${url} answers: ${opened.reason}`)
+    }
+    sender = opened.sender
+    stream.open = { sender, version: opened.version, sinceMs: performance.now() }
+    if (this.#isClosed) sender.close()
+    for (const message of stream.queue)
+      if (versionOf(message) <= opened.version) sender.send(encodePeerMessage(message))
+  }
+}
+
+function channelOf(message: PeerMessage): Channel {
+  if (message.type === 'snapshot-part') return 'snapshot'
+  // Empty appends go here too: one that overtook entries would be rejected, and the leader would have to probe.
+  return message.type === 'proposals' || message.type === 'append-entries' ? 'entries' : 'control'
+}
+
+/** Offers the latest format version first, and the previous one if that is refused. */
+async function openInCommonVersion(options: FrameClientOptions) {
+  const offer = async (version = 0) => ({
+    version,
+    ...(await openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })),
+  })
+  const [latest, previous] = supportedVersions
+  const first = await offer(latest)
+  return first.kind === 'refused' && first.status === mismatchStatus ? offer(previous) : first
+}
