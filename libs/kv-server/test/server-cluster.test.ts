@@ -7,6 +7,7 @@ import { createHttpClient } from '@cluster/http'
 import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { MemberSettings } from '../src/bootstrap.ts'
 import { findCluster } from '../src/join-cluster.ts'
 import { openServer, type Server } from '../src/server.ts'
 
@@ -92,4 +93,77 @@ it('a store that was alone takes in another one, which has everything then', asy
   expect(await second.kv.get('/before')).toMatchObject({ value: 'x' })
   expect(await second.kv.put('/after', 'y')).toMatchObject({ ok: true })
   await expect.poll(() => first.kv.get('/after'), { timeout: 30_000 }).toMatchObject({ value: 'y' })
+})
+
+/** Three members by number, with directories whose names begin with `name`. */
+async function openTrio(name: string) {
+  const ports = await Promise.all([freePort(), freePort(), freePort()])
+  const urls = ports.map((port) => `http://127.0.0.1:${port}`)
+  const directoryOf = (at: number): string => join(directory, `${name}-${at}`)
+  const start = (
+    at: number,
+    member: Partial<MemberSettings>,
+    onFatal?: (error: Error) => void,
+    signal?: AbortSignal,
+  ): Promise<Server> =>
+    openServer({
+      directory: directoryOf(at),
+      listen: [],
+      member: { name: `m${at}`, peerUrls: urls.slice(at, at + 1), ...member },
+      peerPort: { listen: [{ address: { kind: 'tcp', host: '127.0.0.1', port: ports[at] ?? 0 } }] },
+      workerFile: built.file('worker'),
+      segmentSizeBytes: 1024 * 1024,
+      proposalTimeoutMs,
+      signal,
+      onFatal: (error) => onFatal?.(error),
+    })
+  return { urls, start, wipe: (at: number) => rm(directoryOf(at), { recursive: true }) }
+}
+
+it('two members that found the cluster anew leave the log of the third, which has the data, untouched', async () => {
+  const { urls, start, wipe } = await openTrio('refounded')
+  const founding = { founders: urls.map((url) => [url]) }
+  const original = await Promise.all([0, 1, 2].map((at) => start(at, founding)))
+  await original[2]?.kv.put('/old', 'x')
+  await Promise.all(original.map((server) => server.close(100)))
+  await Promise.all([wipe(0), wipe(1)])
+  const refounded = await Promise.all([0, 1].map((at) => start(at, founding)))
+  for (let count = 0; count < 20; count += 1) await refounded[0]?.kv.put(`/new-${count}`, 'x')
+
+  // It never finds a leader. Its first start ends when it is aborted.
+  const abort = new AbortController()
+  const waiting = start(2, founding, undefined, abort.signal).catch(() => undefined)
+  await expect
+    .poll(() => fetch(`${urls[2]}/status`).then((answer) => answer.text(), String), { timeout: 30_000 })
+    .toContain('was founded anew')
+  abort.abort(new Error('enough'))
+  await Promise.all([waiting, ...refounded.map((server) => server.close(100))])
+  await using survivor = await start(2, { ...founding, isForcedNewCluster: true })
+  expect((await survivor.kv.range('/')).entries.map(({ key }) => key)).toEqual(['/old'])
+})
+
+it('the first member of a grown cluster ends when it comes back with an empty disk, and the others go on', async () => {
+  const { urls, start, wipe } = await openTrio('grown')
+  await using client = createHttpClient()
+  const first = await start(0, {})
+  await first.kv.put('/old', 'x')
+  const join = async (at: number): Promise<Server> => {
+    const peerUrls = urls.slice(at, at + 1)
+    await first.replica.changeMembers({ kind: 'add', id: `b${at}`, peerUrls, votesAtOnce: true })
+    return start(at, { joins: await findCluster({ peerUrls, others: urls.slice(0, 1), client }) })
+  }
+  await using second = await join(1)
+  await using third = await join(2)
+  await first.close(100)
+  await wipe(0)
+  const errors: unknown[] = []
+  const ended = (error: unknown): undefined => void errors.push(error)
+  const again = await start(0, {}, ended).catch(ended)
+  // A heartbeat that arrives before the member has applied its first command proves the loss too.
+  await expect
+    .poll(() => errors[0], { timeout: 30_000 })
+    .toMatchObject({ code: expect.stringMatching(/refounded|lost-log/) })
+  await again?.close(100)
+  expect(await second.kv.put('/after', 'x')).toMatchObject({ ok: true })
+  expect(await third.kv.get('/old')).toMatchObject({ value: 'x' })
 })

@@ -42,6 +42,9 @@ export function writeEntryDataHead(
   view.setFloat64(offset + 8, timeMs, true)
 }
 
+/** The random number that identifies the process that made the proposal. */
+export const originOfEntry = (view: DataView, offset: number): number => view.getUint32(offset, true)
+
 /** The proposal's sequence number within its process, from 0. */
 export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
 
@@ -70,6 +73,8 @@ export type SnapshotHead = {
   readonly timeMs: number
   /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined
+  /** See incarnation.ts. Null: no command was applied yet. Absent: imported data, whose cluster never gets one. */
+  readonly incarnation?: string | null | undefined
 }
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
@@ -89,12 +94,12 @@ export function decodeSnapshotHead(part: Uint8Array): SnapshotHead {
   } catch (cause) {
     throw unknownSnapshot('it does not begin with a head', cause)
   }
-  const { formatVersion, index, term, timeMs, configuration } = parsed
+  const { formatVersion, index, term, timeMs, configuration, incarnation } = parsed
   if (formatVersion !== 1) throw unknownSnapshot(`its format version is ${String(formatVersion)}, this program knows 1`)
   if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || !Number.isFinite(timeMs)) {
     throw unknownSnapshot(`its head is ${JSON.stringify(parsed)}`)
   }
-  return { formatVersion, index: index ?? 0, term: term ?? 0, timeMs: timeMs ?? 0, configuration }
+  return { formatVersion, index: index ?? 0, term: term ?? 0, timeMs: timeMs ?? 0, configuration, incarnation }
 }
 
 const unknownSnapshot = (why: string, cause?: unknown): ReplicaError =>

@@ -1,10 +1,13 @@
 import { ClusterError } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
+import type { Exclusion } from './transport/peers.ts'
 
 /** The error codes of a member. Errors of its log keep the codes of `@cluster/wal`. */
 export type ReplicaErrorCode =
   /** This member has run before, and its data directory is empty or outdated. */
   | 'replica/lost-log'
+  /** This member founded a new cluster on an empty disk, while the cluster that it belonged to still runs. */
+  | 'replica/refounded'
   /** The snapshot in the data directory is of a newer version, or of another program. */
   | 'replica/unknown-snapshot'
   /** An entry of the log is of a newer version, or of another program. */
@@ -67,7 +70,7 @@ export const wasRemoved = (): ReplicaError =>
     hint: 'delete its data directory; it can join again as a new member',
   })
 
-export const lostLog = (memberId: string, directory: string): ReplicaError =>
+const lostLog = (memberId: string, directory: string): ReplicaError =>
   new ReplicaError(
     'replica/lost-log',
     `member ${memberId} was part of this cluster before, and its data directory is empty or too old: it has forgotten votes and entries`,
@@ -75,7 +78,22 @@ export const lostLog = (memberId: string, directory: string): ReplicaError =>
   )
 
 /** After a forced new cluster, this member may hold committed writes that the other members lack. */
-export const refusedAsRemoved = (): ReplicaError =>
+const refusedAsRemoved = (): ReplicaError =>
   new ReplicaError('replica/removed', 'this member has been removed from its cluster, according to its peers', {
     hint: 'keep its data directory until you have checked that the cluster has all data; it can join again as a new member, with an empty one',
   })
+
+const refounded = (memberId: string, directory: string): ReplicaError =>
+  new ReplicaError(
+    'replica/refounded',
+    `member ${memberId} came back with an empty data directory and founded a new cluster, but its old cluster still runs`,
+    {
+      hint: `move ${directory} aside: the old cluster lacks any writes in it. Then mount the original directory, or remove member ${memberId} there and join as a new member`,
+    },
+  )
+
+/** The error with which an excluded member shuts down. */
+export function exclusionError(why: Exclusion, memberId: string, directory: string): ReplicaError {
+  if (why === 'removed') return refusedAsRemoved()
+  return why === 'lost-log' ? lostLog(memberId, directory) : refounded(memberId, directory)
+}

@@ -1,6 +1,6 @@
 /** Applies committed entries to the state machine in log order, and answers the callers of local proposals. */
 import type { ClusterTime } from '../cluster-time.ts'
-import { entryDataHeadBytes, entryKind, numberOfEntry, timeOfEntry } from '../entry.ts'
+import { entryDataHeadBytes, entryKind, numberOfEntry, originOfEntry, timeOfEntry } from '../entry.ts'
 import { ReplicaError } from '../errors.ts'
 import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
 import type { ConsensusToApply, LogPosition } from '../threads/messages.ts'
@@ -12,7 +12,9 @@ export type ApplierOptions<Command, Outcome> = {
   readonly machine: Pick<StateMachine<Command, Outcome>, 'apply'>
   readonly codec: Pick<InPlaceCodec<Command>, 'decode'>
   readonly proposals: Pick<Proposals<Command, Outcome>, 'take' | 'tell'>
-  readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange'>
+  readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange' | 'noteCommand'>
+  /** The origin of this process's proposals. */
+  readonly origin: number
   readonly time: Pick<ClusterTime, 'notBefore'>
   /** Called after each command, with the number and the time of its proposal. */
   readonly onCommand: (index: number, number: number, timeMs: number) => void
@@ -54,7 +56,7 @@ export class Applier<Command, Outcome> {
 
   /** Applies an `ownRun` record. This is the hot path: the commands are still in memory, so nothing is decoded. */
   applyOwnRun({ view, offset }: Received): void {
-    const { machine, proposals, onCommand } = this.#options
+    const { machine, proposals, membership, origin, onCommand } = this.#options
     const firstIndex = view.getFloat64(offset, true)
     const term = view.getFloat64(offset + 8, true)
     const firstNumber = view.getUint32(offset + 16, true)
@@ -67,6 +69,7 @@ export class Applier<Command, Outcome> {
       try {
         const outcome = machine.apply(waiter.command, { index, timeMs: waiter.timeMs })
         this.#index = index
+        membership.noteCommand(origin, waiter.timeMs)
         onCommand(index, number, waiter.timeMs)
         proposals.tell(waiter, { kind: 'applied', outcome, index, term })
       } catch (error) {
@@ -93,6 +96,7 @@ export class Applier<Command, Outcome> {
         const timeMs = timeOfEntry(view, offset + entryHeadBytes)
         time.notBefore(timeMs)
         machine.apply(this.#decode(record, index), { index, timeMs })
+        membership.noteCommand(originOfEntry(view, offset + entryHeadBytes), timeMs)
         onCommand(index, numberOfEntry(view, offset + entryHeadBytes), timeMs)
         break
       }

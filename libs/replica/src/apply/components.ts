@@ -90,6 +90,7 @@ export function createComponents<Command, Outcome>(
     codec,
     proposals,
     membership,
+    origin,
     time,
     onCommand: (index, number, timeMs) => {
       const isDue = health.hashes.isDue(number, timeMs)
@@ -106,7 +107,7 @@ export function createComponents<Command, Outcome>(
     log,
     // An unconfirmed wall clock must not get into a snapshot: every member that restores it would jump to that time.
     nowMs: () => timeExchange.provedMs,
-    configuration: () => membership.configuration,
+    membership: () => membership.snapshotFields,
     measured: health.metrics.snapshotEnded,
     appliedIndex: () => applier.index,
     minimumIndex: () => membership.lastAdditionIndex,

@@ -7,8 +7,10 @@ import {
   type MemberId,
   membersOf,
 } from '@cluster/raft'
+import type { SnapshotHead } from '../entry.ts'
 import { NotCommitted, ReplicaError } from '../errors.ts'
 import { alone, decodeFounders, foundingConfiguration } from '../founding.ts'
+import { incarnationOf } from '../incarnation.ts'
 import {
   type MembershipChange,
   type MembershipStore,
@@ -42,11 +44,12 @@ export class AppliedMembership {
   readonly #waiting = new Map<string, (error: Error | undefined) => void>()
   #lastTicket = 0
   #configuration: Configuration = emptyConfiguration
+  #incarnation: SnapshotHead['incarnation'] = null
   #lastAdditionIndex = 0
   #forgotten: readonly MemberId[] = []
   #isRecovered = false
   #silent: readonly MemberId[] = []
-  /** The rendered member list that the consensus thread received last. */
+  /** The incarnation and the rendered member list that the consensus thread received last. */
   #published: string | undefined
 
   constructor(options: AppliedMembershipOptions) {
@@ -55,6 +58,11 @@ export class AppliedMembership {
 
   get configuration(): Configuration {
     return this.#configuration
+  }
+
+  /** The fields that a snapshot stores for `restore`. */
+  get snapshotFields(): Pick<SnapshotHead, 'configuration' | 'incarnation'> {
+    return { configuration: this.#configuration, incarnation: this.#incarnation }
   }
 
   /** Voters and learners. */
@@ -79,13 +87,21 @@ export class AppliedMembership {
 
   get view(): MembershipView {
     const { memberId: self, clusterId } = this.#options.identity()
-    return { self, clusterId, configuration: this.#configuration, ...this.#options.store.read(clusterId) }
+    const incarnation = this.#incarnation ?? undefined
+    return { self, clusterId, incarnation, configuration: this.#configuration, ...this.#options.store.read(clusterId) }
   }
 
   /** Applies entry 1. */
   applyFounding(data: Uint8Array): void {
     this.#configuration = foundingConfiguration(data, this.#options.identity().memberId)
     this.#options.store.found(decodeFounders(data))
+  }
+
+  /** Call it for each applied command. The first one in the log defines the incarnation. */
+  noteCommand(origin: number, timeMs: number): void {
+    if (this.#incarnation !== null) return
+    this.#incarnation = incarnationOf(origin, timeMs)
+    this.publish()
   }
 
   /** Applies a configuration entry. */
@@ -109,9 +125,10 @@ export class AppliedMembership {
     this.#silent = members
   }
 
-  /** Takes the configuration of a snapshot that was restored. */
-  restore(configuration: Configuration): void {
-    this.#configuration = configuration
+  /** Takes over the head of a snapshot that was restored. */
+  restore(head: SnapshotHead | undefined): void {
+    this.#configuration = head?.configuration ?? alone(this.#options.identity().memberId)
+    this.#incarnation = head?.incarnation
   }
 
   /** Makes this member the only one, whatever the log says. */
@@ -131,8 +148,8 @@ export class AppliedMembership {
   publish(): void {
     if (!this.#isRecovered) return
     const { view } = this
-    if (view.rendered !== this.#published && this.#options.link.trySend({ type: 'membership', view }))
-      this.#published = view.rendered
+    const key = `${view.incarnation} ${view.rendered}`
+    if (key !== this.#published && this.#options.link.trySend({ type: 'membership', view })) this.#published = key
   }
 
   /**

@@ -4,8 +4,7 @@
  */
 import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
-import { lostLog, refusedAsRemoved } from '../errors.ts'
-import { alone } from '../founding.ts'
+import { exclusionError } from '../errors.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
 import type { ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
@@ -291,9 +290,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#parts.reads.onReady()
         return
       case 'excluded':
-        throw message.why === 'removed'
-          ? refusedAsRemoved()
-          : lostLog(this.opened.identity.memberId, this.#options.directory)
+        throw exclusionError(message.why, this.opened.identity.memberId, this.#options.directory)
       case 'findings':
         health.problems.note(message.findings)
         return
@@ -391,7 +388,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     snapshots.restore(snapshot).then(
       (head) => {
         time.notBefore(head?.timeMs ?? 0)
-        membership.restore(head?.configuration ?? alone(this.opened.identity.memberId))
+        membership.restore(head)
         applier.skipTo(snapshot)
         this.#isRestoring = false
         if (this.#hasEnded) return

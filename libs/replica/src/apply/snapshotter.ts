@@ -8,8 +8,7 @@
  */
 
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
-import type { Configuration } from '@cluster/raft'
-import { encodeSnapshotHead } from '../entry.ts'
+import { encodeSnapshotHead, type SnapshotHead } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
@@ -54,8 +53,8 @@ export type SnapshotterOptions = {
   readonly log: Logger
   /** The cluster time. */
   readonly nowMs: () => number
-  /** Who belongs to the cluster now. */
-  readonly configuration: () => Configuration
+  /** As of the last applied entry. */
+  readonly membership: () => Pick<SnapshotHead, 'configuration' | 'incarnation'>
   /** Called when a snapshot is durable. The log may then drop the entries up to `keepAfterIndex`. */
   readonly release: (snapshot: LogPosition, keepAfterIndex: number) => void
   readonly measured: (outcome: 'written' | 'failed', seconds: number) => void
@@ -81,7 +80,7 @@ const restsPerSnapshot = 9
 
 /** @param last the position of the newest snapshot; index 0 if there is none */
 export function createSnapshotter(last: LogPosition, options: SnapshotterOptions): Snapshotter {
-  const { machine, snapshots, limits, clock, timers, log, nowMs, configuration, release, measured } = options
+  const { machine, snapshots, limits, clock, timers, log, nowMs, membership, release, measured } = options
   let newest = last
   let applied = last
   let logBytes = 0
@@ -97,7 +96,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
     // The first part is taken before any `await`, which fixes the state machine's view at entry `at`.
     const parts = machine.snapshot()[Symbol.iterator]()
     const first = parts.next()
-    const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs(), configuration: configuration() })
+    const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs(), ...membership() })
     try {
       const writer = await snapshots.create(at)
       try {

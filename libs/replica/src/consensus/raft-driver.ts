@@ -207,9 +207,9 @@ export class RaftDriver {
     }
   }
 
-  /** The transport reports `lost-log` only if this member's log was empty, so believing it cannot cost any data. */
+  /** The transport has verified the other reasons: `lost-log` against this member's own log, `refounded` by two peers. */
   #believes(from: MemberId, why: Exclusion): boolean {
-    if (why === 'lost-log') return true
+    if (why !== 'removed') return true
     const { voters } = this.#raft.status.configuration
     return this.#removalClaims.add(from, { voters, isInWorkingCluster: this.#health.isInWorkingCluster })
   }

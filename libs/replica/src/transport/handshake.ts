@@ -1,5 +1,6 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
 import type { FrameHeaders } from '@cluster/http'
+import { isFoundedBefore } from '../incarnation.ts'
 import { supportedVersions } from './peer-wire.ts'
 import type { Exclusion, MembershipView } from './peers.ts'
 
@@ -8,7 +9,10 @@ export const protocol = 'cluster-peer'
 /** The HTTP status for another format version, cluster or member. */
 export const mismatchStatus = 412
 
-const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Exclusion, number>
+/** The exclusions that a member learns from the answer to its own handshake. */
+type Refused = Exclude<Exclusion, 'refounded'>
+
+const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Refused, number>
 
 export type Refusal = {
   readonly status: number
@@ -18,7 +22,7 @@ export type Refusal = {
 }
 
 /** The body names member and cluster, so that an unrelated server's 409 or 410 is not mistaken for an exclusion. */
-const exclusion = (why: Exclusion, member: string, clusterId: string): Refusal => ({
+const exclusion = (why: Refused, member: string, clusterId: string): Refusal => ({
   status: exclusionStatus[why],
   reason:
     why === 'removed'
@@ -42,6 +46,13 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView): Ref
     const reason = `format version ${version}; this member knows ${known}: upgrade one release at a time`
     return { status: mismatchStatus, reason }
   }
+  const founded = compareIncarnations(headers, view)
+  if (founded !== undefined) {
+    const [peer, own] = [`member ${printable(from)}`, `member ${self}`]
+    const [newer, older] = founded === 'earlier' ? [own, peer] : [peer, own]
+    const reason = `two clusters have the same ID: that of ${newer} was founded anew, on empty data directories; ${older} has the older data, keep its directory`
+    return { status: mismatchStatus, reason, problem: reason }
+  }
   if (view.removed.includes(from)) return exclusion('removed', from, clusterId)
   // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
   const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
@@ -50,12 +61,23 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView): Ref
   return { ...exclusion('lost-log', from, clusterId), problem }
 }
 
+/** When the peer's cluster was founded, relative to this member's. Undefined if it is the same, or either is unknown. */
+export function compareIncarnations(
+  headers: FrameHeaders,
+  { self, clusterId, incarnation }: MembershipView,
+): 'earlier' | 'later' | undefined {
+  const theirs = headers['x-incarnation']
+  if (headers['x-cluster'] !== clusterId || headers['x-to'] !== self) return undefined
+  if (typeof theirs !== 'string' || incarnation === undefined || theirs === incarnation) return undefined
+  return isFoundedBefore(theirs, incarnation) ? 'earlier' : 'later'
+}
+
 /** The sender's reading of a refusal. `lost-log` counts only if the sender itself said that its log is empty. */
 export function exclusionIn(
   { status, reason }: Refusal,
   sender: { readonly self: string; readonly clusterId: string; readonly isLogEmpty: boolean },
 ): Exclusion | undefined {
-  const possible: readonly Exclusion[] = sender.isLogEmpty ? ['removed', 'lost-log'] : ['removed']
+  const possible: readonly Refused[] = sender.isLogEmpty ? ['removed', 'lost-log'] : ['removed']
   return possible.find((why) => {
     const expected = exclusion(why, sender.self, sender.clusterId)
     return status === expected.status && reason === expected.reason

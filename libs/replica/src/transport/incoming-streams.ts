@@ -2,7 +2,7 @@
 import type { FrameHeaders, FrameReception } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import { checkHandshake, type Refusal } from './handshake.ts'
+import { checkHandshake, compareIncarnations, type Refusal } from './handshake.ts'
 import type { OutgoingStreams } from './outgoing-streams.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
@@ -10,7 +10,7 @@ import type { MembershipView, PeerMessage } from './peers.ts'
 export type IncomingStreamsOptions = {
   /** Undefined until the log is recovered. No stream is accepted before that. */
   readonly view: () => MembershipView | undefined
-  readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'resetStale'>
+  readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
   readonly deliver: (message: PeerMessage) => void
   readonly say: (text: string) => void
 }
@@ -19,11 +19,15 @@ type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonl
 
 /** How long the status shows that a peer was refused. */
 const refusalShownMs = 5000
+/** So many former peers must address a refounded member before it shuts down. One could be a forgotten machine. */
+const witnessCount = 2
 
 export class IncomingStreams {
   readonly #options: IncomingStreamsOptions
   /** The latest stream of each peer and channel. */
   readonly #streams = new Map<string, Stream>()
+  /** Peers from an older incarnation that address this member, and are not in its member list. */
+  readonly #formerPeers = new Set<MemberId>()
   #lastProblem: { readonly atMs: number; readonly text: string } | undefined
 
   constructor(options: IncomingStreamsOptions) {
@@ -45,6 +49,7 @@ export class IncomingStreams {
   readonly receive = (headers: FrameHeaders, close: () => void): FrameReception => {
     const view = this.#options.view()
     if (view === undefined) return { kind: 'refuse', status: 503, reason: 'this member is starting' }
+    this.#onOtherIncarnation(headers, view)
     const refusal = checkHandshake(headers, view)
     if (refusal !== undefined) return this.#refuse(refusal)
     const from = String(headers['x-from'])
@@ -68,7 +73,24 @@ export class IncomingStreams {
 
   /** Closes the streams that a new view no longer admits. Their peers reconnect, and then get the reason. */
   recheck(view: MembershipView): void {
-    for (const { from, close } of this.#streams.values()) if (view.removed.includes(from)) close()
+    for (const [name, { from, headers, close }] of this.#streams) {
+      if (!view.removed.includes(from) && compareIncarnations(headers, view) === undefined) continue
+      this.#streams.delete(name)
+      close()
+    }
+  }
+
+  #onOtherIncarnation(headers: FrameHeaders, view: MembershipView): void {
+    const founded = compareIncarnations(headers, view)
+    if (founded === undefined) return
+    const { outgoing, deliver } = this.#options
+    const from = String(headers['x-from'])
+    // A stream that this member opened before it knew its incarnation was not checked by the peer.
+    outgoing.reset(from, 0)
+    // The first member of a grown cluster founds a cluster of one if its disk is empty. It must stop serving clients.
+    if (founded === 'later' || view.members.some(({ id }) => id === from)) return
+    if (this.#formerPeers.size < witnessCount) this.#formerPeers.add(from)
+    if (this.#formerPeers.size === witnessCount) deliver({ type: 'excluded', from, to: view.self, why: 'refounded' })
   }
 
   #refuse({ status, reason, problem }: Refusal): FrameReception {

@@ -150,7 +150,7 @@ export class OutgoingStreams {
     setTimeout(allowNext, stream.open === undefined ? retryMs : 0).unref()
   }
 
-  async #handshake(stream: Stream, url: string, { self, clusterId }: MembershipView): Promise<void> {
+  async #handshake(stream: Stream, url: string, { self, clusterId, incarnation }: MembershipView): Promise<void> {
     const { tls, urlsOf, deliver } = this.#options
     const { to, channel } = stream
     const isLogEmpty = this.#options.isLogEmpty()
@@ -165,6 +165,7 @@ export class OutgoingStreams {
         'X-To': to,
         'X-Channel': channel,
         'X-Urls': urlsOf(self).join(),
+        ...(incarnation === undefined ? {} : { 'X-Incarnation': incarnation }),
         ...(isLogEmpty ? { 'X-Log': 'empty' } : {}),
         ...(this.#timedOutMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
       },

@@ -56,6 +56,8 @@ export type Exclusion =
   | 'removed'
   /** The member has run before and has lost its log, and with it its votes and the entries that it acknowledged. */
   | 'lost-log'
+  /** It has founded a new cluster with the IDs of an older one, which still runs and counts it as a member. */
+  | 'refounded'
 
 /** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
 export interface Peers {
@@ -94,6 +96,8 @@ export type MembershipView = {
   /** This member. */
   readonly self: MemberId
   readonly clusterId: string
+  /** See incarnation.ts. Absent until this member has applied a command. */
+  readonly incarnation?: string | undefined
   readonly configuration: Configuration
   readonly members: readonly {
     readonly id: MemberId

@@ -64,7 +64,13 @@ export class Machine {
   /** It has ended for good, because it was removed. */
   isRemoved = false
   /** What its peer port knows. */
-  known: { readonly removed: readonly string[]; readonly status: () => MemberStatus } | undefined
+  known:
+    | {
+        readonly removed: readonly string[]
+        readonly incarnation: string | undefined
+        readonly status: () => MemberStatus
+      }
+    | undefined
   /** It has written itself into the list of members. */
   isRegistered = false
   /** How far the cluster's time is ahead of the world's, by the leader's last message. */
@@ -217,8 +223,8 @@ export class Machine {
       onMessage: (callback) => {
         this.#onMessage = callback
       },
-      know: ({ removed }, status) => {
-        this.known = { removed, status }
+      know: ({ removed, incarnation }, status) => {
+        this.known = { removed, incarnation, status }
       },
     }
   }

@@ -156,6 +156,8 @@ class StoreLife {
   }
 
   #compare(): void {
+    const incarnations = new Set([...this.#machines.values()].flatMap(({ known }) => known?.incarnation ?? []))
+    if (incarnations.size > 1) broken('a cluster has one incarnation', [...incarnations].join(', '))
     for (const { id, replica } of this.#machines.values()) {
       if (replica !== undefined) this.judge.compare(id, replica)
     }

@@ -1,0 +1,11 @@
+/**
+ * Cluster and member IDs are derived from settings, so members with empty disks can found a second cluster with the same
+ * IDs. The incarnation tells the two apart. It is taken from the first command in the log, whose origin is random, so
+ * all members agree on it without an entry of its own.
+ */
+
+/** The time of the first command in whole milliseconds, a dash, and its origin in hex. */
+export const incarnationOf = (origin: number, timeMs: number): string => `${Math.floor(timeMs)}-${origin.toString(16)}`
+
+export const isFoundedBefore = (incarnation: string, other: string): boolean =>
+  Number.parseInt(incarnation, 10) < Number.parseInt(other, 10)
