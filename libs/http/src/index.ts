@@ -70,6 +70,7 @@ export { openConnectionTls } from './connection-tls.ts'
 export { errnoOf, toHttpError } from './errors.ts'
 export {
   type FrameClientOptions,
+  type FrameHeaders,
   type FrameReception,
   type FrameServerOptions,
   openFrames,
