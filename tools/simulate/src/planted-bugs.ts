@@ -90,7 +90,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'two-changes',
     about: 'a second membership change begins before the first is in force',
     file: leadership,
-    find: "if (this.#changesFrom > this.#log.applied) return 'change-pending'",
+    find: "if (this.#pendingChangeIndex > this.#log.applied) return 'change-pending'",
     replace: '',
   },
   {
@@ -204,8 +204,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'missed-change',
     about: 'a candidate that missed a membership change asks the wrong members for ever',
     file: raft,
-    find: 'if (!isGranted && this.#isStanding',
-    replace: 'if (isGranted && !isGranted && this.#isStanding',
+    find: 'if (!isGranted && this.#isCampaigning',
+    replace: 'if (isGranted && !isGranted && this.#isCampaigning',
   },
   {
     name: 'answer-before-flush',
@@ -295,7 +295,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'vote-needs-no-flush',
     about: 'a flush is asked for entries only, not for votes',
     file: raft,
-    find: 'sync: isPromise || entries',
+    find: 'sync: hasNewTermOrVote || entries',
     replace: 'sync: entries',
   },
   {
@@ -323,7 +323,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'change-before-own-term',
     about: 'a new leader changes members before it has committed an entry',
     file: leadership,
-    find: 'this.#changesFrom = log.lastIndex',
+    find: 'this.#pendingChangeIndex = log.lastIndex',
     replace: '',
   },
   {
