@@ -1,7 +1,37 @@
 /** Parses the flags and arguments that several commands share. */
+
 import { randomBytes } from 'node:crypto'
-import type { FlagValues } from '@cluster/cli'
+import { choiceFlag, type FlagValues, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import { type KeyType, PkiError, type Subject } from '@cluster/pki'
+
+const keyTypes = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096'] as const
+
+export const keyFlags = {
+  keyType: choiceFlag({
+    choices: keyTypes,
+    default: 'ecdsa-p256',
+    placeholder: 'VALUE',
+    help: 'Kind of key: ecdsa-p256, ecdsa-p384, ed25519, rsa-2048, rsa-3072, rsa-4096',
+  }),
+  keyBits: integerFlag({ help: 'The same as --key-type rsa-N' }),
+}
+
+export const subjectFlags = {
+  organization: stringFlag({ placeholder: 'NAME', default: 'etcd-ca', help: 'Organization in the certificate' }),
+  country: stringFlag({ placeholder: 'CODE', help: 'Country in the certificate' }),
+}
+
+export const lifetimeFlags = {
+  days: integerFlag({ help: 'Valid for so many days' }),
+  years: integerFlag({ help: 'Valid for so many years' }),
+}
+
+export const reportFormatFlag = choiceFlag({
+  choices: ['text', 'json'],
+  default: 'text',
+  placeholder: 'VALUE',
+  help: 'Form of the answer: text, json',
+})
 
 export const dayMs = 24 * 60 * 60 * 1000
 
@@ -12,23 +42,17 @@ export function nameIn(args: readonly string[]): string {
   return name
 }
 
-export const listIn = (flags: FlagValues, name: string): readonly string[] =>
-  flags
-    .text(name)
-    .split(',')
-    .filter((word) => word !== '')
-
 /** The lifetime from `--days` and `--years` in milliseconds, or undefined if neither is given. */
-export function lifetimeIn(flags: FlagValues): number | undefined {
-  if (!flags.given('days') && !flags.given('years')) return undefined
-  const days = flags.number('days') + flags.number('years') * 365
+export function lifetimeIn({ flags, given }: Invocation<typeof lifetimeFlags>): number | undefined {
+  if (!given.days && !given.years) return undefined
+  const days = flags.days + flags.years * 365
   if (days <= 0) throw new PkiError('pki/not-allowed', `a certificate for ${days} days would never be valid`)
   return days * dayMs
 }
 
 /** The key type. `--key-bits` comes from etcd-ca, which made only RSA keys, so it implies RSA. */
-export function keyTypeIn(flags: FlagValues): KeyType {
-  const type = flags.given('key-bits') ? `rsa-${flags.number('key-bits')}` : flags.text('key-type')
+export function keyTypeIn({ flags, given }: Invocation<typeof keyFlags>): KeyType {
+  const type = given.keyBits ? `rsa-${flags.keyBits}` : flags.keyType
   const known = keyTypes.find((name) => name === type)
   if (known === undefined)
     throw new PkiError('pki/weak-key', `keys of the kind ${type} are not made`, {
@@ -37,16 +61,14 @@ export function keyTypeIn(flags: FlagValues): KeyType {
   return known
 }
 
-const keyTypes: readonly KeyType[] = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096']
-
 /** The error for an existing file, worded as in etcd-ca. Commands throw it before they prompt for a passphrase. */
 export const alreadyExistsError = (what: string): PkiError =>
   new PkiError('pki/exists', `${what} has existed!`, { hint: 'choose another name or depot, or move the files away' })
 
 /** A subject with the country and organization from the flags, and `name` as the common name. */
-export function subjectIn(flags: FlagValues, name: string): Subject {
-  const country = flags.text('country')
-  return [...(country === '' ? [] : ([['C', country]] as const)), ['O', flags.text('organization')], ['CN', name]]
+export function subjectIn(flags: FlagValues<typeof subjectFlags>, name: string): Subject {
+  const country = flags.country
+  return [...(country === '' ? [] : ([['C', country]] as const)), ['O', flags.organization], ['CN', name]]
 }
 
 /** The common name of a new CA. The date and a random suffix keep CAs distinguishable. */

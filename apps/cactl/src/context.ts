@@ -1,5 +1,13 @@
 /** The context that every command receives. */
-import type { FlagValues, Invocation, Io } from '@cluster/cli'
+import {
+  type Command,
+  type CommandDeclaration,
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  type Io,
+  stringFlag,
+} from '@cluster/cli'
 import { Depot } from '@cluster/pki/files'
 import { type Passphrases, passphrasesFrom } from './passphrases.ts'
 
@@ -10,7 +18,18 @@ export type Context = {
   readonly now: () => Date
 }
 
-export type RunCommand = (context: Context, invocation: Invocation) => Promise<number>
+export const globalFlags = {
+  depotPath: stringFlag({ placeholder: 'DIR', default: '.etcd-ca', help: 'Folder for keys and certificates' }),
+  passphraseFile: stringFlag({
+    placeholder: 'FILE',
+    help: 'Read the passphrase of the key from here; or set CACTL_PASSPHRASE',
+  }),
+}
+
+/** Declares a command. A usage error exits with 1, as in etcd-ca. */
+export const command = <F extends Flags = Record<never, never>>(
+  declaration: CommandDeclaration<Context, F>,
+): Command<Context> => defineCommand({ usageExitCode: 1, ...declaration })
 
 export type Surroundings = {
   readonly io: Io
@@ -19,9 +38,9 @@ export type Surroundings = {
   readonly ask?: ((question: string) => Promise<string>) | undefined
 }
 
-export const contextOf = ({ io, now, ask }: Surroundings, settings: FlagValues): Context => ({
+export const contextOf = ({ io, now, ask }: Surroundings, settings: FlagValues<typeof globalFlags>): Context => ({
   io,
   now,
-  depot: new Depot(settings.text('depot-path')),
-  passphrases: passphrasesFrom({ file: settings.text('passphrase-file'), env: io.env, ask }),
+  depot: new Depot(settings.depotPath),
+  passphrases: passphrasesFrom({ file: settings.passphraseFile, env: io.env, ask }),
 })

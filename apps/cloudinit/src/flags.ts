@@ -1,5 +1,14 @@
 /** The flags of coreos-cloudinit, with one hyphen or two, and the sources that they mean. docs/rules/cloud-config.md §10. */
-import { parseArgs } from 'node:util'
+import {
+  booleanFlag,
+  builtInFlags,
+  describeFlagError,
+  flagName,
+  goSyntax,
+  invocationOf,
+  parseFlags,
+  stringFlag,
+} from '@cluster/cli'
 import {
   fromConfigDrive,
   fromDigitalOcean,
@@ -12,50 +21,44 @@ import {
   type Source,
 } from './sources.ts'
 
-const text = { type: 'string' } as const
-const toggle = { type: 'boolean' } as const
-
-const options = {
-  'from-file': text,
-  'from-url': text,
-  'from-configdrive': text,
-  'from-ec2-metadata': text,
-  'from-metadata-service': toggle,
-  'from-gce-metadata': text,
-  'from-digitalocean-metadata': text,
-  'from-packet-metadata': text,
-  'from-proc-cmdline': toggle,
-  oem: text,
-  workspace: text,
-  'ssh-key-name': text,
-  'ignore-failure': toggle,
-  validate: toggle,
-  'dry-run': toggle,
-  version: toggle,
-  help: toggle,
-} as const
+const flags = {
+  fromFile: stringFlag({ placeholder: 'FILE', help: 'Take the document from a file' }),
+  fromUrl: stringFlag({ placeholder: 'URL', help: '… from a web server' }),
+  fromConfigdrive: stringFlag({ placeholder: 'DIR', help: '… from a config drive of OpenStack' }),
+  fromProcCmdline: booleanFlag({
+    help: '… from the address behind cloud-config-url= on the command line of the kernel',
+  }),
+  fromEc2Metadata: stringFlag({
+    placeholder: 'URL',
+    help: '… from the metadata service of EC2, or one that is compatible',
+  }),
+  fromMetadataService: booleanFlag({ help: 'The same as --from-ec2-metadata with the usual address', hidden: true }),
+  fromGceMetadata: stringFlag({ placeholder: 'URL', help: '… of Google' }),
+  fromDigitaloceanMetadata: stringFlag({ placeholder: 'URL', help: '… of DigitalOcean' }),
+  fromPacketMetadata: stringFlag({ placeholder: 'URL', help: '… of Packet' }),
+  oem: stringFlag({ placeholder: 'NAME', help: 'Take the usual source on ec2-compat, gce, digitalocean or packet' }),
+  dryRun: booleanFlag({ help: 'Only show what differs' }),
+  validate: booleanFlag({ help: 'Only check the document' }),
+  ignoreFailure: booleanFlag({ help: 'End with success if there is no document, or a wrong one' }),
+  sshKeyName: stringFlag({ placeholder: 'NAME', default: 'coreos-cloudinit', help: 'Keep SSH keys under this name' }),
+  workspace: stringFlag({
+    placeholder: 'DIR',
+    default: '/var/lib/coreos-cloudinit',
+    help: 'Keep scripts and notes here',
+  }),
+  version: builtInFlags.version,
+  help: builtInFlags.help,
+}
 
 export const summary = 'Sets up this machine as a #cloud-config document says'
 
-/** For people; the first source that is there counts. */
-export const flagTexts: readonly (readonly [flag: string, about: string])[] = [
-  ['--from-file=FILE', 'Take the document from a file'],
-  ['--from-url=URL', '… from a web server'],
-  ['--from-configdrive=DIR', '… from a config drive of OpenStack'],
-  ['--from-proc-cmdline', '… from the address behind cloud-config-url= on the command line of the kernel'],
-  ['--from-ec2-metadata=URL', '… from the metadata service of EC2, or one that is compatible'],
-  ['--from-gce-metadata=URL', '… of Google'],
-  ['--from-digitalocean-metadata=URL', '… of DigitalOcean'],
-  ['--from-packet-metadata=URL', '… of Packet'],
-  ['--oem=NAME', 'Take the usual source on ec2-compat, gce, digitalocean or packet'],
-  ['--dry-run', 'Only show what differs'],
-  ['--validate', 'Only check the document'],
-  ['--ignore-failure', 'End with success if there is no document, or a wrong one'],
-  ['--ssh-key-name=NAME', 'Keep SSH keys under this name (coreos-cloudinit)'],
-  ['--workspace=DIR', 'Keep scripts and notes here (/var/lib/coreos-cloudinit)'],
-  ['--version', 'Print the version'],
-  ['--help', 'Print this page'],
-]
+/** The rows of the help and manual pages. Of several sources, the first available one is used. */
+export const flagTexts: readonly (readonly [flag: string, about: string])[] = Object.entries(flags)
+  .filter(([, { hidden }]) => hidden !== true)
+  .map(([key, { isSwitch, placeholder, help: about, defaultText }]) => [
+    `--${flagName(key)}${isSwitch ? '' : `=${placeholder}`}`,
+    isSwitch || defaultText === '' ? about : `${about} (${defaultText})`,
+  ])
 
 export const help = `${summary}.
 
@@ -69,11 +72,11 @@ Exit codes: 0 done, 1 something failed, 2 wrong usage.
 `
 
 const flagsWithAddress = [
-  'from-url',
-  'from-ec2-metadata',
-  'from-gce-metadata',
-  'from-digitalocean-metadata',
-  'from-packet-metadata',
+  'fromUrl',
+  'fromEc2Metadata',
+  'fromGceMetadata',
+  'fromDigitaloceanMetadata',
+  'fromPacketMetadata',
 ] as const
 
 const isWebAddress = (text: string): boolean => {
@@ -99,36 +102,45 @@ export type Settings = {
   readonly ignoreFailure: boolean
 }
 
-/** @throws for what is no flag, or none with that value */
+/** @throws Error for an unknown flag, an invalid value or an operand */
 export function readFlags(argv: readonly string[], kernelCommandLine: () => string): Settings {
-  const args = argv.map((word) => word.replace(/^-(?=[a-z])/, '--'))
-  const { values } = parseArgs({ args, options, strict: true, allowPositionals: false })
-  for (const name of flagsWithAddress) {
-    const value = values[name]
-    // The address is not repeated: there may be a password in it.
-    if (value !== undefined && !isWebAddress(value))
-      throw new Error(`--${name} takes an address such as http://10.0.0.1/, without a user`)
+  const parsed = parseFlags(flags, argv, goSyntax)
+  if (!parsed.ok) throw new Error(describeFlagError(parsed.error).message)
+  const { flags: values, given, args } = invocationOf(flags, parsed.value)
+  if (args.length > 0) throw new Error(`cloudinit takes only flags, not ${JSON.stringify(args[0])}`)
+  for (const key of flagsWithAddress) {
+    // The message omits the address, which may contain a password.
+    if (given[key] && !isWebAddress(values[key]))
+      throw new Error(`--${flagName(key)} takes an address such as http://10.0.0.1/, without a user`)
   }
-  const oem = values.oem === undefined ? [] : oems[values.oem]
+  const oem = given.oem ? oems[values.oem] : []
   if (oem === undefined) throw new Error(`--oem takes one of ${Object.keys(oems).join(', ')}, not "${values.oem}"`)
-  const given = <Value>(value: Value | undefined, source: (value: Value) => Source): readonly Source[] =>
-    value === undefined || value === false ? [] : [source(value)]
+  const from = (
+    key: (typeof flagsWithAddress)[number] | 'fromFile' | 'fromConfigdrive',
+    source: (value: string) => Source,
+  ): readonly Source[] => (given[key] ? [source(values[key])] : [])
+  const modes = [
+    ['help', values.help],
+    ['version', values.version],
+    ['validate', values.validate],
+    ['dry-run', values.dryRun],
+  ] as const
   return {
     sources: [
-      ...given(values['from-file'], fromFile),
-      ...given(values['from-url'], fromUrl),
-      ...given(values['from-configdrive'], fromConfigDrive),
-      ...given(values['from-ec2-metadata'], fromEc2),
-      ...given(values['from-metadata-service'], () => fromEc2(metadataService)),
-      ...given(values['from-gce-metadata'], fromGce),
-      ...given(values['from-digitalocean-metadata'], fromDigitalOcean),
-      ...given(values['from-packet-metadata'], fromPacket),
-      ...given(values['from-proc-cmdline'], () => fromKernel(kernelCommandLine())),
+      ...from('fromFile', fromFile),
+      ...from('fromUrl', fromUrl),
+      ...from('fromConfigdrive', fromConfigDrive),
+      ...from('fromEc2Metadata', fromEc2),
+      ...(values.fromMetadataService ? [fromEc2(metadataService)] : []),
+      ...from('fromGceMetadata', fromGce),
+      ...from('fromDigitaloceanMetadata', fromDigitalOcean),
+      ...from('fromPacketMetadata', fromPacket),
+      ...(values.fromProcCmdline ? [fromKernel(kernelCommandLine())] : []),
       ...oem,
     ],
-    workspace: values.workspace ?? '/var/lib/coreos-cloudinit',
-    keyLabel: values['ssh-key-name'] ?? 'coreos-cloudinit',
-    mode: (['help', 'version', 'validate', 'dry-run'] as const).find((name) => values[name] === true) ?? 'apply',
-    ignoreFailure: values['ignore-failure'] === true,
+    workspace: values.workspace,
+    keyLabel: values.sshKeyName,
+    mode: modes.find(([, isOn]) => isOn)?.[0] ?? 'apply',
+    ignoreFailure: values.ignoreFailure,
   }
 }

@@ -1,5 +1,5 @@
 /** What the commands for people are given. */
-import type { Command, FlagValues, Io } from '@cluster/cli'
+import type { FlagSetting, Io } from '@cluster/cli'
 import type { NetworkFile, StoreConfig } from './config.ts'
 import type { MachinePorts } from './machine-ports.ts'
 
@@ -8,17 +8,10 @@ export type Context = {
   /** From the flags that the commands share with the daemon, and their variables. */
   readonly networks: readonly NetworkFile[]
   readonly store: StoreConfig
+  /** The global flags that were set, by their key in the daemon's flag table. */
+  readonly globals: ReadonlyMap<string, FlagSetting>
   /** What is asked where no daemon runs. */
   readonly machine: MachinePorts
   /** Fires at the first interrupt. */
   readonly signal: AbortSignal
 }
-
-/** A command of this program. */
-export type FlanneldCommand = Command<Context>
-
-/** What runs when a command is called; gives the exit code. */
-export type Run = (
-  context: Context,
-  invocation: { readonly flags: FlagValues; readonly args: readonly string[] },
-) => Promise<number>

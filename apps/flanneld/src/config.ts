@@ -1,5 +1,6 @@
 /** From flags and variables to a checked configuration. Bounds: docs/rules/flannel.md §9. Pure. */
-import { flagName, type Secret } from '@cluster/daemon/flags'
+import { flagName } from '@cluster/cli'
+import type { Secret } from '@cluster/daemon/flags'
 import { err, ok, type Result } from '@cluster/prelude'
 import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
 import type { flags } from './flag-table.ts'

@@ -23,3 +23,7 @@ export type FlanneldErrorCode =
 export class FlanneldError extends ClusterError<FlanneldErrorCode> {
   override readonly name = 'FlanneldError'
 }
+
+/** Turns a mistake in the flags of a command into the error that the command throws. */
+export const usageError = ({ message, remedy }: { readonly message: string; readonly remedy: string }): FlanneldError =>
+  new FlanneldError('flanneld/usage', message, { hint: remedy })

@@ -2,38 +2,29 @@
  * Every flag that flanneld knows: flannel's, so that its units and scripts keep working (docs/rules/flannel.md §9), and
  * ours. `etcdPrefix` is `--etcd-prefix` and FLANNELD_ETCD_PREFIX.
  */
-import { booleanOption, type Option, option, secretOption, stringOption } from '@cluster/daemon/flags'
+
+import { booleanFlag, defineFlag, type Flag, integerFlag, repeatedFlag, stringFlag } from '@cluster/cli'
+import { secretFlag } from '@cluster/daemon/flags'
 import { err, ok } from '@cluster/prelude'
 
-const text = (initial: string, help: string): Option<string> => stringOption({ default: initial, help })
+const text = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
-const toggle = (initial: boolean, help: string): Option<boolean> => booleanOption({ default: initial, help })
+const toggle = (initial: boolean, help: string): Flag<boolean> => booleanFlag({ default: initial, help })
 
-const whole = (initial: number, help: string): Option<number> =>
-  option(
-    { default: initial, help },
-    {
-      placeholder: 'NUMBER',
-      parse: (given) => {
-        const value = /^[+-]?\d+$/.test(given) ? Number(given) : Number.NaN
-        return Number.isSafeInteger(value) ? ok(value) : err('expected a whole number')
-      },
-      render: String,
-    },
-  )
+/** Decimal only, unlike `integerFlag`. */
+const whole = (initial: number, help: string): Flag<number> => {
+  const flag = integerFlag({ default: initial, help })
+  return { ...flag, parse: (given) => (/x/i.test(given) ? err('expected a whole number') : flag.parse(given)) }
+}
 
 const render = (items: readonly string[]): string => items.join(',')
 
 /** Comma separated, not trimmed. */
-const list = (initial: readonly string[], help: string): Option<readonly string[]> =>
-  option({ default: initial, help }, { placeholder: 'A,B,…', parse: (given) => ok(given.split(',')), render })
-
-/** May be given several times, each time one item; a variable holds one item. */
-const repeated = (help: string): Option<readonly string[]> =>
-  option({ default: [], help }, { placeholder: 'TEXT', parse: (given) => ok([given]), render, repeats: true })
+const list = (initial: readonly string[], help: string): Flag<readonly string[]> =>
+  defineFlag({ default: initial, help }, { placeholder: 'A,B,…', parse: (given) => ok(given.split(',')), render })
 
 /** Where the store is: the flags that the commands for people share with the daemon. */
-export const storeFlags = {
+const storeFlags = {
   etcdEndpoints: list(
     ['http://127.0.0.1:4001', 'http://127.0.0.1:2379'],
     'addresses of the store, comma separated, tried in turn',
@@ -44,15 +35,15 @@ export const storeFlags = {
   etcdCafile: text('', 'certificate of the authority that signed the certificate of the store'),
   etcdCrlfile: text('', 'revocation list of that authority'),
   etcdUsername: text('', 'user of the store'),
-  etcdPassword: secretOption({
+  etcdPassword: secretFlag({
     help: 'password of that user. Every user of this machine can read command lines, so use FLANNELD_ETCD_PASSWORD or --etcd-password-file instead',
   }),
   etcdPasswordFile: text('', 'file with that password in its first line'),
 }
 
 const externalInterface = {
-  iface: repeated('name or IPv4 address of the interface to other machines; repeatable'),
-  ifaceRegex: repeated('regular expression for its address or name; tried after every --iface'),
+  iface: repeatedFlag({ help: 'name or IPv4 address of the interface to other machines; repeatable' }),
+  ifaceRegex: repeatedFlag({ help: 'regular expression for its address or name; tried after every --iface' }),
   ifaceCanReach: text('', 'use the interface that leads to this address'),
   ifaceWait: whole(30, 'seconds to wait until the interface exists and has an address'),
   publicIp: text('', 'address at which other machines reach this one; default: the address of the interface'),
@@ -102,19 +93,23 @@ export const flagGroups = {
 
 export const flags = { ...storeFlags, ...externalInterface, ...thisMachine, ...lease, ...watching }
 
-/** What the commands take that look at this machine themselves where no daemon runs. */
-export const machineFlags = [
-  'iface',
-  'ifaceRegex',
-  'ifaceCanReach',
-  'publicIp',
-  'ipMasq',
-  'filter',
-  'iptablesForwardRules',
-] as const
+/** The global flags of the commands, which share them with the daemon. */
+export const commandFlags = {
+  subnetFile: thisMachine.subnetFile,
+  subnetDir: thisMachine.subnetDir,
+  networks: thisMachine.networks,
+  ...storeFlags,
+}
+
+const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = flags
+
+/** The daemon's flags that `status`, `check` and `plan` need to inspect the machine when no daemon is running. */
+export const machineFlags = { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules }
+
+export const environmentPrefix = 'FLANNELD_'
 
 /** Flags of flannel and its log library that are accepted and do nothing; their help says why. */
-export const ignoredFlags: ReadonlyMap<string, Option<unknown>> = new Map<string, Option<unknown>>([
+export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
   ['vmodule', text('', 'the log has one level; use -v')],
   ['log_backtrace_at', text('', 'errors that are bugs always include their place')],
   ['logtostderr', toggle(false, 'the log always goes to standard error')],

@@ -1,4 +1,4 @@
-import { flagName } from '@cluster/daemon'
+import { flagName } from '@cluster/cli'
 import { expect, it } from 'vitest'
 import { flags } from './flag-table.ts'
 import { type FlagOutcome, readFlags, usage } from './flags.ts'

@@ -1,16 +1,11 @@
 /** What a command line and an environment ask of flanneld, in the words of flannel. Pure. */
-import {
-  type ConfigInput,
-  flagName,
-  type GoConfigRemark,
-  readGoConfig,
-  type ValuesAndSources,
-} from '@cluster/daemon/flags'
+import { type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
+import { type ConfigInput, type GoConfigReading, type GoConfigRemark, readGoConfig } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
-import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
+import { environmentPrefix, flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
-export type Settings = ValuesAndSources<typeof flags>
+export type Settings = ParsedFlags<typeof flags>
 
 export type FlagOutcome =
   | { readonly kind: 'run'; readonly settings: Settings; readonly warnings: readonly string[] }
@@ -24,6 +19,13 @@ export type FlagOutcome =
 
 const seeHelp = 'flanneld --help lists every flag'
 
+const declaration = {
+  options: flags,
+  environmentPrefix,
+  ignored: ignoredFlags,
+  isRefused: (flag: string) => refusalOf(flag) !== undefined,
+}
+
 /**
  * A flag wins over its variable; an empty variable is none.
  *
@@ -35,28 +37,35 @@ export function readFlags(
   commands: readonly string[],
   version: string,
 ): FlagOutcome {
-  const declaration = {
-    options: flags,
-    environmentPrefix: 'FLANNELD_',
-    ignored: ignoredFlags,
-    isRefused: (flag: string) => refusalOf(flag) !== undefined,
-  }
-  const read = readGoConfig(declaration, { argv, environment })
+  return outcomeOf(readGoConfig(declaration, { argv, environment }), commands, version)
+}
+
+/** The daemon's settings from the environment and from flags that a command has parsed. */
+export const readEnvironment = (
+  environment: ConfigInput['environment'],
+  preset: ReadonlyMap<string, FlagSetting>,
+): FlagOutcome => outcomeOf(readGoConfig(declaration, { argv: [], environment }, preset), [], '')
+
+function outcomeOf(read: GoConfigReading<typeof flags>, commands: readonly string[], version: string): FlagOutcome {
   switch (read.kind) {
     case 'run':
-      return outcomeOf(read, read.remarks)
+      return applyRemarks(read, read.remarks)
     case 'help':
       return { kind: 'print', text: usage }
     case 'version':
       return { kind: 'print', text: version }
-    case 'word':
-      return strayWord(read.word, commands, !read.isBehindDashes)
+    case 'malformed':
+      return { kind: 'usage', message: `bad flag syntax: ${read.text}`, remedy: seeHelp }
+    case 'operand':
+      return !read.followsTerminator && commands.includes(read.text)
+        ? { kind: 'command' }
+        : unknownOperand(read.text, commands)
     case 'refused-flag':
       return { kind: 'usage', message: `flag --${read.flag} is refused`, remedy: refusalOf(read.flag) ?? seeHelp }
     case 'no-value':
       return { kind: 'usage', message: `flag needs an argument: --${read.flag}`, remedy: seeHelp }
     case 'unknown-flag': {
-      const remedy = read.meant === undefined ? seeHelp : `did you mean --${read.meant}? ${seeHelp}`
+      const remedy = read.suggestion === undefined ? seeHelp : `did you mean --${read.suggestion}? ${seeHelp}`
       return { kind: 'usage', message: `flag provided but not defined: -${read.flag}`, remedy }
     }
     case 'bad-value': {
@@ -75,7 +84,7 @@ export function readFlags(
   }
 }
 
-function outcomeOf(settings: Settings, remarks: readonly GoConfigRemark[]): FlagOutcome {
+function applyRemarks(settings: Settings, remarks: readonly GoConfigRemark[]): FlagOutcome {
   const warnings: string[] = []
   for (const remark of remarks) {
     if (remark.kind === 'refused-variable') {
@@ -86,7 +95,7 @@ function outcomeOf(settings: Settings, remarks: readonly GoConfigRemark[]): Flag
       warnings.push(`flag --${remark.flag} has no effect: ${ignoredFlags.get(remark.flag)?.help}`)
     }
     if (remark.kind === 'unknown-variable') {
-      const question = remark.meant === undefined ? '' : `; did you mean ${remark.meant}?`
+      const question = remark.suggestion === undefined ? '' : `; did you mean ${remark.suggestion}?`
       warnings.push(`variable ${remark.variable} is unknown and has no effect${question}`)
     }
   }
@@ -97,9 +106,7 @@ function outcomeOf(settings: Settings, remarks: readonly GoConfigRemark[]): Flag
 const refusalOf = (name: string): string | undefined =>
   refusedFlags.get(name) ?? (name.startsWith('kube-') ? refusedFlags.get('kube-subnet-mgr') : undefined)
 
-function strayWord(word: string, commands: readonly string[], isPlain: boolean): FlagOutcome {
-  if (isPlain && commands.includes(word)) return { kind: 'command' }
-  if (isPlain && word.startsWith('-')) return { kind: 'usage', message: `bad flag syntax: ${word}`, remedy: seeHelp }
+function unknownOperand(word: string, commands: readonly string[]): FlagOutcome {
   const meant = nearestWord(word, commands)
   const remedy = meant === undefined ? seeHelp : `did you mean flanneld ${meant}?`
   return { kind: 'usage', message: `${JSON.stringify(word)} is neither a flag nor a command`, remedy }

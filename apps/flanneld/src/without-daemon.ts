@@ -1,14 +1,15 @@
 /** What the commands read from the store and the kernel by themselves while no daemon runs. */
-import type { FlagValues } from '@cluster/cli'
+import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
-import { isClusterError, type Random } from '@cluster/prelude'
+import { assert, isClusterError, type Random } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { parseVariables } from '@cluster/subnet'
 import { askDaemon } from './ask-daemon.ts'
 import type { Context } from './command.ts'
-import { settingsOf, wrongUsage } from './command-settings.ts'
 import { configOf, type FlanneldConfig, type NetworkFile } from './config.ts'
-import { machineFlags, storeFlags } from './flag-table.ts'
+import { usageError } from './errors.ts'
+import type { machineFlags } from './flag-table.ts'
+import { readEnvironment } from './flags.ts'
 import { fileOf } from './subnet-file.ts'
 
 /** One network, to be read. */
@@ -21,7 +22,7 @@ export type NetworkToRead = ReadOverlayOptions & { readonly random: Random }
  */
 export async function askOrRead(
   context: Context,
-  flags: FlagValues,
+  invocation: Invocation<typeof machineFlags>,
   path: string,
   read: (networks: readonly NetworkToRead[]) => Promise<unknown>,
 ): Promise<unknown> {
@@ -32,7 +33,7 @@ export async function askOrRead(
     if (!isClusterError(error, 'flanneld/not-running')) throw error
     io.stderr.write(`${error.message}; read from the store and the kernel instead\n`)
   }
-  const config = configFor(io.env, flags)
+  const config = configFor(context, invocation)
   const open: AsyncDisposable[] = []
   try {
     const kv = await context.machine.connectStore(config.store)
@@ -41,7 +42,7 @@ export async function askOrRead(
     for (const network of networks) {
       const kernel = await context.machine.openKernel(config)
       open.push(kernel)
-      const isMasquerading = flags.given('ip-masq') ? config.isMasquerading : await hasMasqueraded(network, config)
+      const isMasquerading = invocation.given.ipMasq ? config.isMasquerading : await hasMasqueraded(network, config)
       toRead.push({
         kv,
         kernel,
@@ -69,8 +70,15 @@ async function hasMasqueraded(network: NetworkFile, { isMasquerading }: Flanneld
 }
 
 /** The configuration that a daemon would have with these flags and variables. */
-function configFor(environment: Context['io']['env'], flags: FlagValues): FlanneldConfig {
-  const config = configOf(settingsOf(flags, [...Object.keys(storeFlags), ...machineFlags], environment))
+function configFor({ io, globals }: Context, { flags, given }: Invocation<typeof machineFlags>): FlanneldConfig {
+  const preset = new Map(globals)
+  for (const [key, value] of Object.entries(flags)) {
+    if (Reflect.get(given, key)) preset.set(key, { value, source: { kind: 'flag', flag: `--${flagName(key)}` } })
+  }
+  const outcome = readEnvironment(io.env, preset)
+  if ('message' in outcome) throw usageError(outcome)
+  assert(outcome.kind === 'run', 'without arguments, only the environment is read')
+  const config = configOf(outcome.settings)
   if (config.ok) return config.value
-  throw wrongUsage(config.error)
+  throw usageError(config.error)
 }

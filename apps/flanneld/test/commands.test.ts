@@ -25,7 +25,9 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }))
 async function run(...words: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
   const io = memoryIo()
   const { signal } = new AbortController()
-  const code = await runCommandLine(commandLine, words, io, (flags) => contextOf(io, flags, signal))
+  const code = await runCommandLine(commandLine, words, io, (values, sources) =>
+    contextOf(io, { values, sources }, signal),
+  )
   return { code, ...io.written }
 }
 
@@ -169,8 +171,8 @@ describe('where no daemon runs', () => {
         },
     }
     const { signal } = new AbortController()
-    const code = await runCommandLine(commandLine, ['--subnet-file', subnetFile, ...words], io, (flags) => ({
-      ...contextOf(io, flags, signal),
+    const code = await runCommandLine(commandLine, ['--subnet-file', subnetFile, ...words], io, (values, sources) => ({
+      ...contextOf(io, { values, sources }, signal),
       machine,
     }))
     return { code, ...io.written }

@@ -1,10 +1,11 @@
 /** What commands are given: streams, time, files, programs, the daemon. `main.ts` gives the real ones, tests their own. */
-import type { FlagValues, Invocation, Io } from '@cluster/cli'
+import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { HostUnit, UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { JournalEntry } from '@cluster/unit-manager'
+import type { Settings } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
 export type Host = {
@@ -39,7 +40,7 @@ export type RunProgram = (argv: readonly [string, ...string[]], signal: AbortSig
 export type Context = {
   readonly io: Io
   /** Values of the global flags. */
-  readonly settings: FlagValues
+  readonly settings: Settings
   readonly clock: Clock
   readonly files: UnitFileReader
   readonly host: Host
@@ -60,5 +61,3 @@ export type Context = {
 
 /** The context of a command that talks to the daemon. */
 export type FleetContext = Context & { readonly fleet: FleetClient }
-
-export type RunCommand = (context: FleetContext, invocation: Invocation) => Promise<number>

@@ -1,11 +1,13 @@
 /** fleetctl: the real surroundings, signals, the exit code. */
+
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
-import { type FlagValues, ioOf, readPassword, runCommandLine } from '@cluster/cli'
+import { ioOf, readPassword, runCommandLine } from '@cluster/cli'
 import type { UnitFileReader } from '@cluster/fleet-ops'
 import { systemClock } from '@cluster/prelude/system'
 import type { Context } from './context.ts'
 import { fleetctl } from './fleetctl.ts'
+import type { Settings } from './global-flags.ts'
 import { openFleet } from './open-fleet.ts'
 
 const io = ioOf(process)
@@ -40,7 +42,7 @@ async function ask(question: string): Promise<string> {
 // The first signal ends waits and requests; a second one ends the program where it stands.
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
 
-const surroundings = (settings: FlagValues): Context => ({
+const surroundings = (settings: Settings): Context => ({
   io,
   settings,
   clock: systemClock,

@@ -1,9 +1,10 @@
 /** From global flags to a client of the daemon. Source: docs/rules/fleet.md §10.1. */
-import type { FlagValues } from '@cluster/cli'
+
 import type { FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
 import type { ClientTls } from '@cluster/http'
 import type { Context } from './context.ts'
+import type { Settings } from './global-flags.ts'
 import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'
 
@@ -17,9 +18,9 @@ export async function openFleet(
 ): Promise<FleetClient & AsyncDisposable> {
   const { settings } = context
   checkSettings(settings)
-  if (settings.text('driver') === 'etcd') return await openThroughStore(context)
-  const [first = '', ...others] = settings.text('endpoint').split(',')
-  const [tls, token] = await Promise.all([readTls(settings), readSetting(settings, 'token-file')])
+  if (settings.driver === 'etcd') return await openThroughStore(context)
+  const [first = '', ...others] = settings.endpoint.split(',')
+  const [tls, token] = await Promise.all([readTls(settings), readPath(firstPath(settings.tokenFile))])
   const { connectFleet, parseEndpoint } = await import('./connect.ts')
   const told = new Set<string>()
   const onWarning = (text: string): void => {
@@ -29,9 +30,9 @@ export async function openFleet(
   }
   if (others.length > 0) log(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
   const options = { onWarning, tls, token: token?.trim(), login: await readLogin(context, first) }
-  if (settings.text('tunnel') === '') return connectFleet({ endpoint: first, ...options })
+  if (settings.tunnel === '') return connectFleet({ endpoint: first, ...options })
   const tunnel = await (await import('./machines/tunnel.ts')).openTunnel(context, parseEndpoint(first))
-  const shownAs = `${first} through ${settings.text('tunnel')}`
+  const shownAs = `${first} through ${settings.tunnel}`
   const client = connectFleet({ endpoint: tunnel.endpoint, shownAs, ...options })
   return {
     ...client,
@@ -43,7 +44,7 @@ export async function openFleet(
 }
 
 async function readLogin({ settings, askPassword }: Parameters<typeof openFleet>[0], endpoint: string) {
-  const [user, text] = [settings.text('user'), await readSetting(settings, 'password-file')]
+  const [user, text] = [settings.user, await readPath(firstPath(settings.passwordFile))]
   if (user === '' && text === undefined) return undefined
   if (user === '' || user.includes(':'))
     throw new SettingsError('fleetctl/invalid-settings', '--user needs a name, without a password', {
@@ -61,11 +62,11 @@ const storeHere = 'http://127.0.0.1:2379'
 
 async function openThroughStore(context: Parameters<typeof openFleet>[0]): Promise<FleetClient & AsyncDisposable> {
   const { settings } = context
-  const given = settings.text('endpoint')
+  const given = settings.endpoint
   const endpoints = given.startsWith('unix:') ? [storeHere] : given.split(',')
   const tls = await readTls(settings)
   const { openStore } = await import('./machines/store-client.ts')
-  if (settings.text('tunnel') === '') return openStore(context, { endpoints, tls })
+  if (settings.tunnel === '') return openStore(context, { endpoints, tls })
   const [first = ''] = endpoints
   const { parseEndpoint } = await import('./connect.ts')
   const tunnel = await (await import('./machines/tunnel.ts')).openTunnel(context, parseEndpoint(first))
@@ -79,18 +80,14 @@ async function openThroughStore(context: Parameters<typeof openFleet>[0]): Promi
   }
 }
 
-function checkSettings(settings: FlagValues): void {
-  const driver = settings.text('driver')
+function checkSettings(settings: Settings): void {
+  const driver = settings.driver
   if (driver !== 'API' && driver !== 'etcd')
     throw new SettingsError('fleetctl/invalid-settings', `unrecognized driver "${driver}"`)
 }
 
-const pathIn = (settings: FlagValues, ...flags: readonly string[]): string | undefined =>
-  flags.map((flag) => settings.text(flag)).find((value) => value !== '')
-
-/** The text of the file that one of these flags names. */
-const readSetting = (settings: FlagValues, ...flags: readonly string[]): Promise<string | undefined> =>
-  readPath(pathIn(settings, ...flags))
+/** The first path that is set: the current flag wins over its old name. */
+const firstPath = (...paths: readonly string[]): string | undefined => paths.find((path) => path !== '')
 
 async function readPath(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined
@@ -105,15 +102,15 @@ async function readPath(path: string | undefined): Promise<string | undefined> {
 }
 
 /** What the flags name, as texts. @throws SettingsError for files that cannot be read */
-export async function readTls(settings: FlagValues): Promise<ClientTls | undefined> {
-  const [caFile, crlFile] = [pathIn(settings, 'ca-file', 'etcd-cafile'), pathIn(settings, 'crl-file')]
+export async function readTls(settings: Settings): Promise<ClientTls | undefined> {
+  const [caFile, crlFile] = [firstPath(settings.caFile, settings.etcdCafile), firstPath(settings.crlFile)]
   if (caFile === undefined && crlFile !== undefined)
     throw new SettingsError('fleetctl/invalid-settings', '--crl-file needs --ca-file')
   const [ca, crl, cert, key] = [
     await readPath(caFile),
     await readPath(crlFile ?? (caFile && (await import('./files/machine-crl.ts')).machineCrlFile(caFile))),
-    await readSetting(settings, 'cert-file', 'etcd-certfile'),
-    await readSetting(settings, 'key-file', 'etcd-keyfile'),
+    await readPath(firstPath(settings.certFile, settings.etcdCertfile)),
+    await readPath(firstPath(settings.keyFile, settings.etcdKeyfile)),
   ]
   if (ca === undefined && cert === undefined && key === undefined) return undefined
   return {

@@ -1,11 +1,11 @@
 /** `--watch` of the lists: the list again, each time that it is another one. */
 
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { exitCodes } from '@cluster/cli'
 import { clusterChanges } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from './context.ts'
+import type { FleetContext } from './context.ts'
 
 /** Until somebody ends it. A fleetd that is away for a while ends nothing. */
-export async function watch(list: RunCommand, context: FleetContext, invocation: Invocation): Promise<number> {
+export async function watch(list: (context: FleetContext) => Promise<number>, context: FleetContext): Promise<number> {
   const { io } = context
   let shown: string | undefined
   for await (const _ of clusterChanges(context)) {
@@ -17,7 +17,7 @@ export async function watch(list: RunCommand, context: FleetContext, invocation:
       },
     })
     const kept = { ...io, stdout: keeping('stdout'), stderr: keeping('stderr') }
-    const exitCode = await list({ ...context, io: kept }, invocation)
+    const exitCode = await list({ ...context, io: kept })
     if (exitCode === exitCodes.usage) {
       io.stderr.write(written.stderr)
       return exitCode

@@ -64,7 +64,7 @@ export async function fleetctlIn(
   options: FleetctlOptions = {},
 ): Promise<Outcome> {
   const openFleet: Context['openFleet'] = async ({ settings }) => {
-    parseEndpoint(settings.text('endpoint'))
+    parseEndpoint(settings.endpoint)
     return world.cluster.client
   }
   return await fleetctlWith({ ...world, openFleet }, argv, { passTime: async () => world.cluster.tick(), ...options })

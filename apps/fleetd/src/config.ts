@@ -1,20 +1,23 @@
 /** The options of fleetd: all keys of the original fleet.conf, and our additions. Source: docs/rules/fleet.md §9. */
 import {
-  booleanOption,
+  booleanFlag,
+  choiceFlag,
+  describeSource,
+  durationFlag,
+  type FlagValues,
+  integerFlag,
+  numberFlag,
+  stringFlag,
+} from '@cluster/cli'
+import {
   type ConfigDeclaration,
   type Configuration,
-  type ConfigValues,
-  choiceOption,
   DaemonError,
-  describeSource,
-  durationOption,
-  listOption,
   logFormats,
-  mapOption,
-  numberOption,
-  pathOption,
-  secretOption,
-  stringOption,
+  mapFlag,
+  pathFlag,
+  quotedListFlag,
+  secretFlag,
 } from '@cluster/daemon'
 import { defaultPrefix } from '@cluster/fleet'
 import { type BrakePolicy, defaultBrakePolicy, metadataRemarks } from '@cluster/scheduler'
@@ -27,188 +30,188 @@ const unitManagers = ['systemd', 'process'] as const
 const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 
 const options = {
-  verbosity: numberOption({ help: 'above 0: debug messages', default: 0 }),
-  etcdServers: listOption({
+  verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
+  etcdServers: quotedListFlag({
     help: 'addresses of the store, tried in turn',
     default: ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'],
     validate: (servers) => (servers.length === 0 ? 'expected at least one endpoint' : undefined),
   }),
-  etcdUsername: stringOption({ help: 'user of the store', default: '' }),
-  etcdPassword: secretOption({ help: 'password of that user' }),
-  etcdKeyfile: pathOption({ help: 'key of the client certificate', default: '' }),
-  etcdCertfile: pathOption({ help: 'client certificate', default: '' }),
-  etcdCafile: pathOption({
+  etcdUsername: stringFlag({ help: 'user of the store', default: '' }),
+  etcdPassword: secretFlag({ help: 'password of that user' }),
+  etcdKeyfile: pathFlag({ help: 'key of the client certificate', default: '' }),
+  etcdCertfile: pathFlag({ help: 'client certificate', default: '' }),
+  etcdCafile: pathFlag({
     help: 'certificate of the authority that signed the certificate of the store',
     default: '',
   }),
-  etcdCrlfile: pathOption({ help: 'revocation list of that authority', default: '' }),
-  storeDir: pathOption({
+  etcdCrlfile: pathFlag({ help: 'revocation list of that authority', default: '' }),
+  storeDir: pathFlag({
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
     default: '',
   }),
-  storeListen: stringOption({
+  storeListen: stringFlag({
     help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd v2 API; default: off',
     default: '',
   }),
-  peers: listOption({
+  peers: quotedListFlag({
     help: 'fleetd that keep the store together, as HOST:PORT or https://HOST:PORT; the same list on each of them',
     default: [],
   }),
-  peerAddress: stringOption({
+  peerAddress: stringFlag({
     help: 'which of peers this fleetd is; default: the one with an address of this machine',
     default: '',
   }),
-  storeJoins: booleanOption({
+  storeJoins: booleanFlag({
     help: 'the other peers have a store already: with an empty store_dir, wait for them and never start a new one',
     default: false,
   }),
-  storeForceNewCluster: booleanOption({
+  storeForceNewCluster: booleanFlag({
     help: 'go on alone with the data in store_dir, when most peers are lost for good or it is a backup; for one start only',
     default: false,
   }),
-  etcdKeyPrefix: stringOption({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
-  etcdRequestTimeout: numberOption({
+  etcdKeyPrefix: stringFlag({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
+  etcdRequestTimeout: numberFlag({
     help: 'seconds to wait for an answer of the store',
     default: 1,
     min: 0.05,
     max: 60,
   }),
-  engineReconcileInterval: numberOption({
+  engineReconcileInterval: numberFlag({
     help: 'seconds between renewals of the lease of the engine, which lasts five times as long',
     default: 2,
     min: 0.2,
     max: 3600,
   }),
-  publicIp: stringOption({
+  publicIp: stringFlag({
     help: 'address that other machines see; default: the address of the default route',
     default: '',
   }),
-  machineId: stringOption({
+  machineId: stringFlag({
     help: 'ID of this machine, 32 hex digits; default: the one in state_dir, otherwise /etc/machine-id',
     default: '',
     validate: (id) => (/^([0-9a-f]{32})?$/.test(id) ? undefined : 'expected 32 lower-case hex digits'),
   }),
-  hostName: stringOption({
+  hostName: stringFlag({
     help: 'name of this machine; default: its host name',
     default: '',
     validate: (name) => (/^[\w.-]*$/.test(name) ? undefined : 'expected letters, digits, dots and dashes'),
   }),
-  stateDir: pathOption({
+  stateDir: pathFlag({
     help: 'directory with an ID of this machine, used instead of /etc/machine-id; default: none, or /var/lib/fleet if there is no /etc/machine-id',
     default: '',
   }),
-  metadata: mapOption({
+  metadata: mapFlag({
     help: 'properties that units can require, such as disk=ssd',
     default: new Map(),
-    remarks: metadataRemarks,
+    warnings: metadataRemarks,
   }),
-  agentTtl: durationOption({
+  agentTtl: durationFlag({
     help: 'time without a heartbeat after which this machine counts as lost',
     default: 5000,
     min: 1000,
     max: 3_600_000,
     validate: (ms) => (ms % 1000 === 0 ? undefined : 'expected whole seconds'),
   }),
-  tokenLimit: numberOption({ help: 'entries per page of the API', default: 100, min: 1, max: 65_535, integer: true }),
-  disableEngine: booleanOption({ help: 'this machine never places units', default: false }),
-  agentView: choiceOption({
+  tokenLimit: integerFlag({ help: 'entries per page of the API', default: 100, min: 1, max: 65_535 }),
+  disableEngine: booleanFlag({ help: 'this machine never places units', default: false }),
+  agentView: choiceFlag({
     help: 'what this machine follows: cluster, or slice (only its own units; it never places units; for large clusters)',
     choices: ['cluster', 'slice'],
     default: 'cluster',
   }),
-  disableWatches: booleanOption({ help: 'no effect; kept so that old files work', default: false }),
-  enableGrpc: booleanOption({ help: 'no effect; kept so that old files work', default: false }),
-  unitManager: choiceOption({
+  disableWatches: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
+  enableGrpc: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
+  unitManager: choiceFlag({
     help: 'what runs units: systemd, or process (plain processes, without systemd)',
     default: 'systemd',
     choices: unitManagers,
   }),
-  processDir: pathOption({
+  processDir: pathFlag({
     help: 'directory for unit files, state and logs with unit_manager = process; only this user may write to it',
     default: '/run/fleet/process',
     validate: (path) => (path.startsWith('/') ? undefined : 'expected an absolute path'),
   }),
-  processEnvironment: mapOption({
+  processEnvironment: mapFlag({
     help: 'environment variables for all units with unit_manager = process',
     default: new Map(),
   }),
-  unitsDirectory: pathOption({ help: 'directory for unit files', default: '/run/fleet/units/' }),
-  systemdUser: booleanOption({ help: "use the user's systemd instead of the system's", default: false }),
-  verifyUnits: booleanOption({ help: 'no effect; kept so that old files work', default: false }),
-  authorizedKeysFile: pathOption({ help: 'no effect; kept so that old files work', default: '' }),
-  listen: listOption({
+  unitsDirectory: pathFlag({ help: 'directory for unit files', default: '/run/fleet/units/' }),
+  systemdUser: booleanFlag({ help: "use the user's systemd instead of the system's", default: false }),
+  verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
+  authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work', default: '' }),
+  listen: quotedListFlag({
     help: 'where the API listens: unix:///PATH, 127.0.0.1:PORT or https://ADDRESS:PORT; default: sockets from systemd, else /run/fleet.sock',
     default: [],
   }),
-  apiCertfile: pathOption({ help: 'certificate for https:// in listen and store_listen', default: '' }),
-  apiKeyfile: pathOption({ help: 'key of that certificate', default: '' }),
-  apiCafile: pathOption({
+  apiCertfile: pathFlag({ help: 'certificate for https:// in listen and store_listen', default: '' }),
+  apiKeyfile: pathFlag({ help: 'key of that certificate', default: '' }),
+  apiCafile: pathFlag({
     help: 'accept only clients with a certificate from this authority on https://; without it, listen takes tokens',
     default: '',
   }),
-  apiCrlfile: pathOption({ help: 'revocation list of that authority', default: '' }),
-  trustDir: pathOption({
+  apiCrlfile: pathFlag({ help: 'revocation list of that authority', default: '' }),
+  trustDir: pathFlag({
     help: 'certificates of this machine, as "fleetctl cluster init" or "join" has made them; fleetd renews them',
     default: '',
   }),
-  joinListen: stringOption({
+  joinListen: stringFlag({
     help: 'https://ADDRESS:PORT where other machines join with a token; for the machine with the authority of the cluster',
     default: '',
   }),
-  certificateLife: durationOption({
+  certificateLife: durationFlag({
     help: 'how long the certificates of machines are good; used by the machine with the authority',
     default: 30 * 24 * 3_600_000,
     min: 20_000,
     max: 3650 * 24 * 3_600_000,
   }),
-  auditLog: pathOption({
+  auditLog: pathFlag({
     help: 'write changes through the API, and refused requests, to this file: one JSON object a line, at most 100 MiB with its older parts',
     default: '',
   }),
-  hostWhitelist: listOption({
+  hostWhitelist: quotedListFlag({
     help: 'host names that clients may use for listen and store_listen, besides IP addresses and localhost; *: any',
     default: [],
   }),
-  insecureAllowNetwork: booleanOption({
+  insecureAllowNetwork: booleanFlag({
     help: 'allow listen and store_listen on addresses that other machines can reach, without certificates of clients',
     default: false,
   }),
-  brake: booleanOption({
+  brake: booleanFlag({
     help: 'when several machines vanish at once, move at most brake_share of all units',
     default: true,
   }),
-  brakeShare: numberOption({
+  brakeShare: numberFlag({
     help: 'share of all placed units that may move within brake_window; 1: all',
     default: Number(defaultBrakePolicy.movedShareMax.toFixed(3)),
     min: 0,
     max: 1,
   }),
-  brakeWindow: durationOption({
+  brakeWindow: durationFlag({
     help: 'period in which moves are counted, and in which machines count as lost "at once"',
     default: defaultBrakePolicy.windowMs,
     min: 1000,
     max: 86_400_000,
   }),
-  overlay: choiceOption({
+  overlay: choiceFlag({
     help: 'network between the containers of all machines, compatible with flannel; needs root',
     default: 'none',
     choices: overlays,
   }),
-  overlayNetwork: stringOption({
+  overlayNetwork: stringFlag({
     help: 'address range of the overlay, if the store has no configuration yet',
     default: '10.5.0.0/16',
     validate: (network) => (parseNet4(network) === undefined ? 'expected a network such as 10.5.0.0/16' : undefined),
   }),
-  overlayIface: stringOption({
+  overlayIface: stringFlag({
     help: 'name or address of the interface to other machines; default: the interface of the default route',
     default: '',
   }),
-  overlayIpMasq: booleanOption({ help: 'masquerade packets that leave the overlay', default: true }),
-  drainOnStop: booleanOption({ help: 'stop all units when fleetd stops', default: false }),
-  logFormat: choiceOption({ help: 'form of the log', default: 'text', choices: logFormats }),
+  overlayIpMasq: booleanFlag({ help: 'masquerade packets that leave the overlay', default: true }),
+  drainOnStop: booleanFlag({ help: 'stop all units when fleetd stops', default: false }),
+  logFormat: choiceFlag({ help: 'form of the log', default: 'text', choices: logFormats }),
 }
 
-export type FleetdConfig = ConfigValues<typeof options>
+export type FleetdConfig = FlagValues<typeof options>
 
 export const declaration: ConfigDeclaration<typeof options> = {
   name: 'fleetd',

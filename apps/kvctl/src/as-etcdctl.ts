@@ -4,83 +4,82 @@
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
-import { type Command, exitCode, type Surroundings } from './command.ts'
-import { commands as allCommands, globalFlags } from './commands.ts'
-import { type FlagValues, flagsFirst, parseFlags, type WrongFlag } from './go-flags.ts'
 import {
-  helpFlag,
-  type ProgramHelp,
-  renderCommandHelp,
-  renderGroupHelp,
-  renderProgramHelp,
-  versionFlag,
-  versionOf,
-} from './help.ts'
-import { runCommand } from './run-command.ts'
+  builtInFlags,
+  type CommandEntry,
+  type FlagDialect,
+  type FlagError,
+  goSyntax,
+  invocationOf,
+  type LoadedCommand,
+  loadCommand,
+  parseFlags,
+} from '@cluster/cli'
+import { type Context, exitCode, type Surroundings } from './command.ts'
+import { commands as allCommands } from './commands.ts'
+import { globalFlags } from './flags.ts'
+import { renderCommandHelp, renderProgramHelp } from './help.ts'
+import { etcdctlVersion } from './version.ts'
 
-/** Runs what `argv` asks for and gives the exit code. */
+export const etcdctlDialect: FlagDialect = { ...goSyntax, rejectsMixedAliases: true }
+
+const { help } = builtInFlags
+const programFlags = { ...globalFlags, help, version: { ...builtInFlags.version, short: 'v' } }
+
+/** Runs the command that `argv` names and returns the exit code. */
 export async function runAsEtcdctl(argv: readonly string[], surroundings: Surroundings): Promise<number> {
-  const { program } = surroundings
-  const commands = allCommands.filter(({ isOurs = false }) => !isOurs)
-  const help: ProgramHelp = { program, commands, flags: globalFlags }
-  const parsed = parseFlags([...globalFlags, helpFlag, versionFlag], argv)
-  if (!parsed.ok) return wrongUsage(surroundings, parsed.error, renderProgramHelp(help))
-  const { values: globals, rest } = parsed.value
-  const [word, ...words] = rest
-  if (globals.isOn('help')) return show(surroundings, renderProgramHelp(help))
-  if (globals.isOn('version')) return show(surroundings, `${program} version ${versionOf(program)}\n`)
-  if (word === undefined) return show(surroundings, renderProgramHelp(help))
-  return await runIn(surroundings, { commands, page: renderProgramHelp(help), path: program, globals }, word, words)
+  const commands = allCommands.filter(({ kvctlOnly = false }) => !kvctlOnly)
+  const page = renderProgramHelp(commands, programFlags)
+  const parsed = parseFlags(programFlags, argv, etcdctlDialect)
+  if (!parsed.ok) return incorrectUsage(surroundings, parsed.error, page)
+  const { values: globals, args } = parsed.value
+  if (globals.help) return show(surroundings, page)
+  if (globals.version) return show(surroundings, `etcdctl version ${etcdctlVersion}\n`)
+  return await dispatch({ ...surroundings, globals }, { commands, page, path: 'etcdctl' }, args)
 }
 
+/** The commands of the program, or those of one group. */
 type Level = {
-  readonly commands: readonly Command[]
-  /** What `help` shows here. */
+  readonly commands: readonly (CommandEntry<Context> | LoadedCommand<Context>)[]
+  /** The help page of this level. */
   readonly page: string
+  /** The words that lead here: `etcdctl member`. */
   readonly path: string
-  readonly globals: FlagValues
 }
 
-async function runIn(
-  surroundings: Surroundings,
-  level: Level,
-  word: string,
-  words: readonly string[],
-): Promise<number> {
-  const { commands, path, globals } = level
-  const find = (name: string): Command | undefined => commands.find((candidate) => candidate.name === name)
-  if (word === 'help' || word === 'h') return showTopic(surroundings, level, words[0])
-  const command = find(word)
-  if (command === undefined) return show(surroundings, noTopic(word))
-  const commandPath = `${path} ${command.name}`
-  if (command.kind === 'group') {
-    const groupPage = renderGroupHelp(commandPath, command)
-    const parsed = parseFlags([helpFlag], words)
-    if (!parsed.ok) return wrongUsage(surroundings, parsed.error, groupPage)
-    const [inner, ...rest] = parsed.value.rest
-    if (parsed.value.values.isOn('help') || inner === undefined) return show(surroundings, groupPage)
-    return await runIn(
-      surroundings,
-      { commands: command.commands, page: groupPage, path: commandPath, globals },
-      inner,
-      rest,
-    )
+async function dispatch(context: Context, level: Level, [word, ...words]: readonly string[]): Promise<number> {
+  const isHelp = word === 'help' || word === 'h'
+  const name = isHelp ? words[0] : word
+  if (name === undefined) return show(context, level.page)
+  const entry = level.commands.find((candidate) => candidate.name === name)
+  if (entry === undefined) return show(context, noTopic(name))
+  const command = 'load' in entry ? await loadCommand(entry) : entry
+  const path = `${level.path} ${name}`
+  const page = renderCommandHelp(path, command)
+  if (isHelp) return show(context, page)
+  if ('subcommands' in command) {
+    const parsed = parseFlags({ help }, words, etcdctlDialect)
+    if (!parsed.ok) return incorrectUsage(context, parsed.error, page)
+    if (parsed.value.values.help) return show(context, page)
+    return await dispatch(context, { commands: command.subcommands, page, path }, parsed.value.args)
   }
-  const parsed = parseFlags([...command.flags, helpFlag], flagsFirst(words))
-  if (!parsed.ok) return wrongUsage(surroundings, parsed.error, `${renderCommandHelp(commandPath, command)}\n`)
-  if (parsed.value.values.isOn('help')) return show(surroundings, renderCommandHelp(commandPath, command))
-  return await runCommand(surroundings, globals, command, parsed.value)
+  const flags = { ...command.flags, help }
+  const parsed = parseFlags(flags, flagsFirst(words), etcdctlDialect)
+  if (!parsed.ok) return incorrectUsage(context, parsed.error, `${page}\n`)
+  if (parsed.value.values.help) return show(context, page)
+  return await command.run(context, invocationOf(flags, parsed.value))
 }
 
-function showTopic(surroundings: Surroundings, { commands, page, path }: Level, topic?: string): number {
-  if (topic === undefined) return show(surroundings, page)
-  const command = commands.find(({ name }) => name === topic)
-  if (command === undefined) return show(surroundings, noTopic(topic))
-  const commandPath = `${path} ${command.name}`
-  return show(
-    surroundings,
-    command.kind === 'group' ? renderGroupHelp(commandPath, command) : renderCommandHelp(commandPath, command),
-  )
+/**
+ * Reorders a command's arguments as etcdctl does: everything from the first flag up to `--` moves before the leading
+ * operands. `--` and the arguments after it stay in place.
+ */
+export function flagsFirst(words: readonly string[]): readonly string[] {
+  const terminator = words.indexOf('--')
+  const end = terminator === -1 ? words.length : terminator
+  const firstFlag = words.slice(0, end).findIndex((word) => word.startsWith('-'))
+  if (firstFlag === -1) return words
+  return [...words.slice(firstFlag, end), ...words.slice(0, firstFlag), ...words.slice(end)]
 }
 
 const noTopic = (word: string): string => `No help topic for '${word}'\n`
@@ -91,10 +90,10 @@ function show({ io }: Surroundings, text: string): number {
 }
 
 /** etcdctl counts it as success, and programs rely on it: tools/vectors/sets/etcdctl-v2/set-get.json. */
-function wrongUsage({ io }: Surroundings, wrong: WrongFlag, page: string): number {
+function incorrectUsage({ io }: Surroundings, error: FlagError, page: string): number {
   const first =
-    wrong.kind === 'two-forms'
-      ? `Cannot use two forms of the same flag: ${wrong.flag} ${wrong.other}`
+    error.kind === 'mixed-aliases'
+      ? `Cannot use two forms of the same flag: ${error.flag} ${error.other}`
       : 'Incorrect Usage.'
   io.stdout.write(`${first}\n\n${page}`)
   return exitCode.done

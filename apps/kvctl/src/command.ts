@@ -1,7 +1,7 @@
-/** What a command is, and what it is given. */
-import type { Example, Io } from '@cluster/cli'
+/** The context of a command, and the exit codes. */
+import type { Io } from '@cluster/cli'
 import type { Clock, Random } from '@cluster/prelude'
-import type { Flag, FlagValues } from './go-flags.ts'
+import type { GlobalFlags } from './flags.ts'
 
 /** By which name the program was called: as `etcdctl` it is exactly that, as `kvctl` it knows more. */
 export type ProgramName = 'etcdctl' | 'kvctl'
@@ -25,40 +25,7 @@ export type Surroundings = {
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 
-export type Context = Surroundings & {
-  /** The global flags. */
-  readonly globals: FlagValues
-}
-
-export type Invocation = { readonly flags: FlagValues; readonly args: readonly string[] }
-
-/** Gives the exit code. */
-export type Run = (context: Context, invocation: Invocation) => Promise<number>
-
-type Named = {
-  readonly name: string
-  readonly summary: string
-  /** Known only to `kvctl`. */
-  readonly isOurs?: boolean
-  /** What other programs call it: `kvctl` tells this name to whoever types that. */
-  readonly otherNames?: readonly string[]
-}
-
-export type Command =
-  | (Named & {
-      readonly kind: 'command'
-      /** The words after the name, as help shows them. */
-      readonly usage: string
-      readonly description?: string
-      readonly examples?: readonly Example[]
-      readonly flags: readonly Flag[]
-      /** The most words that it takes; etcdctl drops the others in silence, `kvctl` refuses them. Absent: it looks itself. */
-      readonly argsMax?: number
-      /** Whether words behind `--` are a program's. */
-      readonly startsProgram?: boolean
-      readonly load: () => Promise<Run>
-    })
-  | (Named & { readonly kind: 'group'; readonly commands: readonly Command[] })
+export type Context = Surroundings & { readonly globals: GlobalFlags }
 
 /** Exit codes of etcdctl (docs/rules/etcd-v2.md §7.2). */
 export const exitCode = {

@@ -1,10 +1,10 @@
+import { goSyntax, parseFlags } from '@cluster/cli'
 import { expect, it } from 'vitest'
-import { globalFlags } from './commands.ts'
 import { endpointWords, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
-import { parseFlags } from './go-flags.ts'
+import { globalFlags } from './flags.ts'
 
 const wordsFor = (flags: readonly string[], env: Readonly<Record<string, string>>): string => {
-  const parsed = parseFlags(globalFlags, flags)
+  const parsed = parseFlags(globalFlags, flags, goSyntax)
   return parsed.ok ? endpointWords(parsed.value.values, env).join(' ') : ''
 }
 

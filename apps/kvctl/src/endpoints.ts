@@ -4,9 +4,7 @@
  * @see docs/rules/etcd-v2.md §7.1
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import type { FlagValues } from './go-flags.ts'
-
-const defaultEndpoints = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
+import { defaultEndpoints, type GlobalFlags } from './flags.ts'
 
 /** Row by row, the flag before its variable: a variable for `--endpoints` beats the flag `--peers`. */
 const rows = [
@@ -18,17 +16,13 @@ const rows = [
 type Environment = Readonly<Record<string, string | undefined>>
 
 /** The words that name the endpoints. */
-export function endpointWords(globals: FlagValues, env: Environment): readonly string[] {
+export function endpointWords(globals: GlobalFlags, env: Environment): readonly string[] {
   for (const [flag, variable] of rows) {
-    const words = globals.text(flag) || (env[variable] ?? '')
+    const words = globals[flag] || (env[variable] ?? '')
     if (words !== '') return words.split(',')
   }
   return defaultEndpoints.split(',')
 }
-
-/** The text of a setting that comes from a flag or else a variable; empty for neither. */
-export const settingOf = (globals: FlagValues, env: Environment, flag: string, variable: string): string =>
-  globals.text(flag) || (env[variable] ?? '')
 
 /** `message` is a whole line; `exit` is what etcdctl ends with. */
 export type InvalidEndpoint = { readonly message: string; readonly exit: 1 | 4 }

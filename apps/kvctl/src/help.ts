@@ -1,47 +1,36 @@
 /** Help pages of `etcdctl`, laid out as 2.3.8 lays out its own. Pure. */
-import type { Command, ProgramName } from './command.ts'
-import type { Flag } from './go-flags.ts'
-import { etcdctlVersion, version } from './version.ts'
+import { builtInFlags, type CommandSummary, type Flag, type Flags, flagName, type LoadedCommand } from '@cluster/cli'
+import { etcdctlVersion } from './version.ts'
 
-/** What `--version` says. */
-export const versionOf = (program: ProgramName): string => (program === 'etcdctl' ? etcdctlVersion : version)
-
-export type ProgramHelp = {
-  readonly program: ProgramName
-  readonly commands: readonly Command[]
-  readonly flags: readonly Flag[]
-}
-
-/** The page of the whole program. */
-export const renderProgramHelp = ({ program, commands, flags }: ProgramHelp): string =>
+/** Renders the page of the whole program. */
+export const renderProgramHelp = (commands: readonly CommandSummary[], flags: Flags): string =>
   page([
-    ['NAME', [`${program} - a command line client for etcd`]],
-    ['USAGE', [`${program} [global options] command [command options] [arguments...]`]],
-    ['VERSION', [versionOf(program)]],
+    ['NAME', ['etcdctl - a command line client for etcd']],
+    ['USAGE', ['etcdctl [global options] command [command options] [arguments...]']],
+    ['VERSION', [etcdctlVersion]],
     ['COMMANDS', renderCommands(commands)],
-    ['GLOBAL OPTIONS', renderFlags([...flags, helpFlag, versionFlag])],
+    ['GLOBAL OPTIONS', renderFlags(flags)],
   ])
 
-/** The page of a group of commands; `path` is what is typed, program included. */
-export const renderGroupHelp = (path: string, group: Extract<Command, { kind: 'group' }>): string =>
-  page([
-    ['NAME', [`${path} - ${group.summary}`]],
-    ['USAGE', [`${path} command [command options] [arguments...]`]],
-    ['COMMANDS', renderCommands(group.commands)],
-    ['OPTIONS', renderFlags([helpFlag])],
+/** Renders the page of a command or a group. `path` is its full name: `etcdctl member add`. */
+export function renderCommandHelp<Context>(path: string, command: LoadedCommand<Context>): string {
+  const name: Section = ['NAME', [`${path} - ${command.summary}`]]
+  if ('subcommands' in command) {
+    return page([
+      name,
+      ['USAGE', [`${path} command [command options] [arguments...]`]],
+      ['COMMANDS', renderCommands(command.subcommands)],
+      ['OPTIONS', renderFlags({ help: builtInFlags.help })],
+    ])
+  }
+  const { flags, usage = '', description } = command
+  return page([
+    name,
+    ['USAGE', [`${path}${flags === undefined ? '' : ' [command options]'} ${usage}`.trimEnd()]],
+    ...(description === undefined ? [] : [['DESCRIPTION', description.split('\n')] as const]),
+    ...(flags === undefined ? [] : [['OPTIONS', renderFlags(flags)] as const]),
   ])
-
-/** The page of one command; `path` as above. */
-export const renderCommandHelp = (path: string, command: Extract<Command, { kind: 'command' }>): string =>
-  page([
-    ['NAME', [`${path} - ${command.summary}`]],
-    ['USAGE', [`${path}${command.flags.length === 0 ? '' : ' [command options]'} ${command.usage}`.trimEnd()]],
-    ...(command.description === undefined ? [] : [['DESCRIPTION', command.description.split('\n')] as const]),
-    ...(command.flags.length === 0 ? [] : [['OPTIONS', renderFlags(command.flags)] as const]),
-  ])
-
-export const helpFlag: Flag = { kind: 'boolean', names: ['help', 'h'], summary: 'Print this page' }
-export const versionFlag: Flag = { kind: 'boolean', names: ['version', 'v'], summary: 'Print the version' }
+}
 
 type Section = readonly [heading: string, lines: readonly string[]]
 
@@ -50,7 +39,7 @@ const page = (sections: readonly Section[]): string =>
     .map(([heading, lines]) => `${heading}:\n${lines.map((line) => (line === '' ? '\n' : `   ${line}\n`)).join('')}`)
     .join('\n')
 
-function renderCommands(commands: readonly Command[]): readonly string[] {
+function renderCommands(commands: readonly CommandSummary[]): readonly string[] {
   const rows = [
     ...commands.map(({ name, summary }) => [name, summary] as const),
     ['help, h', 'Print this page'] as const,
@@ -58,13 +47,18 @@ function renderCommands(commands: readonly Command[]): readonly string[] {
   return aligned(rows)
 }
 
-const renderFlags = (flags: readonly Flag[]): readonly string[] =>
-  aligned(flags.map((flag) => [spelling(flag), `${flag.summary}${shownDefault(flag)}`] as const))
+const renderFlags = (flags: Flags): readonly string[] =>
+  aligned(
+    Object.entries(flags).map(([key, flag]) => [spelling(key, flag), `${flag.help}${shownDefault(flag)}`] as const),
+  )
 
-const spelling = ({ kind, names }: Flag): string =>
-  names.map((name) => `${name.length === 1 ? '-' : '--'}${name}${kind === 'boolean' ? '' : ' value'}`).join(', ')
+const spelling = (key: string, { short, isSwitch }: Flag): string =>
+  [flagName(key), ...(short === undefined ? [] : [short])]
+    .map((name) => `${name.length === 1 ? '-' : '--'}${name}${isSwitch ? '' : ' value'}`)
+    .join(', ')
 
-const shownDefault = (flag: Flag): string => (flag.default === undefined ? '' : ` (default: ${flag.default})`)
+const shownDefault = ({ isSwitch, defaultText }: Flag): string =>
+  isSwitch || defaultText === '' ? '' : ` (default: ${defaultText})`
 
 function aligned(rows: readonly (readonly [string, string])[]): readonly string[] {
   const width = Math.max(...rows.map(([left]) => left.length)) + 2

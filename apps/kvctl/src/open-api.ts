@@ -5,18 +5,18 @@ import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
 import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
-import { endpointWords, parseEndpoint, parseLenientEndpoint, settingOf } from './endpoints.ts'
+import { endpointWords, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
 import { failed, isConnectionFailure, KvctlError, printFailure } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
 /** Ends a request that takes too long altogether (`--total-timeout`), or when the program is interrupted. */
 export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
-  AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.durationMs('total-timeout'))))])
+  AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.totalTimeout)))])
 
 /** Does something with a client whose endpoints are the members' published addresses. */
 export async function withApi(context: Context, use: (api: V2Api) => Promise<number>): Promise<number> {
   return await withUnsyncedApi(context, async (api) => {
-    if (!context.globals.isOn('no-sync')) {
+    if (!context.globals.noSync) {
       const exit = await sync(context, api)
       if (exit !== undefined) return exit
     }
@@ -40,10 +40,10 @@ async function openApi(context: Context): Promise<V2Api> {
     endpoints,
     tls,
     ...credentials,
-    requestTimeoutMs: Math.max(1, Math.ceil(globals.durationMs('timeout'))),
+    requestTimeoutMs: Math.max(1, Math.ceil(globals.timeout)),
     random,
     // A value may have megabytes: nobody quotes them for nothing.
-    ...(globals.isOn('debug') ? { onRequest: (request) => debug(context, `cURL Command: ${curlLine(request)}`) } : {}),
+    ...(globals.debug ? { onRequest: (request) => debug(context, `cURL Command: ${curlLine(request)}`) } : {}),
   })
 }
 
@@ -51,12 +51,12 @@ const curlLine = ({ method, url, body }: V2Request): string =>
   `curl -X ${method} ${url}${body === undefined ? '' : ` -d ${goQuote(body)}`}`
 
 function debug({ globals, io }: Context, line: string): void {
-  if (globals.isOn('debug')) io.stderr.write(`${line}\n`)
+  if (globals.debug) io.stderr.write(`${line}\n`)
 }
 
 async function endpointsOf(context: Context): Promise<readonly string[]> {
   const { program, globals, io } = context
-  const domain = settingOf(globals, io.env, 'discovery-srv', 'ETCDCTL_DISCOVERY_SRV')
+  const domain = globals.discoverySrv || (io.env['ETCDCTL_DISCOVERY_SRV'] ?? '')
   const discovered = domain === '' ? [] : await discover(context, domain)
   if (discovered.length > 0) return discovered
   return endpointWords(globals, io.env).map((word) => {
@@ -81,14 +81,12 @@ async function discover({ resolveService }: Context, domain: string): Promise<re
 
 /** The files that the flags name. */
 export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
-  const setting = (flag: string, variable: string): string | undefined =>
-    settingOf(globals, io.env, flag, variable) || undefined
-  const caFile = setting('ca-file', 'ETCDCTL_CA_FILE')
+  const caFile = globals.caFile || io.env['ETCDCTL_CA_FILE'] || undefined
   const files = {
     caFile,
-    crlFile: setting('crl-file', 'ETCDCTL_CRL_FILE') ?? machineCrlFile(caFile),
-    certFile: setting('cert-file', 'ETCDCTL_CERT_FILE'),
-    keyFile: setting('key-file', 'ETCDCTL_KEY_FILE'),
+    crlFile: globals.crlFile || io.env['ETCDCTL_CRL_FILE'] || machineCrlFile(caFile),
+    certFile: globals.certFile || io.env['ETCDCTL_CERT_FILE'] || undefined,
+    keyFile: globals.keyFile || io.env['ETCDCTL_KEY_FILE'] || undefined,
   }
   // What cannot be opened is said as etcdctl says it; what is wrong inside as our library does.
   for (const file of [files.certFile, files.keyFile, files.caFile]) {
@@ -108,7 +106,7 @@ export type Credentials = { readonly username?: string; readonly password?: stri
 /** Asks for the password where a name alone is given. */
 export async function credentialsOf({ globals, io, readPassword }: Context): Promise<Credentials> {
   // A variable, because everybody on the machine may read the words of a command line.
-  const word = settingOf(globals, io.env, 'username', 'ETCDCTL_USERNAME')
+  const word = globals.username || (io.env['ETCDCTL_USERNAME'] ?? '')
   if (word === '') return {}
   return await splitCredentials(word, () => readPassword('Password: '))
 }

@@ -9,7 +9,7 @@ import type { Context } from './command.ts'
 
 /** Prints an event in the form that `--output` names. An unknown form is said on stderr, and counts as success. */
 export function printEvent({ io, globals }: Context, event: V2Event): void {
-  const form = globals.text('output')
+  const form = globals.output
   const render = forms[form]
   if (render === undefined) io.stderr.write(`Unsupported output format: ${form}\n`)
   else io.stdout.write(render(event))

@@ -2,7 +2,7 @@
  * From the given flags to a configuration that is known to be right. Rules and texts: docs/rules/etcd-v2.md §5.1, §6.
  * Pure.
  */
-import { flagName } from '@cluster/daemon'
+import { flagName } from '@cluster/cli'
 import type { ClusterSource, ProxySettings, RoleOptions } from '@cluster/kv-server'
 import { err, ok, type Result } from '@cluster/prelude'
 import { urlsProblem } from './flag-kinds.ts'

@@ -1,25 +1,25 @@
 /** Kinds of flags, and etcd's errors for invalid values. */
-import { type Option, option, stringOption } from '@cluster/daemon'
+import { defineFlag, type Flag, stringFlag } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
 import { parseListenAddress } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 
-export const text = (initial: string, help: string): Option<string> => stringOption({ default: initial, help })
+export const text = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
-export const toggle = (help: string): Option<boolean> =>
-  option(
+export const toggle = (help: string): Flag<boolean> =>
+  defineFlag(
     { default: false, help },
     {
       placeholder: 'BOOLEAN',
       parse: (given) => orParseError(parseGoBoolean(given)),
       render: String,
-      whenBare: true,
+      isSwitch: true,
     },
   )
 
 /** A whole number from 0 on. */
-export const count = (initial: number, help: string): Option<number> =>
-  option(
+export const count = (initial: number, help: string): Flag<number> =>
+  defineFlag(
     { default: initial, help },
     {
       placeholder: 'NUMBER',
@@ -36,8 +36,8 @@ const list = (
   initial: readonly string[],
   help: string,
   problemWith: (items: readonly string[]) => string | undefined,
-): Option<readonly string[]> =>
-  option(
+): Flag<readonly string[]> =>
+  defineFlag(
     { default: initial, help },
     {
       placeholder: 'A,B,…',
@@ -50,13 +50,13 @@ const list = (
     },
   )
 
-export const names = (help: string): Option<readonly string[]> => list([], help, () => undefined)
+export const names = (help: string): Flag<readonly string[]> => list([], help, () => undefined)
 
-export const urls = (initial: readonly string[], help: string): Option<readonly string[]> =>
+export const urls = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, urlsProblem)
 
 /** URLs, and unix sockets beside them: etcd 2.3 knows none; ours are written as for the other daemons. */
-export const addresses = (initial: readonly string[], help: string): Option<readonly string[]> =>
+export const addresses = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, (items) => {
     const isUnix = (url: string): boolean => url.startsWith('unix:')
     return socketsProblem(items.filter(isUnix)) ?? urlsProblem(items.filter((url) => !isUnix(url)))

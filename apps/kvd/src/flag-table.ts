@@ -2,7 +2,7 @@
  * Every flag that kvd knows: etcd 2.3's, so that its units and scripts keep working (docs/rules/etcd-v2.md §6), and
  * ours. `dataDir` is `--data-dir` and ETCD_DATA_DIR.
  */
-import type { Option } from '@cluster/daemon'
+import type { Flag } from '@cluster/cli'
 import { addresses, count, names, text, toggle, urls } from './flag-kinds.ts'
 
 const member = {
@@ -99,7 +99,7 @@ export const flagGroups = { member, clustering, proxy, security, 'logging and pr
 export const flags = { ...member, ...clustering, ...proxy, ...security, ...logging, ...unsafe }
 
 /** Flags of etcd 0.4 and of the v3 demonstration: taken without effect, with a warning. */
-export const ignoredFlags: ReadonlyMap<string, Option<unknown>> = new Map<string, Option<unknown>>([
+export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
   ...[
     'cluster-active-size',
     'cluster-remove-delay',

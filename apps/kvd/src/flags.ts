@@ -1,9 +1,10 @@
 /** What a command line and an environment ask of kvd, in the words of etcd. Pure. */
-import { type ConfigInput, flagName, type GoConfigRemark, readGoConfig, type ValuesAndSources } from '@cluster/daemon'
+import { flagName, type ParsedFlags } from '@cluster/cli'
+import { type ConfigInput, type GoConfigRemark, readGoConfig } from '@cluster/daemon'
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
-export type Settings = ValuesAndSources<typeof flags>
+export type Settings = ParsedFlags<typeof flags>
 
 export type FlagOutcome =
   | {
@@ -38,18 +39,19 @@ export function readFlags(
       return { kind: 'print', text: usage }
     case 'version':
       return { kind: 'print', text: version }
-    case 'word':
-      if (read.word.startsWith('-') && !read.isBehindDashes) return wrongUsage(`bad flag syntax: ${read.word}`)
+    case 'malformed':
+      return wrongUsage(`bad flag syntax: ${read.text}`)
+    case 'operand':
       return {
         kind: 'refused',
-        message: `error verifying flags, '${read.word}' is not a valid flag. See 'kvd --help'.`,
+        message: `error verifying flags, '${read.text}' is not a valid flag. See 'kvd --help'.`,
       }
     case 'refused-flag':
       return wrongUsage(`flag -${read.flag} is from etcd 0.4; use --${refusedFlags.get(read.flag)}`)
     case 'no-value':
       return wrongUsage(`flag needs an argument: -${read.flag}`)
     case 'unknown-flag': {
-      const remedy = read.meant === undefined ? seeHelp : `did you mean --${read.meant}? ${seeHelp}`
+      const remedy = read.suggestion === undefined ? seeHelp : `did you mean --${read.suggestion}? ${seeHelp}`
       return { kind: 'usage', message: `flag provided but not defined: -${read.flag}`, remedy }
     }
     case 'bad-value': {

@@ -1,199 +1,164 @@
-/** A command line declared once: from this value come parsing, help and completion. */
-import { nearestWords } from '@cluster/prelude'
-import { type Flags, type FlagValue, type FlagValues, flagValues, variableOf } from './flags.ts'
-import { type FlagText, looksLikeFlag, readFlag, readValue, readWords } from './read-words.ts'
-import type { WrongUsage } from './usage.ts'
+/**
+ * The declaration of a program, from which parsing, help, completion and manual pages follow. The program lists each
+ * command's name and summary. Everything else is declared in the command's own file, which is loaded on demand.
+ */
+import { assert } from '@cluster/prelude'
+import { booleanFlag } from './flag-types.ts'
+import { type Flags, type FlagValues, mapFlags, type ParsedFlags } from './flags.ts'
+import type { FlagDialect, PassThrough } from './parse-flags.ts'
 
-export type Invocation = {
-  /** Own and global flags. */
-  readonly flags: FlagValues
-  /** The words that are neither flags nor the command. */
+/** The parsed arguments of one run of a command. */
+export type Invocation<F extends Flags = Record<never, never>> = {
+  /** The values of the command's own flags. Global flags reach a command through its context. */
+  readonly flags: FlagValues<F>
+  /** Whether each flag was given, as opposed to having its default. */
+  readonly given: Readonly<Record<keyof F, boolean>>
+  /** The operands after the command's name. */
   readonly args: readonly string[]
 }
 
+/** An example on a help page. */
 export type Example = {
-  /** What is typed, with the program's name. */
+  /** The whole command line, including the program's name. */
   readonly line: string
-  /** What it does, in a few words. */
+  /** Its effect, in a few words. */
   readonly about: string
 }
 
-export type Command<Context> = {
+/** How a command appears in the list of commands. */
+export type CommandSummary = {
   readonly name: string
-  /** One line for the list of commands. */
+  /** One line, without a full stop. */
   readonly summary: string
-  /** What stands behind the program's name: `start [--no-block] UNIT...`. */
-  readonly usage: string
-  readonly description: string
-  readonly examples: readonly Example[]
-  readonly flags: Flags
-  /** Under which heading help lists it. */
-  readonly group?: string | undefined
-  /** Not listed in help and not suggested; it runs as any other. */
+  /** The heading under which help lists the command. Default: `Commands`. */
+  readonly section?: string | undefined
+  /** The command runs, but is neither listed nor suggested. */
   readonly hidden?: boolean | undefined
-  /** What other programs call it. A person who types that gets this name as a hint. */
-  readonly otherNames?: readonly string[] | undefined
-  /** The most words that it takes; absent: any number. */
-  readonly argsMax?: number | undefined
-  /** From the flags so far: how many words are for this command, before all others are passed on as they are. */
-  readonly ownArgsMax?: (given: ReadonlyMap<string, unknown>) => number
-  /** Words that completion offers in place of a file's name. */
-  readonly words?: readonly string[] | undefined
-  /** Arguments with which the program itself prints more of them, one line each: `list-machines --full`. */
-  readonly wordsFrom?: string | undefined
-  /** Exit code for wrong usage, where a known program has one of its own. Default 2. */
-  readonly usageExitCode?: number | undefined
-  /** Imports the code on first use, so that a command costs the start-up of itself only. */
-  readonly load: () => Promise<(context: Context, invocation: Invocation) => Promise<number>>
+  /** Names that other programs use for this command. They are not run; the error suggests this command. */
+  readonly suggestFor?: readonly string[] | undefined
 }
 
-export type CommandLine<Context> = {
+type Documentation = {
+  readonly description?: string | undefined
+  readonly examples?: readonly Example[] | undefined
+}
+
+/** A command with typed flags, as passed to `defineCommand`. */
+export type CommandDeclaration<Context, F extends Flags> = Documentation &
+  PassThrough<keyof F> & {
+    /** The synopsis after the command's name: `[--no-block] UNIT...`. */
+    readonly usage?: string | undefined
+    readonly flags?: F | undefined
+    /** The maximum number of operands. Default: no limit. */
+    readonly argsMax?: number | undefined
+    /** Operands that shell completion offers, besides file names. */
+    readonly completions?: readonly string[] | undefined
+    /** Arguments with which the program prints further completions, one per line: `list-machines --full`. */
+    readonly completionsFrom?: string | undefined
+    /** Overrides the program's exit code for usage errors. */
+    readonly usageExitCode?: number | undefined
+    /** Runs the command and returns its exit code. */
+    readonly run: (context: Context, invocation: Invocation<F>) => Promise<number>
+  }
+
+/** A command whose flag types are erased, so that different commands fit into one list. */
+export type Command<Context> = CommandDeclaration<Context, Flags>
+
+/** A command that only has subcommands: `cluster init`, `cluster join`. */
+export type CommandGroup<Context> = Documentation & {
+  readonly subcommands: readonly (CommandSummary & Command<Context>)[]
+  /** The subcommand that runs when none is named, or `help`. If absent, naming none is a usage error. */
+  readonly defaultSubcommand?: string | undefined
+}
+
+/** A line in a program's table of commands. */
+export type CommandEntry<Context> = CommandSummary & {
+  /** Imports the command's file, so that a run pays only for the start-up of its own command. */
+  readonly load: () => Promise<Command<Context> | CommandGroup<Context>>
+}
+
+/** A flag dialect, and the rules for naming commands. */
+export type Dialect = FlagDialect & {
+  /** A top-level command may be shortened to any unique prefix. */
+  readonly abbreviations: boolean
+  /** The names of the built-in help command. */
+  readonly helpCommands: readonly string[]
+}
+
+/** A program with commands. */
+export type CommandLine<Context, Globals extends Flags = Flags> = {
   readonly program: string
   readonly version: string
-  /** What the program does, in a sentence. */
+  /** One sentence about the program. */
   readonly summary: string
-  /** What people do most. */
+  /** The most common uses. */
   readonly examples: readonly Example[]
-  /** Allowed ahead of the command and behind it. */
-  readonly flags: Flags
-  /** Every global flag has a variable with this prefix; a flag wins, an empty variable counts as unset. */
-  readonly environmentPrefix: string
-  readonly commands: readonly Command<Context>[]
+  /** Global flags, allowed before and after the command. */
+  readonly flags: Globals
+  /** If set, each global flag is also a variable with this prefix. The flag wins; an empty variable counts as unset. */
+  readonly environmentPrefix?: string | undefined
+  /** Default: `gnuSyntax` with abbreviations. */
+  readonly dialect?: Dialect | undefined
+  /** Exit code for usage errors. Default: 2. */
+  readonly usageExitCode?: number | undefined
+  readonly commands: readonly CommandEntry<Context>[]
 }
 
-export type Parsed<Context> =
-  | { readonly kind: 'run'; readonly command: Command<Context>; readonly invocation: Invocation }
-  | { readonly kind: 'help'; readonly command?: Command<Context> | undefined }
-  | { readonly kind: 'version' }
-  | { readonly kind: 'wrong-usage'; readonly wrong: WrongUsage; readonly command?: Command<Context> | undefined }
+/** A loaded command or group. A subcommand's `name` includes its group: `cluster join`. */
+export type LoadedCommand<Context> = CommandSummary & (Command<Context> | CommandGroup<Context>)
 
-/** Flags that every program has beside its own. */
-export const helpFlags: Flags = {
-  help: { kind: 'boolean', default: false, short: 'h', summary: 'Print this page' },
-  version: { kind: 'boolean', default: false, summary: 'Print the version' },
+/** The flags that every program has in addition to its own. */
+export const builtInFlags = {
+  help: booleanFlag({ short: 'h', help: 'Print this page' }),
+  version: booleanFlag({ help: 'Print the version' }),
 }
 
-/**
- * What the words ask for. Never throws and runs nothing.
- *
- * A command may be shortened as long as no other begins the same. Without a command, help is asked for.
- *
- * @param argv without the interpreter and the program
- */
-export function parseCommandLine<Context>(
-  line: CommandLine<Context>,
-  argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>> = {},
-): Parsed<Context> {
-  if (argv[0] === '-v' || argv[0] === '--version') return { kind: 'version' }
-  const at = commandAt(line, argv)
-  const word = argv[at]
-  if (word === undefined) return parseFlags(line, undefined, argv, env)
-  const others = [...argv.slice(0, at), ...argv.slice(at + 1)]
-  if (word === 'help') return parseHelp(line, others)
-  const command = findCommand(line, word)
-  if (command === undefined) return { kind: 'wrong-usage', wrong: unknownCommand(line, word) }
-  return parseFlags(line, command, others, env)
-}
-
-/** The command of that name, or the only one that begins so. */
-export function findCommand<Context>(line: CommandLine<Context>, word: string): Command<Context> | undefined {
-  const exact = line.commands.find((command) => command.name === word)
-  if (exact !== undefined || word === '') return exact
-  const [first, ...others] = line.commands.filter((command) => command.name.startsWith(word))
-  return others.length === 0 ? first : undefined
-}
-
-/** Where the command stands. A flag ahead of it may be the command's own: whether it takes a value, any of them tells. */
-function commandAt<Context>({ flags, commands }: CommandLine<Context>, argv: readonly string[]): number {
-  const all = [{ ...flags, ...helpFlags }, ...commands.map((command) => command.flags)]
-  for (let at = 0; at < argv.length; at += 1) {
-    const word = argv[at] ?? ''
-    if (word === '--') return at + 1
-    if (!looksLikeFlag(word)) return at
-    const last = all
-      .reduce<ReturnType<typeof readFlag>>((found, each) => found ?? readFlag(word, each), undefined)
-      ?.at(-1)
-    if (last !== undefined && last.flag.kind !== 'boolean' && last.text === undefined) at += 1
+/** Declares a command. `run` receives the values of `flags` with their types. */
+export function defineCommand<Context, F extends Flags = Record<never, never>>(
+  declaration: CommandDeclaration<Context, F>,
+): Command<Context> {
+  const { flags = {}, ownArgsMax } = declaration
+  const keys = Object.keys(flags)
+  const isOwn = (invocation: Invocation): invocation is Invocation<F> => keys.every((key) => key in invocation.flags)
+  return {
+    ...declaration,
+    ownArgsMax: ownArgsMax && ((isGiven) => ownArgsMax((key) => isGiven(String(key)))),
+    run: (context, invocation) => {
+      assert(isOwn(invocation), 'a command is run with its own flags')
+      return declaration.run(context, invocation)
+    },
   }
-  return argv.length
 }
 
-function parseHelp<Context>(line: CommandLine<Context>, argv: readonly string[]): Parsed<Context> {
-  const read = readWords(argv, { ...line.flags, ...helpFlags })
-  if (!read.ok) return { kind: 'wrong-usage', wrong: read.error }
-  const [topic, surplus] = read.value.operands
-  if (topic === undefined || topic === 'help') return { kind: 'help' }
-  if (surplus !== undefined) return { kind: 'wrong-usage', wrong: surplusWord('help', surplus) }
-  const command = findCommand(line, topic)
-  return command === undefined ? { kind: 'wrong-usage', wrong: unknownCommand(line, topic) } : { kind: 'help', command }
-}
+/** Builds the argument of a command's `run` from the result of `parseFlags`. */
+export const invocationOf = <F extends Flags>(
+  flags: F,
+  { values, sources, args }: ParsedFlags<F> & { readonly args: readonly string[] },
+): Invocation<F> => ({ flags: values, given: mapFlags(flags, (key) => sources[key]?.kind !== 'default'), args })
 
-function parseFlags<Context>(
-  line: CommandLine<Context>,
-  command: Command<Context> | undefined,
-  argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
-): Parsed<Context> {
-  const wrongUsage = (wrong: WrongUsage): Parsed<Context> => ({
-    kind: 'wrong-usage',
-    wrong,
-    command,
-  })
-  // A command's own flag hides a global one of the same name.
-  const flags = { ...line.flags, ...helpFlags, ...command?.flags }
-  const read = readWords(argv, flags, command?.ownArgsMax)
-  if (!read.ok) return wrongUsage(read.error)
-  const { texts, operands } = read.value
-  if (texts.get('help')?.text === 'true') return { kind: 'help', command }
-  if (texts.get('version')?.text === 'true') return { kind: 'version' }
-  const given = new Map<string, FlagValue>()
-  for (const [name, text] of [...environmentTexts(line, command, env), ...texts]) {
-    const flag = flags[name]
-    if (flag === undefined) continue
-    const value = readValue(flag, text)
-    if (!value.ok) return wrongUsage(value.error)
-    given.set(name, value.value)
-  }
-  if (command === undefined) return { kind: 'help' }
-  const surplus = operands[command.argsMax ?? operands.length]
-  if (surplus !== undefined) return wrongUsage(surplusWord(command.name, surplus))
-  return { kind: 'run', command, invocation: { flags: flagValues(flags, given), args: operands } }
-}
-
-function environmentTexts<Context>(
-  line: CommandLine<Context>,
-  command: Command<Context> | undefined,
-  env: Readonly<Record<string, string | undefined>>,
-): ReadonlyMap<string, FlagText> {
-  const texts = new Map<string, FlagText>()
-  for (const name of Object.keys(line.flags)) {
-    const source = variableOf(line.environmentPrefix, name)
-    const text = env[source]
-    if (text !== undefined && text !== '' && command?.flags[name] === undefined) texts.set(name, { text, source })
-  }
-  return texts
-}
-
-const surplusWord = (command: string, word: string): WrongUsage => ({
-  message: `${command} does not take ${JSON.stringify(word)}`,
+/** Loads the file of one command. */
+export const loadCommand = async <Context>({
+  load,
+  ...summary
+}: CommandEntry<Context>): Promise<LoadedCommand<Context>> => ({
+  ...summary,
+  ...(await load()),
 })
 
-type Called = Pick<Command<never>, 'name' | 'hidden' | 'otherNames'>
-
-/** What to say to a word that is no command: what the person may have meant, also by its name in other programs. */
-export function unknownCommand(
-  { program, commands }: { readonly program: string; readonly commands: readonly Called[] },
-  word: string,
-): WrongUsage {
-  const shown = commands.filter(({ hidden }) => hidden !== true)
-  const called = shown.filter(({ otherNames = [] }) => otherNames.includes(word)).map(({ name }) => name)
-  const near = nearestWords(
-    word,
-    shown.map(({ name }) => name),
-  )
-  return {
-    message: `unknown command ${JSON.stringify(word)} for ${JSON.stringify(program)}`,
-    meant: called.length > 0 ? called : near,
-  }
+/** Loads all visible commands, for completion and manual pages. Each group is followed by its subcommands. */
+export async function loadAllCommands<Context>({
+  commands,
+}: Pick<CommandLine<Context>, 'commands'>): Promise<readonly LoadedCommand<Context>[]> {
+  const loaded = await Promise.all(visibleCommands(commands).map(loadCommand))
+  return loaded.flatMap((command) => [
+    command,
+    ...('subcommands' in command ? visibleCommands(command.subcommands) : []).map((subcommand) => ({
+      ...subcommand,
+      name: `${command.name} ${subcommand.name}`,
+    })),
+  ])
 }
+
+/** The commands that help, completion and suggestions show. */
+export const visibleCommands = <Entry extends CommandSummary>(commands: readonly Entry[]): readonly Entry[] =>
+  commands.filter(({ hidden }) => hidden !== true)

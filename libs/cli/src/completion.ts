@@ -1,6 +1,6 @@
 /** Completion scripts for the three usual shells, made from the declaration: commands first, then flags, then files. */
-import { type Command, type CommandLine, helpFlags } from './command.ts'
-import type { Flags } from './flags.ts'
+import { builtInFlags, type CommandLine, type LoadedCommand, loadAllCommands, visibleCommands } from './command.ts'
+import { type Flags, flagName } from './flags.ts'
 
 /** The shells that a script can be made for. */
 export const completionShells = ['bash', 'zsh', 'fish'] as const
@@ -11,37 +11,49 @@ export type CompletionShell = (typeof completionShells)[number]
 export const isCompletionShell = (name: string): name is CompletionShell =>
   completionShells.some((shell) => shell === name)
 
-/** A script to source in that shell. */
-export function renderCompletion<Context>(line: CommandLine<Context>, shell: CompletionShell): string {
-  switch (shell) {
-    case 'bash':
-      return bash(line)
-    case 'zsh':
-      return zsh(line)
-    case 'fish':
-      return fish(line)
-    default:
-      return shell satisfies never
-  }
+/** Renders a script to source in that shell. Loads every command. */
+export async function renderCompletion<Context>(line: CommandLine<Context>, shell: CompletionShell): Promise<string> {
+  const commands = (await loadAllCommands(line)).map(completionOf)
+  return { bash, zsh, fish }[shell]({ program: line.program, flags: { ...line.flags, ...builtInFlags }, commands })
 }
 
 type Named = { readonly name: string; readonly summary: string }
 
-const shownCommands = <Context>(line: CommandLine<Context>): readonly Command<Context>[] =>
-  line.commands.filter(({ hidden }) => hidden !== true)
+/** The candidates after one command. A subcommand's `name` includes its group: `cluster join`. */
+type CommandCompletion = Named & {
+  readonly isGroup: boolean
+  readonly flags: readonly Named[]
+  readonly completions: readonly string[]
+  readonly completionsFrom?: string | undefined
+}
 
-const shownFlags = (...all: readonly Flags[]): readonly Named[] =>
-  all
-    .flatMap((flags) => Object.entries(flags))
+type Program = { readonly program: string; readonly flags: Flags; readonly commands: readonly CommandCompletion[] }
+
+function completionOf<Context>(command: LoadedCommand<Context>): CommandCompletion {
+  const { name, summary } = command
+  if ('subcommands' in command) {
+    const { flags = {} } = command.subcommands.find((one) => one.name === command.defaultSubcommand) ?? {}
+    const completions = visibleCommands(command.subcommands).map((one) => one.name)
+    return { name, summary, isGroup: true, flags: shownFlags(flags), completions }
+  }
+  const { flags = {}, completions = [], completionsFrom } = command
+  return { name, summary, isGroup: false, flags: shownFlags(flags), completions, completionsFrom }
+}
+
+const topLevel = ({ commands }: Program): readonly CommandCompletion[] =>
+  commands.filter(({ name }) => !name.includes(' '))
+
+const shownFlags = (flags: Flags): readonly Named[] =>
+  Object.entries(flags)
     .filter(([, flag]) => flag.hidden !== true)
-    .map(([name, { summary }]) => ({ name: name.length === 1 ? `-${name}` : `--${name}`, summary }))
+    .map(([key, { help }]) => ({ name: key.length === 1 ? `-${key}` : `--${flagName(key)}`, summary: help }))
 
-function bash<Context>(line: CommandLine<Context>): string {
+function bash(line: Program): string {
   const name = identifier(line.program)
-  const names = [...shownCommands(line).map((command) => command.name), 'help'].sort()
-  const cases = shownCommands(line).map(
+  const names = [...topLevel(line).map((command) => command.name), 'help'].sort()
+  const cases = line.commands.map(
     (command) =>
-      `    ${command.name}) flags=${quoted(words(shownFlags(command.flags)))}${argumentWords(command, 'words')} ;;\n`,
+      `    ${quoted(command.name)}) flags=${quoted(words(command.flags))}${argumentWords(command, 'words')} ;;\n`,
   )
   return `# bash completion of ${line.program}: source this file
 _${name}() {
@@ -49,12 +61,12 @@ _${name}() {
   local skip=''
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     if [[ -n $skip ]]; then skip=''; continue; fi
-    case $word in ${withValues(line)}) skip=1 ;; -*) ;; *) command=$word; break ;; esac
+    ${commandStep(line)}
   done
   case $command in
 ${cases.join('')}  esac
   case $current in
-    -*) mapfile -t COMPREPLY < <(compgen -W "$flags "${quoted(words(shownFlags(line.flags, helpFlags)))} -- "$current") ;;
+    -*) mapfile -t COMPREPLY < <(compgen -W "$flags "${quoted(words(shownFlags(line.flags)))} -- "$current") ;;
     *)
       if [[ -z $command || $command == help ]]; then
         mapfile -t COMPREPLY < <(compgen -W ${quoted(names.join(' '))} -- "$current")
@@ -72,13 +84,13 @@ complete -o filenames -F _${name} ${line.program}
 `
 }
 
-function zsh<Context>(line: CommandLine<Context>): string {
+function zsh(line: Program): string {
   const name = identifier(line.program)
   const described = (entries: readonly Named[]): string =>
     entries.map((entry) => `    ${quoted(`${entry.name}:${entry.summary.replaceAll(':', '\\:')}`)}\n`).join('')
-  const cases = shownCommands(line).map(
+  const cases = line.commands.map(
     (command) =>
-      `    ${command.name}) flags=(\n${described(shownFlags(command.flags))}    )${argumentWords(command, 'arguments')} ;;\n`,
+      `    ${quoted(command.name)}) flags=(\n${described(command.flags)}    )${argumentWords(command, 'arguments')} ;;\n`,
   )
   return `#compdef ${line.program}
 # zsh completion of ${line.program}: put it into a folder of $fpath as _${line.program}, or source it
@@ -86,13 +98,13 @@ _${name}() {
   local command='' word arguments='' from=''
   local -a commands flags globals
   commands=(
-${described([...shownCommands(line), { name: 'help', summary: 'Explain a command' }])}  )
+${described([...topLevel(line), { name: 'help', summary: 'Explain a command' }])}  )
   globals=(
-${described(shownFlags(line.flags, helpFlags))}  )
+${described(shownFlags(line.flags))}  )
   local skip=''
   for word in "\${(@)words[2,CURRENT-1]}"; do
     if [[ -n $skip ]]; then skip=''; continue; fi
-    case $word in ${withValues(line)}) skip=1 ;; -*) ;; *) command=$word; break ;; esac
+    ${commandStep(line)}
   done
   case $command in
 ${cases.join('')}  esac
@@ -111,7 +123,7 @@ if [[ \${funcstack[1]-} == _${name} ]]; then _${name} "$@"; else compdef _${name
 `
 }
 
-function fish<Context>(line: CommandLine<Context>): string {
+function fish(line: Program): string {
   const { program } = line
   const flagLines = (condition: string, flags: readonly Named[]): string =>
     flags
@@ -120,34 +132,40 @@ function fish<Context>(line: CommandLine<Context>): string {
         return `complete -c ${program} ${condition}${option} -d ${quoted(summary)}\n`
       })
       .join('')
-  const commands = shownCommands(line).map(({ name, summary, flags, words: own = [], wordsFrom }) => {
-    const condition = `-n '__fish_seen_subcommand_from ${name}' `
-    const offered = [...own, ...(wordsFrom === undefined ? [] : [`(${program} ${wordsFrom} 2>/dev/null)`])].join(' ')
+  const commands = line.commands.map(({ name, summary, flags, completions, completionsFrom }) => {
+    const path = name.split(' ')
+    const condition = `-n '${path.map((word) => `__fish_seen_subcommand_from ${word}`).join('; and ')}' `
+    const offered = [
+      ...completions,
+      ...(completionsFrom === undefined ? [] : [`(${program} ${completionsFrom} 2>/dev/null)`]),
+    ].join(' ')
     return (
-      `complete -c ${program} -f -n __fish_use_subcommand -a ${name} -d ${quoted(summary)}\n` +
+      (path.length > 1 ? '' : `complete -c ${program} -f -n __fish_use_subcommand -a ${name} -d ${quoted(summary)}\n`) +
       (offered === '' ? '' : `complete -c ${program} ${condition}-a ${quoted(offered)}\n`) +
-      flagLines(condition, shownFlags(flags))
+      flagLines(condition, flags)
     )
   })
-  const names = shownCommands(line).map(({ name }) => name)
+  const names = topLevel(line).map(({ name }) => name)
   return `# fish completion of ${program}: source this file
 ${commands.join('')}complete -c ${program} -f -n __fish_use_subcommand -a help -d 'Explain a command'
 complete -c ${program} -f -n '__fish_seen_subcommand_from help' -a ${quoted(names.join(' '))}
-${flagLines('', shownFlags(line.flags, helpFlags))}`
+${flagLines('', shownFlags(line.flags))}`
 }
 
-/** Global flags that take the next word, which is no command then. */
-const withValues = <Context>({ flags }: CommandLine<Context>): string =>
-  Object.entries(flags)
-    .flatMap(([name, { kind, short }]) =>
-      kind === 'boolean' ? [] : [`--${name}`, ...(short === undefined ? [] : [`-${short}`])],
-    )
-    .join('|') || '--'
+/** The body of the bash and zsh loop that finds the command: it skips flags with their values, and goes on after a group. */
+function commandStep({ flags, commands }: Program): string {
+  const withValues = Object.entries(flags).flatMap(([key, { isSwitch, short }]) =>
+    isSwitch ? [] : [`--${flagName(key)}`, ...(short === undefined ? [] : [`-${short}`])],
+  )
+  const groups = commands.filter(({ isGroup }) => isGroup).map(({ name }) => name)
+  const operand = `command="\${command:+$command }$word"; case $command in ${groups.join('|') || '--'}) ;; *) break ;; esac`
+  return `case $word in ${withValues.join('|') || '--'}) skip=1 ;; -*) ;; *) ${operand} ;; esac`
+}
 
-/** What completes the arguments of a command, as assignments in bash; none for files alone. */
-const argumentWords = <Context>({ words: own = [], wordsFrom }: Command<Context>, name: string): string =>
-  (own.length === 0 ? '' : ` ${name}=${quoted(own.join(' '))}`) +
-  (wordsFrom === undefined ? '' : ` from=${quoted(wordsFrom)}`)
+/** Shell assignments that list the operands of a command. Empty if only files are completed. */
+const argumentWords = ({ completions, completionsFrom }: CommandCompletion, variable: string): string =>
+  (completions.length === 0 ? '' : ` ${variable}=${quoted(completions.join(' '))}`) +
+  (completionsFrom === undefined ? '' : ` from=${quoted(completionsFrom)}`)
 
 const words = (entries: readonly Named[]): string => entries.map(({ name }) => name).join(' ')
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`

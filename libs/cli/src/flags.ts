@@ -1,75 +1,92 @@
-/**
- * What flags there are and which values they have. Spelling: `--name value`, `--name=value`, `--switch`,
- * `--switch=false`; one dash is as good as two, as in every fleet up to 0.11.
- */
-import { assert } from '@cluster/prelude'
+/** The typed model of flags, shared by commands and daemons: declarations, names, parsed values and their sources. */
+import { assert, type Result } from '@cluster/prelude'
 
-type FlagBase = {
-  /** One line for the help page. */
-  readonly summary: string
-  /** One letter that means the same: `-f`. */
+/** One flag with values of type `T`. Create it with `stringFlag`, `booleanFlag` and the like, or with `defineFlag`. */
+export type Flag<T = unknown> = {
+  /** Description for the help page. */
+  readonly help: string
+  readonly default: T
+  /** The default as a user would type it. */
+  readonly defaultText: string
+  /** Stands for the value in help: `--lines N`. */
+  readonly placeholder: string
+  /** Converts the text of a flag, a variable or a configuration line. The error says what was expected. */
+  readonly parse: (text: string) => Result<T, string>
+  /** A switch means `true` without a value, and never consumes the next argument. */
+  readonly isSwitch: boolean
+  /** Error messages and help must not show the value. */
+  readonly isSecret: boolean
+  /** The value is an array, and each further occurrence appends to it. Otherwise the last occurrence wins. */
+  readonly repeats: boolean
+  /** One-letter alias: `-f`. */
   readonly short?: string | undefined
-  /** Accepted, but not shown in help and completion. */
-  readonly hidden?: boolean
+  /** Accepted, but left out of help and completion. */
+  readonly hidden?: boolean | undefined
+  /** All valid values, used to suggest a correction. */
+  readonly choices?: readonly string[] | undefined
+  /** Warnings about a text that is valid but probably not intended. */
+  readonly warnings: (text: string) => readonly string[]
 }
 
-type ValueBase = FlagBase & {
-  /** What stands for the value in help: `--lines N`. Default: `VALUE`, `N`. */
-  readonly placeholder?: string | undefined
-}
-
-export type Flag =
-  | (FlagBase & { readonly kind: 'boolean'; readonly default: boolean })
-  | (ValueBase & {
-      readonly kind: 'string'
-      readonly default: string
-      readonly choices?: readonly string[]
-      /** May be given more than once; the values are joined by commas. Of any other flag the last one counts. */
-      readonly repeats?: boolean
-    })
-  | (ValueBase & { readonly kind: 'int' | 'float'; readonly default: number })
-
-/** Flags by their name without dashes. */
+/** Flags by their name in camel case: `noBlock` is `--no-block`. */
 export type Flags = Readonly<Record<string, Flag>>
 
-/** The values of a command's own and the global flags; asking for a flag that was not declared is a bug. */
-export type FlagValues = {
-  readonly boolean: (name: string) => boolean
-  readonly text: (name: string) => string
-  readonly number: (name: string) => number
-  /** Whether the value comes from the command line or the environment, not from the default. */
-  readonly given: (name: string) => boolean
+/** The typed values of a set of flags, under the same names. */
+export type FlagValues<F extends Flags> = { readonly [Name in keyof F]: F[Name]['default'] }
+
+/** Where the value of a flag came from. */
+export type FlagSource =
+  | { readonly kind: 'default' }
+  | { readonly kind: 'file'; readonly path: string; readonly line: number }
+  | { readonly kind: 'environment'; readonly variable: string }
+  | { readonly kind: 'flag'; readonly flag: string }
+
+/** The value and the source of every flag of a set. */
+export type ParsedFlags<F extends Flags> = {
+  readonly values: FlagValues<F>
+  readonly sources: Readonly<Record<keyof F, FlagSource>>
 }
 
-export type FlagValue = boolean | string | number
+/** A value that was set explicitly, with its source. */
+export type FlagSetting = { readonly value: unknown; readonly source: FlagSource }
 
-/** Values to read by name. @param given what was set; all others have their defaults */
-export function flagValues(flags: Flags, given: ReadonlyMap<string, FlagValue>): FlagValues {
-  const read = (name: string): FlagValue => {
-    const flag = flags[name]
-    assert(flag !== undefined, `flag --${name} is declared`)
-    return given.get(name) ?? flag.default
-  }
+/** Completes the explicit settings, keyed like `flags`, with the defaults of all other flags. */
+export function withDefaults<F extends Flags>(flags: F, settings: ReadonlyMap<string, FlagSetting>): ParsedFlags<F> {
   return {
-    boolean: (name) => {
-      const value = read(name)
-      assert(typeof value === 'boolean', `--${name} is a switch`)
-      return value
-    },
-    text: (name) => {
-      const value = read(name)
-      assert(typeof value === 'string', `--${name} takes a text`)
-      return value
-    },
-    number: (name) => {
-      const value = read(name)
-      assert(typeof value === 'number', `--${name} takes a number`)
-      return value
-    },
-    given: (name) => given.has(name),
+    values: mapFlags<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),
+    sources: mapFlags<ParsedFlags<F>['sources']>(flags, (key) => settings.get(key)?.source ?? { kind: 'default' }),
   }
 }
 
-/** The environment variable of a global flag: `FLEETCTL_` + `ssh-timeout` → `FLEETCTL_SSH_TIMEOUT`. */
-export const variableOf = (prefix: string, flag: string): string =>
-  prefix + flag.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')
+/** Builds a record with one entry per flag. The caller guarantees the types of the entries. */
+export function mapFlags<Mapped extends object>(flags: Flags, map: (key: string, flag: Flag) => unknown): Mapped {
+  const mapped = Object.fromEntries(Object.entries(flags).map(([key, flag]) => [key, map(key, flag)]))
+  const isComplete = (record: object): record is Mapped => Object.keys(flags).every((key) => key in record)
+  assert(isComplete(mapped), 'every flag has an entry')
+  return mapped
+}
+
+/** The value of a flag after one more occurrence: a repeatable flag appends, any other one overwrites. */
+export const accumulate = ({ repeats }: Flag, previous: unknown, next: unknown): unknown =>
+  repeats && Array.isArray(previous) && Array.isArray(next) ? [...previous, ...next] : next
+
+/** Renders a source as `file:line`, `environment NAME`, `flag --name` or `default`. */
+export function describeSource(source: FlagSource): string {
+  switch (source.kind) {
+    case 'default':
+      return 'default'
+    case 'file':
+      return `${source.path}:${source.line}`
+    case 'environment':
+      return `environment ${source.variable}`
+    case 'flag':
+      return `flag ${source.flag}`
+  }
+}
+
+/** The name on the command line, without dashes: `agentTtl` → `agent-ttl`. */
+export const flagName = (key: string): string => key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+
+/** The environment variable of a flag: `FLEETCTL_` and `sshTimeout` or `ssh-timeout` → `FLEETCTL_SSH_TIMEOUT`. */
+export const variableName = (prefix: string, key: string): string =>
+  prefix + flagName(key).toUpperCase().replaceAll('-', '_')

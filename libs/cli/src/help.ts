@@ -1,8 +1,15 @@
 /** Help pages: what it does, then examples, then the rest. Short enough to be read at night. */
-import { type Command, type CommandLine, type Example, helpFlags } from './command.ts'
-import type { Flag, Flags } from './flags.ts'
+import {
+  builtInFlags,
+  type CommandLine,
+  type CommandSummary,
+  type Example,
+  type LoadedCommand,
+  visibleCommands,
+} from './command.ts'
+import { type Flag, type Flags, flagName } from './flags.ts'
 
-export type HelpPage = {
+type HelpPage = {
   /** What it does, in a sentence. */
   readonly summary: string
   readonly examples: readonly Example[]
@@ -15,7 +22,7 @@ export type HelpPage = {
 }
 
 /** A page as text. */
-export const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: HelpPage): string =>
+const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: HelpPage): string =>
   [
     `${summary}\n`,
     ...(examples.length === 0 ? [] : [section('Examples', exampleLines(examples))]),
@@ -26,9 +33,9 @@ export const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last
 
 /** The page of the whole program. */
 export function renderHelp<Context>({ program, summary, examples, commands, flags }: CommandLine<Context>): string {
-  const shown = commands.filter(({ hidden }) => hidden !== true)
+  const shown = visibleCommands(commands)
   const width = Math.max(...shown.map(({ name }) => name.length))
-  const titleOf = ({ group = 'Commands' }: Command<Context>): string => group
+  const titleOf = ({ section: title = 'Commands' }: CommandSummary): string => title
   return renderHelpPage({
     summary,
     examples,
@@ -37,24 +44,29 @@ export function renderHelp<Context>({ program, summary, examples, commands, flag
         const members = shown.filter((command) => titleOf(command) === title)
         return [title, members.map(({ name, summary: does }) => [name.padEnd(width), does] as const)] as const
       }),
-      ['Global flags', flagRows({ ...flags, ...helpFlags })],
+      ['Global flags', flagRows({ ...builtInFlags, ...flags })],
     ],
     last: `Help for one command: ${program} COMMAND --help`,
   })
 }
 
-/** The page of one command. */
-export const renderCommandHelp = <Context>(
-  { program }: Pick<CommandLine<Context>, 'program'>,
-  { summary, examples, usage, description, flags }: Command<Context>,
-): string =>
-  renderHelpPage({
-    summary: `${summary}.`,
-    examples,
-    paragraphs: [`Usage: ${program} ${usage}`, ...(description === '' ? [] : [description])],
-    lists: [['Flags', flagRows(flags)]],
+/** Renders the help page of a command, a subcommand or a group. */
+export function renderCommandHelp<Context>(program: string, command: LoadedCommand<Context>): string {
+  const { name, summary, examples = [], description = '' } = command
+  const page = { summary: `${summary}.`, examples }
+  const paragraphs = description === '' ? [] : [description]
+  if ('subcommands' in command) {
+    const rows = visibleCommands(command.subcommands).map((one) => [one.name, one.summary] as const)
+    const last = `Help for one command: ${program} ${name} COMMAND --help`
+    return renderHelpPage({ ...page, paragraphs, lists: [['Commands', rows]], last })
+  }
+  return renderHelpPage({
+    ...page,
+    paragraphs: [`Usage: ${program} ${name} ${command.usage ?? ''}`.trimEnd(), ...paragraphs],
+    lists: [['Flags', flagRows(command.flags ?? {})]],
     last: `Global flags: ${program} --help`,
   })
+}
 
 const section = (title: string, lines: readonly string[]): string =>
   `${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`
@@ -78,17 +90,16 @@ function exampleLines(examples: readonly Example[]): readonly string[] {
 export const flagRows = (flags: Flags): readonly (readonly [string, string])[] =>
   Object.entries(flags)
     .filter(([, { hidden }]) => hidden !== true)
+    .map(([key, flag]) => [flagName(key), flag] as const)
     .sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([name, flag]) => [spelling(name, flag), `${flag.summary}${defaultOf(flag)}`])
+    .map(([name, flag]) => [spelling(name, flag), `${flag.help}${defaultOf(flag)}`])
 
 function spelling(name: string, flag: Flag): string {
   const short = flag.short === undefined ? '    ' : `-${flag.short}, `
-  const value = flag.kind === 'boolean' ? '' : ` ${flag.placeholder ?? (flag.kind === 'string' ? 'VALUE' : 'N')}`
+  const value = flag.isSwitch ? '' : ` ${flag.placeholder}`
   // A flag of one letter is typed with one dash.
   return name.length === 1 ? `-${name}${value}` : `${short}--${name}${value}`
 }
 
-function defaultOf(flag: Flag): string {
-  if (flag.default === false || flag.default === '' || flag.default === 0) return ''
-  return ` (default: ${flag.default})`
-}
+const defaultOf = ({ defaultText }: Flag): string =>
+  ['', 'false', '0'].includes(defaultText) ? '' : ` (default: ${defaultText})`

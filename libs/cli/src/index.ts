@@ -1,24 +1,57 @@
 /**
- * Command lines declared once: parsing, help and completion come from one value. Begin with `runCommandLine`. Beside it what
- * every command needs: streams as values, tables, JSON, exit codes, progress, colour.
+ * Typed flags and commands, declared once: parsing, help and completion follow from the declaration. Start with
+ * `defineCommand` and `runCommandLine`. Also provides output streams as values, tables, JSON, exit codes, progress and colour.
  * @packageDocumentation
  */
-export type { Command, CommandLine, Example, Invocation } from './command.ts'
+export {
+  type Command,
+  type CommandDeclaration,
+  type CommandEntry,
+  type CommandGroup,
+  type CommandLine,
+  type CommandSummary,
+  defineCommand,
+  type Example,
+  type Invocation,
+} from './command.ts'
 export { completionShells, isCompletionShell, renderCompletion } from './completion.ts'
 export { exitCodes, isInterruption } from './exit.ts'
-export type { Flag, Flags, FlagValues } from './flags.ts'
+export {
+  booleanFlag,
+  choiceFlag,
+  defineFlag,
+  durationFlag,
+  type FlagOptions,
+  integerFlag,
+  listFlag,
+  numberFlag,
+  repeatedFlag,
+  stringFlag,
+} from './flag-types.ts'
+export type { Flag, Flags, FlagValues, ParsedFlags } from './flags.ts'
 export { type Io, ioOf, memoryIo } from './io.ts'
-export { type OutputForm, outputFlag, outputForm, printJson, printTable, type Table } from './output.ts'
+export { type OutputForm, outputFlag, printJson, printTable, type Table } from './output.ts'
 export { type Progress, startProgress } from './progress.ts'
 export { readPassword } from './read-password.ts'
 export { runCommandLine } from './run.ts'
 export { type Paint, paintFor } from './terminal.ts'
 
-// For programs of ours that print or read a part of it by themselves.
+// Building blocks for daemons, for programs that imitate another program's command line, and for manual pages.
 
-export { unknownCommand } from './command.ts'
+export { builtInFlags, invocationOf, type LoadedCommand, loadAllCommands, loadCommand } from './command.ts'
 export { printError } from './exit.ts'
-export { flagRows, type HelpPage, renderCommandHelp, renderHelp, renderHelpPage } from './help.ts'
+export {
+  accumulate,
+  describeSource,
+  type FlagSetting,
+  type FlagSource,
+  flagName,
+  variableName,
+  withDefaults,
+} from './flags.ts'
+export { flagRows } from './help.ts'
 export { untilReaderGone } from './io.ts'
+export { describeFlagError, type FlagDialect, type FlagError, parseFlags } from './parse-flags.ts'
+export { gnuSyntax, goSyntax, scanArguments } from './scan.ts'
 export { renderTable } from './table.ts'
-export { printWrongUsage, type WrongUsage } from './usage.ts'
+export { printUsageError, type UsageError } from './usage.ts'

@@ -1,24 +1,21 @@
 /** The answer of a command in the form that was asked for. JSON keys are API; tables are for people. */
+import { choiceFlag } from './flag-types.ts'
 import type { Flag } from './flags.ts'
 import type { Io } from './io.ts'
 import { cellText, renderTable } from './table.ts'
 
 /** The forms that `--output` knows. `plain`: as the table, without heading, cells divided by a single TAB. */
-export const outputForms = ['table', 'plain', 'json'] as const
+const outputForms = ['table', 'plain', 'json'] as const
 
 export type OutputForm = (typeof outputForms)[number]
 
-/** The flag itself, to be declared by every command that prints data. */
-export const outputFlag: Flag = {
-  kind: 'string',
-  default: 'table',
+/** `--output`, for every command that prints data. */
+export const outputFlag: Flag<OutputForm> = choiceFlag({
   choices: outputForms,
+  default: 'table',
   placeholder: 'FORM',
-  summary: 'Form of the answer: table, plain or json',
-}
-
-/** The form of that name; `table` for any other, which the flag's choices rule out. */
-export const outputForm = (name: string): OutputForm => outputForms.find((form) => form === name) ?? 'table'
+  help: 'Form of the answer: table, plain or json',
+})
 
 export type Table = {
   readonly heading: readonly string[]

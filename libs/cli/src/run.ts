@@ -1,45 +1,49 @@
-/** From the words of a command line to an exit code. */
-import { type CommandLine, parseCommandLine } from './command.ts'
+/** Runs a command line: from the arguments to an exit code. */
+import type { CommandLine } from './command.ts'
 import { exitCodes, isInterruption, printError } from './exit.ts'
-import type { FlagValues } from './flags.ts'
+import type { Flags, FlagValues, ParsedFlags } from './flags.ts'
 import { renderCommandHelp, renderHelp } from './help.ts'
 import type { Io } from './io.ts'
-import { printWrongUsage } from './usage.ts'
+import { parseCommandLine } from './parse-command-line.ts'
+import { printUsageError } from './usage.ts'
 
 /**
- * Runs the command that `argv` asks for and gives its exit code; anything it throws is printed to stderr. An
- * interrupted command gives 130.
+ * Runs the command that `argv` names and returns its exit code. An error that the command throws is printed to stderr.
+ * An interrupted command returns 130.
  *
  * @param argv without the interpreter and the program
- * @param contextFor what commands of this program need besides their own flags; called only when one is run
+ * @param createContext builds the commands' context from the global flags; called only if a command runs
  */
-export async function runCommandLine<Context>(
-  line: CommandLine<Context>,
+export async function runCommandLine<Context, Globals extends Flags>(
+  line: CommandLine<Context, Globals>,
   argv: readonly string[],
   io: Io,
-  contextFor: (flags: FlagValues) => Context,
+  createContext: (globals: FlagValues<Globals>, sources: ParsedFlags<Globals>['sources']) => Context,
 ): Promise<number> {
-  const parsed = parseCommandLine(line, argv, io.env)
+  const parsed = await parseCommandLine(line, argv, io.env)
   switch (parsed.kind) {
     case 'help':
-      io.stdout.write(parsed.command === undefined ? renderHelp(line) : renderCommandHelp(line, parsed.command))
+      io.stdout.write(parsed.command === undefined ? renderHelp(line) : renderCommandHelp(line.program, parsed.command))
       return exitCodes.done
     case 'version':
       io.stdout.write(`${line.program} version ${line.version}\n`)
       return exitCodes.done
-    case 'wrong-usage': {
-      const { command, wrong } = parsed
-      const exitCode = printWrongUsage(
+    case 'usage-error': {
+      const { command, error } = parsed
+      const exitCode = printUsageError(
         io,
-        wrong,
+        error,
         [line.program, ...(command ? [command.name] : []), '--help'].join(' '),
       )
-      return command?.usageExitCode ?? exitCode
+      return (
+        (command !== undefined && 'run' in command ? command.usageExitCode : undefined) ??
+        line.usageExitCode ??
+        exitCode
+      )
     }
     case 'run':
       try {
-        const run = await parsed.command.load()
-        return await run(contextFor(parsed.invocation.flags), parsed.invocation)
+        return await parsed.command.run(createContext(parsed.globals.values, parsed.globals.sources), parsed.invocation)
       } catch (error) {
         if (isInterruption(error)) return exitCodes.interrupted
         return printError(io, error)

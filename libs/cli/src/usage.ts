@@ -1,26 +1,31 @@
-/** Wrong usage, said the same way in every program: what is wrong, the nearest word, where to get help. Two lines. */
+/** Usage errors, printed alike by every program in two lines: the mistake, then a suggestion and where to get help. */
 import { exitCodes } from './exit.ts'
 import type { Io } from './io.ts'
 
-export type WrongUsage = {
-  /** What is wrong: `unknown flag: --nosuch`. */
+/** A mistake on the command line. */
+export type UsageError = {
+  /** For example `unknown flag: --nosuch`. */
   readonly message: string
-  /** What the person may have meant, nearest first. */
-  readonly meant?: readonly string[]
+  /** Words that the user may have meant, closest first. */
+  readonly suggestions?: readonly string[]
 }
 
-const meantMax = 3
+const suggestionsMax = 3
 
-/** Says it on stderr, and nothing on stdout: `$(…)` must not take it for an answer. @param help what prints the right usage */
-export function printWrongUsage(
+/**
+ * Prints a usage error and returns exit code 2. Nothing goes to stdout, where `$(…)` would take it for an answer.
+ *
+ * @param helpCommand the command line that prints the correct usage
+ */
+export function printUsageError(
   { stderr }: Pick<Io, 'stderr'>,
-  { message, meant = [] }: WrongUsage,
-  help: string,
+  { message, suggestions = [] }: UsageError,
+  helpCommand: string,
 ): number {
-  const words = meant.slice(0, meantMax)
+  const words = suggestions.slice(0, suggestionsMax)
   const last = words.pop()
   const question =
     last === undefined ? '' : `Did you mean ${[...(words.length > 0 ? [words.join(', ')] : []), last].join(' or ')}? `
-  stderr.write(`Error: ${message}\n${question}See "${help}"\n`)
+  stderr.write(`Error: ${message}\n${question}See "${helpCommand}"\n`)
   return exitCodes.usage
 }

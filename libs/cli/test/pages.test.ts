@@ -3,7 +3,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type CommandLine, memoryIo, printWrongUsage, renderCompletion, runCommandLine } from '../src/index.ts'
+import {
+  booleanFlag,
+  type CommandLine,
+  integerFlag,
+  memoryIo,
+  printUsageError,
+  renderCompletion,
+  runCommandLine,
+  stringFlag,
+} from '../src/index.ts'
 
 const line: CommandLine<number> = {
   program: 'tool',
@@ -14,43 +23,48 @@ const line: CommandLine<number> = {
     { line: 'tool start a', about: 'Start one unit' },
     { line: 'tool start a-name-that-is-long b-name-that-is-long', about: 'Start units with long names' },
   ],
-  flags: { endpoint: { kind: 'string', default: 'here', summary: "Where the daemon's socket is" } },
+  flags: { endpoint: stringFlag({ default: 'here', help: "Where the daemon's socket is" }) },
   commands: [
     {
       name: 'start',
-      group: 'Units',
+      section: 'Units',
       summary: 'Start units',
-      usage: 'start UNIT...',
-      description: 'Starts units.\nAll of them.',
-      examples: [
-        { line: 'tool start a', about: 'One' },
-        { line: 'tool start a b', about: 'Two' },
-      ],
-      flags: {
-        'no-block': { kind: 'boolean', default: false, summary: 'Do not wait: go on' },
-        lines: { kind: 'int', default: 10, short: 'n', summary: 'Show at most N lines' },
-        i: { kind: 'boolean', default: false, summary: 'One letter' },
-        old: { kind: 'boolean', default: false, summary: 'Nothing', hidden: true },
-      },
-      words: ['all'],
-      wordsFrom: 'also others $(touch_this)',
-      load:
-        async () =>
-        async (context, { args }) => {
+      load: async () => ({
+        usage: 'UNIT...',
+        description: 'Starts units.\nAll of them.',
+        examples: [
+          { line: 'tool start a', about: 'One' },
+          { line: 'tool start a b', about: 'Two' },
+        ],
+        flags: {
+          noBlock: booleanFlag({ help: 'Do not wait: go on' }),
+          lines: integerFlag({ default: 10, short: 'n', help: 'Show at most N lines' }),
+          i: booleanFlag({ help: 'One letter' }),
+          old: booleanFlag({ help: 'Nothing', hidden: true }),
+        },
+        completions: ['all'],
+        completionsFrom: 'also others $(touch_this)',
+        run: async (context, { args }) => {
           if (args.includes('fail')) throw new Error('it failed')
           if (args.includes('stop')) throw new DOMException('stopped', 'AbortError')
           return context
         },
+      }),
     },
     {
       name: 'status',
-      usageExitCode: 1,
       summary: 'Tell of units',
-      usage: 'status UNIT...',
-      description: 'Tells.',
-      examples: [],
-      flags: {},
-      load: async () => async () => 0,
+      load: async () => ({ usage: 'UNIT...', usageExitCode: 1, run: async () => 0 }),
+    },
+    {
+      name: 'cluster',
+      summary: 'Form a cluster',
+      load: async () => ({
+        subcommands: [
+          { name: 'init', summary: 'Start one', flags: { port: integerFlag({ help: 'Where' }) }, run: async () => 0 },
+          { name: 'join', summary: 'Join one', flags: { peer: stringFlag({ help: 'Whom' }) }, run: async () => 0 },
+        ],
+      }),
     },
   ],
 }
@@ -64,6 +78,9 @@ const run = async (...argv: string[]) => {
 describe('pages', () => {
   it('of the program', async () => expect((await run('help')).stdout).toMatchSnapshot())
   it('of a command, examples first', async () => expect((await run('help', 'start')).stdout).toMatchSnapshot())
+  it('of a group lists its subcommands', async () => expect((await run('cluster', '--help')).stdout).toMatchSnapshot())
+  it('of a subcommand lists only its own flags', async () =>
+    expect((await run('cluster', 'join', '--help')).stdout).toMatchSnapshot())
   it('without any word is the same', async () => expect(await run()).toEqual(await run('help')))
   it('of the version', async () => expect(await run('-v')).toMatchObject({ stdout: 'tool version 1.2.3\n', exit: 0 }))
 })
@@ -80,7 +97,7 @@ describe('wrong usage prints nothing on stdout, ends with 2, and says in two lin
 
   it('names at most three words', () => {
     const io = memoryIo()
-    expect(printWrongUsage(io, { message: 'no', meant: ['a', 'b', 'c', 'd'] }, 'tool --help')).toBe(2)
+    expect(printUsageError(io, { message: 'no', suggestions: ['a', 'b', 'c', 'd'] }, 'tool --help')).toBe(2)
     expect(io.written.stderr).toBe('Error: no\nDid you mean a, b or c? See "tool --help"\n')
   })
 })
@@ -92,15 +109,15 @@ it.each([
 ])('%j ends with %i', async (argv, exit, stderr) => expect(await run(...argv)).toEqual({ exit, stderr, stdout: '' }))
 
 describe('completion', () => {
-  it.each(['bash', 'zsh', 'fish'] as const)('for %s', (shell) =>
-    expect(renderCompletion(line, shell)).toMatchSnapshot(),
+  it.each(['bash', 'zsh', 'fish'] as const)('for %s', async (shell) =>
+    expect(await renderCompletion(line, shell)).toMatchSnapshot(),
   )
 
-  it('completes commands and flags in a real bash', () => {
+  it('completes commands and flags in a real bash', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'cli-'))
     try {
       const file = join(folder, 'completion.bash')
-      writeFileSync(file, renderCompletion(line, 'bash'))
+      writeFileSync(file, await renderCompletion(line, 'bash'))
       const complete = (...words: string[]) =>
         execFileSync('bash', [
           '--norc',
@@ -117,6 +134,8 @@ describe('completion', () => {
       expect(complete('tool', 'status', '--e')).toEqual(['--endpoint'])
       expect(complete('tool', '--endpoint', 'there', 'sta')).toEqual(['start', 'status'])
       expect(complete('tool', '--endpoint', 'there', 'start', '--n')).toEqual(['--no-block'])
+      expect(complete('tool', 'cluster', 'j')).toEqual(['join'])
+      expect(complete('tool', 'cluster', 'join', '--p')).toEqual(['--peer'])
       // The program itself stands in for what it would print.
       expect(complete('echo', 'start', 'al')).toEqual(['all', 'also'])
       expect(complete('echo', 'start', '$')).toEqual(['$(touch_this)'])

@@ -1,7 +1,15 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { parseCommandLine } from '../src/command.ts'
-import { type CommandLine, memoryIo, renderTable, runCommandLine } from '../src/index.ts'
+import {
+  booleanFlag,
+  type CommandLine,
+  integerFlag,
+  memoryIo,
+  renderTable,
+  runCommandLine,
+  stringFlag,
+} from '../src/index.ts'
+import { parseCommandLine } from '../src/parse-command-line.ts'
 
 const line: CommandLine<null> = {
   program: 'tool',
@@ -10,21 +18,20 @@ const line: CommandLine<null> = {
   examples: [],
   environmentPrefix: 'TOOL_',
   flags: {
-    endpoint: { kind: 'string', default: '', summary: '' },
-    strict: { kind: 'boolean', default: true, summary: '' },
+    endpoint: stringFlag({ help: '' }),
+    strict: booleanFlag({ default: true, help: '' }),
   },
   commands: [
     {
       name: 'start',
       summary: '',
-      usage: 'start',
-      description: '',
-      examples: [],
-      flags: {
-        'no-block': { kind: 'boolean', default: false, summary: '' },
-        n: { kind: 'int', default: 0, summary: '' },
-      },
-      load: async () => async () => 0,
+      load: async () => ({
+        flags: {
+          noBlock: booleanFlag({ help: '' }),
+          n: integerFlag({ help: '' }),
+        },
+        run: async () => 0,
+      }),
     },
   ],
 }
@@ -51,16 +58,16 @@ const word = fc.oneof(
 it('no words make parsing throw, and each has an exit code', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(word, { maxLength: 6 }), async (argv) => {
-      expect(parseCommandLine(line, argv).kind).toBeTypeOf('string')
+      expect((await parseCommandLine(line, argv)).kind).toBeTypeOf('string')
       expect([0, 2]).toContain(await runCommandLine(line, argv, memoryIo(), () => null))
     }),
   )
 })
 
-it('words behind the command that look like no flag arrive as they are', () => {
-  fc.assert(
-    fc.property(fc.array(fc.string().filter((text) => !text.startsWith('-'))), (args) => {
-      expect(parseCommandLine(line, ['start', ...args])).toMatchObject({ kind: 'run', invocation: { args } })
+it('words behind the command that look like no flag arrive as they are', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.array(fc.string().filter((text) => !text.startsWith('-'))), async (args) => {
+      expect(await parseCommandLine(line, ['start', ...args])).toMatchObject({ kind: 'run', invocation: { args } })
     }),
   )
 })

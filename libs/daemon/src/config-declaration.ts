@@ -1,15 +1,15 @@
 /** The options of a program, declared once: keys of the file, variables, flags and help come from this. */
-import type { Option } from './options.ts'
+import { type Flags, flagName } from '@cluster/cli'
 
-/** Options by name in camel case: `agentTtl` is `agent_ttl` in the file, `FLEET_AGENT_TTL` and `--agent-ttl`. */
-export type OptionSet = Readonly<Record<string, Option<unknown>>>
-
-/** The values of a set of options, by the same names. */
-export type ConfigValues<Options extends OptionSet> = {
-  readonly [Name in keyof Options]: Options[Name] extends Option<infer Value> ? Value : never
+/** The arguments and the environment of a daemon. */
+export type ConfigInput = {
+  /** The arguments after the program's name. */
+  readonly argv: readonly string[]
+  readonly environment: Readonly<Record<string, string | undefined>>
 }
 
-export type ConfigDeclaration<Options extends OptionSet = OptionSet> = {
+/** A daemon's options. `agentTtl` is `agent_ttl` in the file, `FLEET_AGENT_TTL` and `--agent-ttl`. */
+export type ConfigDeclaration<Options extends Flags = Flags> = {
   /** Name of the program, for help and messages. */
   readonly name: string
   readonly version: string
@@ -25,11 +25,7 @@ export type ConfigDeclaration<Options extends OptionSet = OptionSet> = {
 }
 
 /** `agentTtl` → `agent_ttl`. */
-export const snakeCase = (optionName: string): string =>
-  optionName.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+export const snakeCase = (optionName: string): string => flagName(optionName).replaceAll('-', '_')
 
 /** `agent_ttl` → `--agent-ttl`. */
 export const flagOf = (key: string): string => `--${key.replaceAll('_', '-')}`
-
-/** `agentTtl` → `agent-ttl`. */
-export const flagName = (optionName: string): string => snakeCase(optionName).replaceAll('_', '-')

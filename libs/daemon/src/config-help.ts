@@ -16,7 +16,7 @@ export function renderHelp({ name, summary, options, environmentPrefix, defaultF
   ]
   for (const [optionName, option] of Object.entries(options)) {
     const key = snakeCase(optionName)
-    const value = option.whenBare === undefined ? ` ${option.placeholder}` : ''
+    const value = option.isSwitch ? '' : ` ${option.placeholder}`
     const initial = option.isSecret || option.defaultText === '' ? 'none' : option.defaultText
     lines.push(`  ${flagOf(key)}${value}`)
     lines.push(...wrap(option.help))

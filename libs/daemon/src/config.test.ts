@@ -1,19 +1,20 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { booleanFlag, durationFlag, integerFlag, stringFlag } from '@cluster/cli'
 import { isClusterError } from '@cluster/prelude'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type Configuration, readConfig } from './config.ts'
-import type { ConfigInput } from './config-values.ts'
-import { booleanOption, durationOption, listOption, numberOption, secretOption, stringOption } from './options.ts'
+import type { ConfigInput } from './config-declaration.ts'
+import { quotedListFlag, secretFlag } from './flag-types.ts'
 
 const options = {
-  verbosity: numberOption({ help: 'More than 0 writes a debug log.', default: 0, integer: true, min: 0 }),
-  etcdServers: listOption({ help: 'Endpoints of the store.', default: ['http://127.0.0.1:2379'] }),
-  etcdPassword: secretOption({ help: 'Password for the store.' }),
-  agentTtl: durationOption({ help: 'After this a silent machine is dead.', default: 6000, min: 1000 }),
-  disableEngine: booleanOption({ help: 'Never lead.', default: false }),
-  publicIp: stringOption({ help: 'Address to publish.', default: '' }),
+  verbosity: integerFlag({ help: 'More than 0 writes a debug log.', default: 0, min: 0 }),
+  etcdServers: quotedListFlag({ help: 'Endpoints of the store.', default: ['http://127.0.0.1:2379'] }),
+  etcdPassword: secretFlag({ help: 'Password for the store.' }),
+  agentTtl: durationFlag({ help: 'After this a silent machine is dead.', default: 6000, min: 1000 }),
+  disableEngine: booleanFlag({ help: 'Never lead.', default: false }),
+  publicIp: stringFlag({ help: 'Address to publish.', default: '' }),
 }
 
 let folder = ''
@@ -110,7 +111,7 @@ describe('readConfig', () => {
     expect(code).toBe('daemon/bad-config')
     expect(message.split('\n').sort()).toEqual(
       [
-        `${defaultFile}:2: verbosity is "many": expected a number`,
+        `${defaultFile}:2: verbosity is "many": expected a whole number`,
         `${defaultFile}:3: public_ip needs a value`,
         'environment FLEET_AGENT_TTL: agent_ttl is "30": a duration needs a unit, such as 30s',
         'flag --disable-engine: disable_engine is "maybe": expected true or false',
@@ -170,7 +171,7 @@ describe('readConfig', () => {
       Each option can be given as a flag, as a variable of the environment (FLEET_…),
       or as a line key = "value" in /etc/fleet/fleet.conf; the first of these that is there counts.
 
-        --verbosity NUMBER
+        --verbosity N
             More than 0 writes a debug log.
             default 0 · FLEET_VERBOSITY · verbosity
         --etcd-servers A,B,…
@@ -185,7 +186,7 @@ describe('readConfig', () => {
         --disable-engine
             Never lead.
             default false · FLEET_DISABLE_ENGINE · disable_engine
-        --public-ip TEXT
+        --public-ip VALUE
             Address to publish.
             default none · FLEET_PUBLIC_IP · public_ip
         --config FILE

@@ -3,24 +3,26 @@
  * mistake is reported with its place; none is passed over in silence. Rules of the file and of FLEET_*:
  * docs/rules/fleet.md §9.
  */
+
 import { readFile } from 'node:fs/promises'
-import { readGoFlags } from '@cluster/go-text'
+import {
+  describeSource,
+  type Flag,
+  type FlagSetting,
+  type FlagSource,
+  type Flags,
+  goSyntax,
+  type ParsedFlags,
+  scanArguments,
+  withDefaults,
+} from '@cluster/cli'
 import { nearestWord } from '@cluster/prelude'
-import { type ConfigDeclaration, flagOf, type OptionSet, snakeCase } from './config-declaration.ts'
+import { type ConfigDeclaration, type ConfigInput, flagOf, snakeCase } from './config-declaration.ts'
 import { type FileEntry, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'
-import {
-  type ConfigInput,
-  type ConfigSource,
-  describeSource,
-  type Given,
-  type ValuesAndSources,
-  valuesOf,
-} from './config-values.ts'
 import { DaemonError } from './errors.ts'
-import type { Option } from './options.ts'
 
-export type Configuration<Options extends OptionSet> = ValuesAndSources<Options> & {
+export type Configuration<Options extends Flags> = ParsedFlags<Options> & {
   readonly kind: 'run'
   /** What is odd and does not keep the daemon from starting, with its place. */
   readonly warnings: readonly string[]
@@ -29,7 +31,7 @@ export type Configuration<Options extends OptionSet> = ValuesAndSources<Options>
 }
 
 /** What the command line asks for: run, or print a text and end well. */
-export type ConfigOutcome<Options extends OptionSet> =
+export type ConfigOutcome<Options extends Flags> =
   | Configuration<Options>
   | { readonly kind: 'print'; readonly text: string }
 
@@ -39,12 +41,12 @@ export type ConfigOutcome<Options extends OptionSet> =
  * @throws DaemonError `daemon/usage`, `daemon/unexpected-argument`, `daemon/bad-config` (all problems at once, one per
  *   line, each with its place), `daemon/config-file`
  */
-export async function readConfig<Options extends OptionSet>(
+export async function readConfig<Options extends Flags>(
   declaration: ConfigDeclaration<Options>,
   { argv, environment }: ConfigInput,
 ): Promise<ConfigOutcome<Options>> {
   const { name, version, environmentPrefix, options, defaultFile } = declaration
-  const flags = readFlags(declaration, argv)
+  const flags = readArguments(declaration, argv)
   if (flags.print === 'help') return { kind: 'print', text: renderHelp(declaration) }
   if (flags.print === 'version') return { kind: 'print', text: `${name} version ${version}\n` }
 
@@ -60,14 +62,14 @@ export async function readConfig<Options extends OptionSet>(
     for (const entry of file.entries) entries.set(entry.key, entry)
   }
 
-  const given = new Map<string, Given>()
+  const given = new Map<string, FlagSetting>()
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
   for (const [key, optionName] of keys) {
     const option = options[optionName]
     const found = choose(key, { flags: flags.values, environment, environmentPrefix, entries, path })
     if (option === undefined || found === undefined) continue
     const place = describeSource(found.source)
-    const { source, text = option.whenBare === undefined ? undefined : 'true' } = found
+    const { source, text = option.isSwitch ? 'true' : undefined } = found
     if (text === undefined) {
       problems.push(`${place}: ${key} needs a value`)
       continue
@@ -75,7 +77,7 @@ export async function readConfig<Options extends OptionSet>(
     const value = option.parse(text)
     if (value.ok) {
       given.set(optionName, { value: value.value, source })
-      for (const remark of option.remarks(text)) warnings.push(`${place}: ${key}: ${remark}`)
+      for (const warning of option.warnings(text)) warnings.push(`${place}: ${key}: ${warning}`)
     } else problems.push(`${place}: ${key} is ${quoted(text, option)}: ${value.error}`)
   }
 
@@ -97,36 +99,35 @@ export async function readConfig<Options extends OptionSet>(
   if (problems.length > 0) {
     throw new DaemonError('daemon/bad-config', problems.join('\n'), { hint: `${name} --help lists every option` })
   }
-  return { kind: 'run', ...valuesOf(options, given), warnings, file: text === undefined ? undefined : path }
+  return { kind: 'run', ...withDefaults(options, given), warnings, file: text === undefined ? undefined : path }
 }
 
-type Flags = {
+type Arguments = {
   readonly values: ReadonlyMap<string, { readonly flag: string; readonly text: string }>
   readonly file: string | undefined
   readonly print: 'help' | 'version' | undefined
 }
 
 /** One dash or two, as Go's flags; `_` and `-` alike. */
-function readFlags<Options extends OptionSet>(
+function readArguments<Options extends Flags>(
   { name, options, argumentHint }: ConfigDeclaration<Options>,
   argv: readonly string[],
-): Flags {
+): Arguments {
   const values = new Map<string, { flag: string; text: string }>()
   const byKey = new Map(Object.entries(options).map(([optionName, option]) => [snakeCase(optionName), option]))
   const keyOf = (flag: string): string => flag.replaceAll('-', '_').toLowerCase()
   const hint = `${name} --help lists every flag`
   let file: string | undefined
-  const read = readGoFlags(argv, (flag) => {
+  const lookup = (flag: string) => {
     const key = keyOf(flag)
-    if (key === 'help' || key === 'h' || key === 'version') return 'switch'
-    const option = byKey.get(key)
-    return option === undefined && key !== 'config' ? undefined : option?.whenBare === undefined ? 'value' : 'switch'
-  })
-  for (const word of read) {
-    if (word.kind === 'rest') {
-      const [first] = word.words
+    if (key === 'help' || key === 'h' || key === 'version') return { isSwitch: true }
+    return key === 'config' ? { isSwitch: false } : byKey.get(key)
+  }
+  for (const word of scanArguments(argv, lookup, goSyntax)) {
+    if (word.kind === 'terminator') continue
+    if (word.kind === 'operand' || word.kind === 'malformed') {
+      const first = word.kind === 'operand' ? word.text : word.typed
       if (first === 'version' || first === 'help') return { values, file, print: first }
-      if (first === undefined) break
       throw new DaemonError(
         'daemon/unexpected-argument',
         `${name} takes no arguments, found ${JSON.stringify(first)}`,
@@ -140,7 +141,7 @@ function readFlags<Options extends OptionSet>(
         hint: near === undefined ? hint : `did you mean ${flagOf(near)}? ${hint}`,
       })
     }
-    if (word.kind === 'no-value') throw new DaemonError('daemon/usage', `flag ${word.typed} needs a value`, { hint })
+    if (word.kind !== 'flag') throw new DaemonError('daemon/usage', `flag ${word.typed} needs a value`, { hint })
     if (key === 'help' || key === 'h') return { values, file, print: 'help' }
     if (key === 'version') return { values, file, print: 'version' }
     if (key === 'config') file = word.text
@@ -150,7 +151,7 @@ function readFlags<Options extends OptionSet>(
 }
 
 type Layers = {
-  readonly flags: Flags['values']
+  readonly flags: Arguments['values']
   readonly environment: ConfigInput['environment']
   readonly environmentPrefix: string
   readonly entries: ReadonlyMap<string, FileEntry>
@@ -161,7 +162,7 @@ type Layers = {
 function choose(
   key: string,
   layers: Layers,
-): { readonly source: ConfigSource; readonly text: string | undefined } | undefined {
+): { readonly source: FlagSource; readonly text: string | undefined } | undefined {
   const flag = layers.flags.get(key)
   if (flag !== undefined) return { source: { kind: 'flag', flag: flag.flag }, text: flag.text }
   const variable = layers.environmentPrefix + key.toUpperCase()
@@ -186,5 +187,5 @@ async function readConfigText(path: string, isOptional: boolean): Promise<string
 
 const didYouMean = (word: string | undefined): string => (word === undefined ? '' : `; did you mean ${word}?`)
 
-const quoted = (text: string, { isSecret }: Option<unknown>): string =>
+const quoted = (text: string, { isSecret }: Flag): string =>
   isSecret ? '[secret]' : JSON.stringify(text.slice(0, 200))

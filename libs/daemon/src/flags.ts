@@ -4,9 +4,8 @@
  * @packageDocumentation
  */
 
-export { flagName } from './config-declaration.ts'
+export type { ConfigInput } from './config-declaration.ts'
 export { parseConfigFile } from './config-file.ts'
-export type { ConfigInput, ValuesAndSources } from './config-values.ts'
-export { type GoConfigRemark, readGoConfig } from './go-config.ts'
-export { booleanOption, type Option, option, secretOption, stringOption } from './options.ts'
+export { secretFlag } from './flag-types.ts'
+export { type GoConfigReading, type GoConfigRemark, readGoConfig } from './go-config.ts'
 export type { Secret } from './secret.ts'

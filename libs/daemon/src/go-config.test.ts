@@ -1,12 +1,12 @@
+import { booleanFlag, defineFlag, numberFlag, stringFlag } from '@cluster/cli'
 import { expect, it } from 'vitest'
 import { readGoConfig } from './go-config.ts'
-import { booleanOption, numberOption, option, stringOption } from './options.ts'
 
 const options = {
-  dataDir: stringOption({ help: '', default: 'here' }),
-  size: numberOption({ help: '', default: 1 }),
-  debug: booleanOption({ help: '', default: false }),
-  iface: option<readonly string[]>(
+  dataDir: stringFlag({ help: '', default: 'here' }),
+  size: numberFlag({ help: '', default: 1 }),
+  debug: booleanFlag({ help: '', default: false }),
+  iface: defineFlag<readonly string[]>(
     { help: '', default: [] },
     { placeholder: 'NAME', parse: (text) => ({ ok: true, value: [text] }), render: String, repeats: true },
   ),
@@ -39,10 +39,10 @@ it('prefers flags to variables, adds up what repeats, and knows where each value
 it.each([
   [['--size', 'x', '--nope'], { kind: 'bad-value', flag: 'size', text: 'x', isSwitch: false }],
   [['--nope', '--size', 'x'], { kind: 'unknown-flag', flag: 'nope' }],
-  [['--data-dri', 'x'], { kind: 'unknown-flag', meant: 'data-dir' }],
+  [['--data-dri', 'x'], { kind: 'unknown-flag', suggestion: 'data-dir' }],
   [['--peers', 'a'], { kind: 'refused-flag', flag: 'peers' }],
   [['--size'], { kind: 'no-value', flag: 'size' }],
-  [['--debug', 'serve'], { kind: 'word', word: 'serve', isBehindDashes: false }],
+  [['--debug', 'serve'], { kind: 'operand', text: 'serve', followsTerminator: false }],
   [['--debug', '-h', '--nope'], { kind: 'help' }],
   [['--version=false', '--version'], { kind: 'version' }],
 ])('the first thing that is wrong or asked for ends the reading: %j', (argv, expected) =>
@@ -57,7 +57,7 @@ it('tells of every variable with its prefix', () => {
     { kind: 'used-variable', variable: 'X_DEBUG', text: 'true', flag: 'debug' },
     { kind: 'ignored-variable', variable: 'X_LOG_DIR', text: '/l', flag: 'log-dir' },
     { kind: 'refused-variable', variable: 'X_PEERS', text: 'a', flag: 'peers' },
-    { kind: 'unknown-variable', variable: 'X_SIZ', text: '1', flag: 'siz', meant: 'X_SIZE' },
+    { kind: 'unknown-variable', variable: 'X_SIZ', text: '1', flag: 'siz', suggestion: 'X_SIZE' },
     { kind: 'shadowed-variable', variable: 'X_SIZE', text: '1', flag: 'size' },
   ])
   expect(read([], { X_DEBUG: 'maybe' })).toMatchObject({ kind: 'bad-value', source: { variable: 'X_DEBUG' } })

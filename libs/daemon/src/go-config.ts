@@ -3,19 +3,29 @@
  * ends the reading. Mistakes and remarks are data; each program has its own words for them.
  */
 
-import { parseGoBoolean, readGoFlags } from '@cluster/go-text'
+import {
+  accumulate,
+  type Flag,
+  type FlagSetting,
+  type FlagSource,
+  type Flags,
+  flagName,
+  goSyntax,
+  type ParsedFlags,
+  scanArguments,
+  withDefaults,
+} from '@cluster/cli'
+import { parseGoBoolean } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
-import { flagName, type OptionSet } from './config-declaration.ts'
-import { type ConfigInput, type ConfigSource, type Given, type ValuesAndSources, valuesOf } from './config-values.ts'
-import type { Option } from './options.ts'
+import type { ConfigInput } from './config-declaration.ts'
 import { withoutCredentials } from './printable.ts'
 
-export type GoConfigDeclaration<Options extends OptionSet> = {
+export type GoConfigDeclaration<Options extends Flags> = {
   readonly options: Options
   /** Such as `ETCD_`. */
   readonly environmentPrefix: string
   /** Flags of other releases that are taken and do nothing, by name. */
-  readonly ignored: ReadonlyMap<string, Option<unknown>>
+  readonly ignored: ReadonlyMap<string, Flag>
   /** Flags of other releases that would mean something else here. */
   readonly isRefused: (flag: string) => boolean
 }
@@ -35,50 +45,59 @@ export type GoConfigRemark =
       /** Its name as a flag. */
       readonly flag: string
       /** The variable that was probably meant. */
-      readonly meant?: string | undefined
+      readonly suggestion?: string | undefined
     }
 
 /** Flags without their dashes. */
-export type GoConfigReading<Options extends OptionSet> =
-  | (ValuesAndSources<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigRemark[] })
+export type GoConfigReading<Options extends Flags> =
+  | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigRemark[] })
   | { readonly kind: 'help' | 'version' }
-  /** A word that is no flag. */
-  | { readonly kind: 'word'; readonly word: string; readonly isBehindDashes: boolean }
+  /** An argument that is not a flag. `followsTerminator`: it comes after `--`. */
+  | { readonly kind: 'operand'; readonly text: string; readonly followsTerminator: boolean }
+  /** Go's "bad flag syntax": `---x`, `-=x`. A lone `-` is reported in the same way. */
+  | { readonly kind: 'malformed'; readonly text: string }
   | { readonly kind: 'refused-flag' | 'no-value'; readonly flag: string }
-  | { readonly kind: 'unknown-flag'; readonly flag: string; readonly meant: string | undefined }
+  | { readonly kind: 'unknown-flag'; readonly flag: string; readonly suggestion: string | undefined }
   | {
       readonly kind: 'bad-value'
-      readonly source: ConfigSource
+      readonly source: FlagSource
       readonly flag: string
       readonly text: string
       readonly isSwitch: boolean
       readonly reason: string
     }
 
-/** Reads flags, then the variables of those that were not given. */
-export function readGoConfig<Options extends OptionSet>(
+/**
+ * Reads the flags, then the variables of the flags that were not given.
+ *
+ * @param preset flags that the caller has parsed already, by their key in `options`
+ */
+export function readGoConfig<Options extends Flags>(
   { options, environmentPrefix, ignored, isRefused }: GoConfigDeclaration<Options>,
   { argv, environment }: ConfigInput,
+  preset: ReadonlyMap<string, FlagSetting> = new Map(),
 ): GoConfigReading<Options> {
   const known = new Map(Object.entries(options).map(([name, option]) => [flagName(name), { name, option }]))
-  const given = new Map<string, Given>()
+  const given = new Map(preset)
   const remarks: GoConfigRemark[] = []
-  const kindOf = (flag: string): 'switch' | 'value' | undefined => {
-    if (['help', 'h', 'version'].includes(flag) || isRefused(flag)) return 'switch'
-    const option = known.get(flag)?.option ?? ignored.get(flag)
-    return option && (option.whenBare === undefined ? 'value' : 'switch')
-  }
+  const lookup = (flag: string) =>
+    ['help', 'h', 'version'].includes(flag) || isRefused(flag)
+      ? { isSwitch: true }
+      : (known.get(flag)?.option ?? ignored.get(flag))
 
-  for (const read of readGoFlags(argv, kindOf)) {
-    if (read.kind === 'no-value') return { kind: 'no-value', flag: read.name }
+  let followsTerminator = false
+  for (const read of scanArguments(argv, lookup, goSyntax)) {
+    if (read.kind === 'terminator') {
+      followsTerminator = true
+      continue
+    }
+    if (read.kind === 'operand' && read.text === '-' && !followsTerminator) return { kind: 'malformed', text: '-' }
+    if (read.kind === 'operand') return { kind: 'operand', text: read.text, followsTerminator }
+    if (read.kind === 'malformed') return { kind: 'malformed', text: read.typed }
     if (read.kind === 'unknown') {
-      return { kind: 'unknown-flag', flag: read.name, meant: nearestWord(read.name, known.keys()) }
+      return { kind: 'unknown-flag', flag: read.name, suggestion: nearestWord(read.name, known.keys()) }
     }
-    if (read.kind === 'rest') {
-      const [word] = read.words
-      if (word !== undefined) return { kind: 'word', word, isBehindDashes: read.isBehindDashes }
-      break
-    }
+    if (read.kind !== 'flag') return { kind: 'no-value', flag: read.name }
     const { name: flag, text } = read
     if (flag === 'help' || flag === 'h') return { kind: 'help' }
     if (flag === 'version') {
@@ -91,13 +110,9 @@ export function readGoConfig<Options extends OptionSet>(
     if (option === undefined) continue
     const value = option.parse(text)
     const source = { kind: 'flag', flag: `--${flag}` } as const
-    if (!value.ok) return { kind: 'bad-value', source, flag, text, isSwitch: isSwitch(option), reason: value.error }
+    if (!value.ok) return { kind: 'bad-value', source, flag, text, isSwitch: option.isSwitch, reason: value.error }
     if (found === undefined) remarks.push({ kind: 'ignored-flag', flag })
-    else {
-      const before = given.get(found.name)?.value
-      const isMore = option.repeats && Array.isArray(before) && Array.isArray(value.value)
-      given.set(found.name, { value: isMore ? [...before, ...value.value] : value.value, source })
-    }
+    else given.set(found.name, { value: accumulate(option, given.get(found.name)?.value, value.value), source })
   }
 
   const others = new Set([...ignored.keys()].map(variableForm))
@@ -108,29 +123,27 @@ export function readGoConfig<Options extends OptionSet>(
     // Remarks are logged. A variable that nobody knows may be the secret of another program, or a mistyped one.
     const shown =
       found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
-    const remark = (kind: Exclude<GoConfigRemark['kind'], 'ignored-flag'>, meant?: string): void =>
-      void remarks.push({ kind, variable, text: shown, flag, meant })
+    const remark = (kind: Exclude<GoConfigRemark['kind'], 'ignored-flag'>, suggestion?: string): void =>
+      void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
       else if (others.has(variableForm(flag))) remark('ignored-variable')
       else {
-        const meant = nearestWord(flag, known.keys())
-        remark('unknown-variable', meant && environmentPrefix + variableForm(meant))
+        const suggestion = nearestWord(flag, known.keys())
+        remark('unknown-variable', suggestion && environmentPrefix + variableForm(suggestion))
       }
     } else if (given.has(found.name)) remark('shadowed-variable')
     else {
       const value = found.option.parse(text)
       const source = { kind: 'environment', variable } as const
       if (!value.ok) {
-        return { kind: 'bad-value', source, flag, text, isSwitch: isSwitch(found.option), reason: value.error }
+        return { kind: 'bad-value', source, flag, text, isSwitch: found.option.isSwitch, reason: value.error }
       }
       given.set(found.name, { value: value.value, source })
       remark('used-variable')
     }
   }
-  return { kind: 'run', ...valuesOf(options, given), remarks }
+  return { kind: 'run', ...withDefaults(options, given), remarks }
 }
-
-const isSwitch = ({ whenBare }: Option<unknown>): boolean => whenBare !== undefined
 
 const variableForm = (flag: string): string => flag.toUpperCase().replaceAll('-', '_')

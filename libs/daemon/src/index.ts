@@ -6,32 +6,17 @@
  * @packageDocumentation
  */
 export { type Configuration, readConfig } from './config.ts'
-export type { ConfigDeclaration, ConfigValues } from './config-declaration.ts'
-export { describeSource } from './config-values.ts'
+export type { ConfigDeclaration, ConfigInput } from './config-declaration.ts'
 export { DaemonError, type DaemonErrorCode } from './errors.ts'
+export { mapFlag, pathFlag, quotedListFlag, secretFlag } from './flag-types.ts'
 export { createLogger, type LogLevel, logFormats } from './logger.ts'
 export { createMetrics, createProcessMetrics, type Metrics } from './metrics.ts'
 export { createNotifier } from './notify.ts'
-export {
-  booleanOption,
-  choiceOption,
-  durationOption,
-  listOption,
-  mapOption,
-  numberOption,
-  type Option,
-  option,
-  pathOption,
-  secretOption,
-  stringOption,
-} from './options.ts'
 export { type DaemonContext, runDaemon } from './run.ts'
 export { Secret } from './secret.ts'
 
 // For daemons that take the place of one written in Go, with its flags and its log.
 
-export { flagName } from './config-declaration.ts'
-export type { ConfigInput, ValuesAndSources } from './config-values.ts'
 export { type GoConfigRemark, readGoConfig } from './go-config.ts'
 export { oneLine, renderLogFields } from './log-line.ts'
 export { nodeHost, type ProcessHost } from './process-host.ts'

@@ -1,4 +1,5 @@
-import { createLogger, durationOption, listOption, readConfig, runDaemon } from '@cluster/daemon'
+import { durationFlag } from '@cluster/cli'
+import { createLogger, quotedListFlag, readConfig, runDaemon } from '@cluster/daemon'
 import { systemClock } from '@cluster/prelude/system'
 
 const declaration = {
@@ -8,8 +9,8 @@ const declaration = {
   environmentPrefix: 'BEAT_',
   defaultFile: '/etc/beat.conf',
   options: {
-    interval: durationOption({ help: 'Time between two beats.', default: 10_000, min: 10 }),
-    receivers: listOption({ help: 'Who hears the beat.', default: ['everybody'] }),
+    interval: durationFlag({ help: 'Time between two beats.', default: 10_000, min: 10 }),
+    receivers: quotedListFlag({ help: 'Who hears the beat.', default: ['everybody'] }),
   },
 }
 

@@ -5,7 +5,6 @@
  */
 export { parseGoDuration, renderGoDuration } from './duration.ts'
 export { escapeGoJson, isPlainGoJson } from './escape-json.ts'
-export { type GoFlag, type GoFlagKind, readGoFlag, readGoFlags } from './flags.ts'
 export {
   type FieldReader,
   foldGoName,

@@ -1,14 +1,18 @@
 /** The words of `npm run lab -- …`. */
 import {
-  type Command,
+  booleanFlag,
+  type CommandDeclaration,
+  type CommandEntry,
   type CommandLine,
+  choiceFlag,
+  defineCommand,
+  type Example,
   exitCodes,
   type Flags,
-  type Invocation,
   type Io,
   outputFlag,
-  outputForm,
   printTable,
+  stringFlag,
 } from '@cluster/cli'
 import { containerEngines } from './containers/engine.ts'
 import type { Lab } from './lab.ts'
@@ -30,38 +34,23 @@ export type LabContext = {
   readonly isInteractive: boolean
 }
 
-type LabCommand = Command<LabContext>
+type LabCommand = CommandEntry<LabContext>
 
 /** `lab 3` is `lab up 3`. */
 export const spelledOut = (argv: readonly string[]): readonly string[] =>
   /^\d+$/.test(argv[0] ?? '') ? ['up', ...argv] : argv
 
-const define = (
+const define = <F extends Flags = Record<never, never>>(
   name: string,
   usage: string,
   summary: string,
-  examples: LabCommand['examples'],
-  run: (context: LabContext, invocation: Invocation) => Promise<number>,
-  flags: Flags = {},
-  more: Pick<LabCommand, 'ownArgsMax'> = {},
-): LabCommand => ({
-  name,
-  usage,
-  summary,
-  description: summary,
-  examples,
-  flags,
-  ...more,
-  load: async () => run,
-})
+  examples: readonly Example[],
+  more: Pick<CommandDeclaration<LabContext, F>, 'flags' | 'ownArgsMax' | 'run'>,
+): LabCommand => ({ name, summary, load: async () => defineCommand({ usage, examples, ...more }) })
 
 const onMachine = (name: string, summary: string, act: (lab: Lab, machine: string) => Promise<unknown>): LabCommand =>
-  define(
-    name,
-    `${name} MACHINE...`,
-    summary,
-    [{ line: `lab ${name} m2`, about: summary }],
-    async (context, { args }) => {
+  define(name, 'MACHINE...', summary, [{ line: `lab ${name} m2`, about: summary }], {
+    run: async (context, { args }) => {
       if (args.length === 0) return wrongUsage(context, `${name} needs the name of a machine, such as m2`)
       const lab = context.open()
       for (const machine of args) {
@@ -70,7 +59,7 @@ const onMachine = (name: string, summary: string, act: (lab: Lab, machine: strin
       }
       return exitCodes.done
     },
-  )
+  })
 
 const storeActs = {
   freeze: (lab: Lab) => lab.freezeStore(),
@@ -102,92 +91,95 @@ export const labCommandLine: CommandLine<LabContext> = {
   commands: [
     define(
       'up',
-      'up [COUNT] [--store KIND] [--containers ENGINE]',
+      '[COUNT] [--store KIND] [--containers ENGINE]',
       'Boot COUNT machines (3) with fleetd and one store; "lab 3" for short',
       [
         { line: 'lab 3', about: 'three machines; in a terminal, opens a shell on the first' },
         { line: 'lab 3 --store etcd-v3', about: "the same with Debian's etcd, which has only its v3 API" },
         { line: 'lab 3 --containers docker', about: 'machines with docker, and images to try' },
       ],
-      async (context, { args, flags }) => {
-        const count = Number(args[0] ?? 3)
-        if (!Number.isInteger(count)) return wrongUsage(context, `"${args[0]}" is not a number of machines`)
-        const named = flags.boolean('etcd') ? 'etcd' : flags.text('store')
-        const store = named === '' ? undefined : parseStoreKind(named)
-        const engine = containerEngines.find((name) => name === flags.text('containers'))
-        const lab = await context.up(count, store, engine)
-        const { stderr } = context.io
-        stderr.write(`\n${(await lab.run('m1', ['fleetctl', 'list-machines'])).trimEnd()}\n\n`)
-        stderr.write(howToGoOn)
-        if (!context.isInteractive) return exitCodes.done
-        stderr.write('This is a shell on m1. "exit" closes it; the lab keeps running.\n')
-        await context.attach('m1', ['bash', '-l'])
-        return exitCodes.done
-      },
       {
-        store: {
-          kind: 'string',
-          default: '',
-          placeholder: 'KIND',
-          summary: `What serves the store: ${storeKinds.join(', ')} (default: CLUSTER_LAB_STORE, or kvd)`,
+        flags: {
+          store: stringFlag({
+            placeholder: 'KIND',
+            help: `What serves the store: ${storeKinds.join(', ')} (default: CLUSTER_LAB_STORE, or kvd)`,
+          }),
+          etcd: booleanFlag({ help: 'As --store etcd-v2', hidden: true }),
+          containers: choiceFlag({
+            choices: ['none', ...containerEngines],
+            default: 'none',
+            placeholder: 'ENGINE',
+            help: 'What runs containers on the machines: docker, podman or none',
+          }),
         },
-        // From when there was only one etcd.
-        etcd: { kind: 'boolean', default: false, summary: 'As --store etcd-v2', hidden: true },
-        containers: {
-          kind: 'string',
-          default: 'none',
-          choices: ['none', ...containerEngines],
-          placeholder: 'ENGINE',
-          summary: 'What runs containers on the machines: docker, podman or none',
+        run: async (context, { args, flags }) => {
+          const count = Number(args[0] ?? 3)
+          if (!Number.isInteger(count)) return wrongUsage(context, `"${args[0]}" is not a number of machines`)
+          const named = flags.etcd ? 'etcd' : flags.store
+          const store = named === '' ? undefined : parseStoreKind(named)
+          const engine = containerEngines.find((name) => name === flags.containers)
+          const lab = await context.up(count, store, engine)
+          const { stderr } = context.io
+          stderr.write(`\n${(await lab.run('m1', ['fleetctl', 'list-machines'])).trimEnd()}\n\n`)
+          stderr.write(howToGoOn)
+          if (!context.isInteractive) return exitCodes.done
+          stderr.write('This is a shell on m1. "exit" closes it; the lab keeps running.\n')
+          await context.attach('m1', ['bash', '-l'])
+          return exitCodes.done
         },
       },
     ),
     define(
       'exec',
-      'exec MACHINE [--] COMMAND...',
+      'MACHINE [--] COMMAND...',
       'Run a command on a machine',
       [{ line: 'lab exec m2 -- fleetctl list-units', about: 'list the units of the cluster, from m2' }],
-      async (context, { args: [machine, ...command] }) => {
-        if (machine === undefined) return wrongUsage(context, 'exec needs the name of a machine, such as m2')
-        if (command.length === 0) return wrongUsage(context, 'exec needs a command; for a shell: lab shell')
-        return context.attach(machine, command)
+      {
+        // Everything after the machine belongs to the command, flags included.
+        ownArgsMax: () => 1,
+        run: async (context, { args: [machine, ...command] }) => {
+          if (machine === undefined) return wrongUsage(context, 'exec needs the name of a machine, such as m2')
+          if (command.length === 0) return wrongUsage(context, 'exec needs a command; for a shell: lab shell')
+          return context.attach(machine, command)
+        },
       },
-      {},
-      // What stands behind the machine belongs to the command, flags and all.
-      { ownArgsMax: () => 1 },
     ),
     define(
       'shell',
-      'shell [MACHINE]',
+      '[MACHINE]',
       'Open a shell on a machine (m1)',
       [{ line: 'lab shell m3', about: 'look around on m3' }],
-      (context, { args: [machine = 'm1'] }) => context.attach(machine, ['bash', '-l']),
+      {
+        run: (context, { args: [machine = 'm1'] }) => context.attach(machine, ['bash', '-l']),
+      },
     ),
     define(
       'status',
-      'status [--output json]',
+      '[--output json]',
       'Show which machines are up, frozen, cut off or down',
       [{ line: 'lab status', about: 'machines and store' }],
-      async (context, { flags }) => {
-        const status = await context.open().status()
-        printTable(context.io, outputForm(flags.text('output')), {
-          heading: ['NAME', 'CONDITION', 'ADDRESS', 'HOSTNAME', 'MACHINE ID', 'METADATA'],
-          rows: [
-            ...status.machines.map((machine) => [
-              machine.name,
-              machine.condition,
-              machine.address,
-              machine.hostname,
-              machine.machineId,
-              renderMetadata(machine.metadata),
-            ]),
-            ['store', status.store, '172.30.0.1', status.storeProgram, '-', '-'],
-          ],
-          json: status,
-        })
-        return exitCodes.done
+      {
+        flags: { output: outputFlag },
+        run: async (context, { flags }) => {
+          const status = await context.open().status()
+          printTable(context.io, flags.output, {
+            heading: ['NAME', 'CONDITION', 'ADDRESS', 'HOSTNAME', 'MACHINE ID', 'METADATA'],
+            rows: [
+              ...status.machines.map((machine) => [
+                machine.name,
+                machine.condition,
+                machine.address,
+                machine.hostname,
+                machine.machineId,
+                renderMetadata(machine.metadata),
+              ]),
+              ['store', status.store, '172.30.0.1', status.storeProgram, '-', '-'],
+            ],
+            json: status,
+          })
+          return exitCodes.done
+        },
       },
-      { output: outputFlag },
     ),
     onMachine('kill', 'Cut the power of a machine', (lab, machine) => lab.kill(machine)),
     onMachine('boot', 'Boot a machine that is down', (lab, machine) => lab.boot(machine)),
@@ -198,44 +190,44 @@ export const labCommandLine: CommandLine<LabContext> = {
     onMachine('restore', 'Reconnect a machine to the network', (lab, machine) => lab.restore(machine)),
     define(
       'store',
-      'store ACT',
+      'ACT',
       `Control the store: ${Object.keys(storeActs).join(', ')}`,
       [
         { line: 'lab store freeze', about: 'the store stops answering; nothing should stop or move' },
         { line: 'lab store fill', about: 'its disk is full, until "lab store free"' },
       ],
-      async (context, { args: [act] }) => {
-        if (!isStoreAct(act)) return wrongUsage(context, `store takes one of ${Object.keys(storeActs).join(', ')}`)
-        await storeActs[act](context.open())
-        context.io.stderr.write(`store: ${act} done\n`)
-        return exitCodes.done
+      {
+        run: async (context, { args: [act] }) => {
+          if (!isStoreAct(act)) return wrongUsage(context, `store takes one of ${Object.keys(storeActs).join(', ')}`)
+          await storeActs[act](context.open())
+          context.io.stderr.write(`store: ${act} done\n`)
+          return exitCodes.done
+        },
       },
     ),
     define(
       'root',
-      'root',
+      '',
       'Make the root file system of the machines in advance; otherwise "up" makes it',
       [{ line: 'lab root', about: 'while this host is online' }],
-      async (context) => {
-        context.io.stdout.write(`${await context.root()}\n`)
-        return exitCodes.done
+      {
+        run: async (context) => {
+          context.io.stdout.write(`${await context.root()}\n`)
+          return exitCodes.done
+        },
       },
     ),
     define(
       'down',
-      'down [--cache]',
+      '[--cache]',
       'Remove the lab: processes, mounts, links and folders',
       [{ line: 'lab down', about: 'also works after a crash, and twice' }],
-      async (context, { flags }) => {
-        const wasThere = await context.down({ withCache: flags.boolean('cache') })
-        if (!wasThere) context.io.stderr.write('no lab is running: nothing to remove\n')
-        return exitCodes.done
-      },
       {
-        cache: {
-          kind: 'boolean',
-          default: false,
-          summary: 'Also remove the cached root file system',
+        flags: { cache: booleanFlag({ help: 'Also remove the cached root file system' }) },
+        run: async (context, { flags }) => {
+          const wasThere = await context.down({ withCache: flags.cache })
+          if (!wasThere) context.io.stderr.write('no lab is running: nothing to remove\n')
+          return exitCodes.done
         },
       },
     ),

@@ -1,7 +1,7 @@
 /** The configuration file that comes with the package: every option of fleetd, explained and commented out. */
-import { flagName, type Option } from '@cluster/daemon'
+import { type Flag, flagName } from '@cluster/cli'
 
-export const renderFleetConf = (options: Readonly<Record<string, Option<unknown>>>): string =>
+export const renderFleetConf = (options: Readonly<Record<string, Flag>>): string =>
   [
     '# Configuration of fleetd. A line that begins with # shows the default.',
     '# After a change: systemctl restart fleetd. Units keep running.',

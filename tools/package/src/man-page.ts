@@ -1,6 +1,5 @@
 /** Manual pages from the declarations that `--help` is made of. Format: man(7). */
-import { type Command, type CommandLine, flagRows } from '@cluster/cli'
-import { flagName, type Option } from '@cluster/daemon'
+import { type CommandLine, type Flag, flagName, flagRows, type LoadedCommand, loadAllCommands } from '@cluster/cli'
 
 export type ManPage = {
   readonly name: string
@@ -27,11 +26,11 @@ export const renderManPage = (
   ].join('\n')
 
 /** The page of a program with commands. */
-export function commandLinePage<Context>(
+export async function commandLinePage<Context>(
   line: CommandLine<Context>,
-  commands: readonly Command<Context>[] = line.commands,
-): ManPage {
-  const shown = commands.filter(({ hidden }) => hidden !== true)
+  environmentPrefix = line.environmentPrefix,
+): Promise<ManPage> {
+  const shown = await loadAllCommands(line)
   return {
     name: line.program,
     section: 1,
@@ -43,22 +42,19 @@ export function commandLinePage<Context>(
       ['global flags', items(flagRows(line.flags))],
       [
         'environment',
-        `Each global flag \\-\\-some\\-flag is also the variable ${line.environmentPrefix}SOME_FLAG; the flag wins.`,
+        `Each global flag \\-\\-some\\-flag is also the variable ${environmentPrefix}SOME_FLAG; the flag wins.`,
       ],
     ],
   }
 }
 
 /** Options of a daemon as flags, with what else they are called. */
-export const optionItems = (
-  options: Readonly<Record<string, Option<unknown>>>,
-  otherNames: (flag: string) => string,
-): string =>
+export const optionItems = (options: Readonly<Record<string, Flag>>, otherNames: (flag: string) => string): string =>
   items(
-    Object.entries(options).map(([name, { help, defaultText, isSecret, placeholder, whenBare }]) => {
+    Object.entries(options).map(([name, { help, defaultText, isSecret, placeholder, isSwitch }]) => {
       const flag = flagName(name)
       const initial = isSecret || defaultText === '' ? '' : `. Default: ${defaultText}`
-      return [`--${flag}${whenBare === undefined ? ` ${placeholder}` : ''}`, `${help}${initial}. ${otherNames(flag)}`]
+      return [`--${flag}${isSwitch ? '' : ` ${placeholder}`}`, `${help}${initial}. ${otherNames(flag)}`]
     }),
   )
 
@@ -66,12 +62,16 @@ export const optionItems = (
 export const items = (rows: readonly (readonly [word: string, meaning: string])[]): string =>
   rows.map(([word, meaning]) => `.TP\n.B ${escaped(word.trim())}\n${escaped(meaning)}`).join('\n')
 
-function describeCommand<Context>({ usage, summary, description, flags, examples }: Command<Context>): string {
+function describeCommand<Context>(command: LoadedCommand<Context>): string {
+  const { name, summary, description = '', examples = [] } = command
+  const { usage = '', flags = {} } = 'subcommands' in command ? { usage: 'COMMAND' } : command
   const paragraphs = [`${summary}.`, ...description.split('\n').filter((line) => line !== '')]
   const inner = [items(flagRows(flags)), items(examples.map(({ line, about }) => [line, about]))]
-  return [`.SS ${escaped(usage)}`, paragraphs.map(escaped).join('\n'), ...inner.filter((text) => text !== '')].join(
-    '\n',
-  )
+  return [
+    `.SS ${escaped(`${name} ${usage}`.trimEnd())}`,
+    paragraphs.map(escaped).join('\n'),
+    ...inner.filter((text) => text !== ''),
+  ].join('\n')
 }
 
 /** Text that troff prints as it stands: dashes that can be pasted, no line that begins with a command. */

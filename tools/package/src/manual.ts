@@ -1,20 +1,17 @@
 /** The manual pages and completion scripts of all programs, by their place in the package. */
+
 import { cactl } from '@cluster/cactl/command-line'
-import { type CommandLine, completionShells, renderCompletion } from '@cluster/cli'
+import { type CommandLine, completionShells, renderCompletion, variableName } from '@cluster/cli'
 import { flagTexts as cloudinitFlags, summary as cloudinitSummary } from '@cluster/cloudinit/flags'
 import { commandLine as flanneld } from '@cluster/flanneld/command-line'
 import { flagGroups as flanneldFlags } from '@cluster/flanneld/flags'
 import { fleetctl } from '@cluster/fleetctl/command-line'
 import { declaration as fleetd } from '@cluster/fleetd/config'
-import { commandLineOf, shownCommand } from '@cluster/kvctl/command-line'
-import { commands as kvctlCommands, globalFlags as kvctlFlags } from '@cluster/kvctl/commands'
+import { kvctl } from '@cluster/kvctl/command-line'
 import { flagGroups as kvdFlags } from '@cluster/kvd/flags'
 import { commandLinePage, items, type ManPage, optionItems } from './man-page.ts'
 
-const kvctl = commandLineOf(kvctlCommands, kvctlFlags)
-
-const variableWith = (prefix: string) => (flag: string) =>
-  `Variable: ${prefix}${flag.toUpperCase().replaceAll('-', '_')}`
+const variableWith = (prefix: string) => (flag: string) => `Variable: ${variableName(prefix, flag)}`
 
 const fleetdPage: ManPage = {
   name: 'fleetd',
@@ -52,7 +49,7 @@ const cloudinitPage: ManPage = {
   sections: [['options', items(cloudinitFlags)]],
 }
 
-const commandsOfFlanneld = commandLinePage(flanneld)
+const commandsOfFlanneld = await commandLinePage(flanneld)
 
 const flanneldPage: ManPage = {
   ...commandsOfFlanneld,
@@ -66,20 +63,10 @@ const flanneldPage: ManPage = {
   ],
 }
 
-// Its groups have commands of their own: `member add`.
-const kvctlPage = commandLinePage(
-  kvctl,
-  kvctlCommands.flatMap((command) =>
-    command.kind === 'group'
-      ? command.commands.map((inner) => shownCommand(inner, command.name))
-      : [shownCommand(command)],
-  ),
-)
-
 export const manPages: readonly ManPage[] = [
-  commandLinePage(fleetctl),
-  kvctlPage,
-  commandLinePage(cactl),
+  await commandLinePage(fleetctl),
+  await commandLinePage(kvctl, 'ETCDCTL_'),
+  await commandLinePage(cactl),
   fleetdPage,
   kvdPage,
   flanneldPage,
@@ -93,13 +80,19 @@ const completionPaths = {
   fish: (program: string) => `usr/share/fish/vendor_completions.d/${program}.fish`,
 }
 
-const completionsOf = <Context>(line: CommandLine<Context>): readonly (readonly [path: string, script: string])[] =>
-  completionShells.map((shell) => [completionPaths[shell](line.program), renderCompletion(line, shell)])
+const completionsOf = <Context>(
+  line: CommandLine<Context>,
+): Promise<readonly (readonly [path: string, script: string])[]> =>
+  Promise.all(
+    completionShells.map(
+      async (shell) => [completionPaths[shell](line.program), await renderCompletion(line, shell)] as const,
+    ),
+  )
 
 /** Scripts by the path at which their shell finds them. */
 export const completions = [
-  ...completionsOf(fleetctl),
-  ...completionsOf(kvctl),
-  ...completionsOf(cactl),
-  ...completionsOf(flanneld),
+  ...(await completionsOf(fleetctl)),
+  ...(await completionsOf(kvctl)),
+  ...(await completionsOf(cactl)),
+  ...(await completionsOf(flanneld)),
 ]

@@ -1,7 +1,16 @@
+import type { Invocation } from '@cluster/cli'
 import { nameIn } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { type Context, command } from '../context.ts'
 
-export const chain: RunCommand = async ({ io, depot }, { args: [name] }) => {
+export const chain = command({
+  usage: '[NAME]',
+  description: 'Prints the certificate of the authority, followed by that of NAME.',
+  examples: [{ line: 'cactl chain > ca.crt', about: 'for clients, so that they trust your servers' }],
+  argsMax: 1,
+  run: runChain,
+})
+
+async function runChain({ io, depot }: Context, { args: [name] }: Invocation): Promise<number> {
   const trusted = await depot.readTrusted()
   const certificate = name === undefined ? undefined : await depot.readCertificate(name)
   // Printed only on a terminal, because some scripts treat any output on stderr as a failure.
@@ -11,9 +20,16 @@ export const chain: RunCommand = async ({ io, depot }, { args: [name] }) => {
   return 0
 }
 
-export const bundle: RunCommand = async ({ io, depot }, { args }) => {
-  const certificate = await depot.readCertificate(nameIn(args))
-  const intermediates = await depot.readIntermediates()
-  io.stdout.write([certificate, ...intermediates].map(({ pem }) => pem).join(''))
-  return 0
-}
+export const bundle = command({
+  usage: 'NAME',
+  description:
+    'Prints the certificate of NAME, followed by the intermediates up to the root: what servers want in their certificate file.',
+  examples: [{ line: 'cactl bundle core-01 > server.crt', about: 'for --cert-file' }],
+  argsMax: 1,
+  run: async ({ io, depot }, { args }) => {
+    const certificate = await depot.readCertificate(nameIn(args))
+    const intermediates = await depot.readIntermediates()
+    io.stdout.write([certificate, ...intermediates].map(({ pem }) => pem).join(''))
+    return 0
+  },
+})

@@ -1,16 +1,42 @@
 import { writeFile } from 'node:fs/promises'
+import { booleanFlag, choiceFlag, type Invocation, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
-import type { Context, RunCommand } from '../context.ts'
+import { type Context, command } from '../context.ts'
 import { renderTar } from '../tar.ts'
 
-export const exportFiles: RunCommand = async (context, { flags, args }) => {
+const exportFlags = {
+  insecure: booleanFlag({ help: 'Write the private key without encryption' }),
+  p12: stringFlag({ placeholder: 'FILE', help: 'Write a PKCS#12 file for a browser' }),
+  output: choiceFlag({
+    choices: ['tar', 'json'],
+    default: 'tar',
+    placeholder: 'VALUE',
+    help: 'Form of the answer: tar, json',
+  }),
+}
+
+export const exportFiles = command({
+  usage: '[--insecure] [NAME]',
+  description:
+    'Writes a tar archive with certificate and private key; of the authority if you give no name. Servers need --insecure: they cannot ask for a passphrase.',
+  examples: [
+    { line: 'cactl export --insecure core-01 | ssh core-01 sudo tar xf - -C /etc/kvd', about: 'to the machine' },
+    { line: 'cactl export --p12 ann.p12 ann', about: 'for the browser of a person' },
+    { line: 'cactl export --output json core-01 | cfssljson -bare core-01', about: 'for programs that know cfssl' },
+  ],
+  flags: exportFlags,
+  argsMax: 1,
+  run: runExportFiles,
+})
+
+async function runExportFiles(context: Context, { flags, args }: Invocation<typeof exportFlags>): Promise<number> {
   const { io, depot, now } = context
-  const browserFile = flags.text('p12')
+  const browserFile = flags.p12
   if (browserFile !== '') return await exportForBrowser(context, nameIn(args), browserFile)
   const [name] = args
-  const isInsecure = flags.boolean('insecure')
-  const isJson = flags.text('output') === 'json'
+  const isInsecure = flags.insecure
+  const isJson = flags.output === 'json'
   if (io.stdout.isTerminal && !isJson)
     throw new PkiError('pki/not-allowed', 'a tar archive is not for a terminal', { hint: 'add: | tar xf -' })
   const { pem } = name === undefined ? await depot.readAuthorityCertificate() : await depot.readCertificate(name)

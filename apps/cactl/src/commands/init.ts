@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { type Invocation, listFlag, stringFlag } from '@cluster/cli'
 import {
   type Authority,
   authorityOf,
@@ -8,22 +9,58 @@ import {
   readCertificates,
   readKey,
 } from '@cluster/pki'
-import { alreadyExistsError, authorityName, keyTypeIn, lifetimeIn, listIn, subjectIn } from '../arguments.ts'
-import type { Context, RunCommand } from '../context.ts'
+import {
+  alreadyExistsError,
+  authorityName,
+  keyFlags,
+  keyTypeIn,
+  lifetimeFlags,
+  lifetimeIn,
+  subjectFlags,
+  subjectIn,
+} from '../arguments.ts'
+import { type Context, command } from '../context.ts'
 
-export const init: RunCommand = async (context, { flags }) => {
+const initFlags = {
+  cert: stringFlag({
+    placeholder: 'FILE',
+    help: 'Take over this certificate; the file also holds its issuers, up to the root',
+  }),
+  key: stringFlag({ placeholder: 'FILE', help: 'Take over this private key' }),
+  ...subjectFlags,
+  permit: listFlag({ placeholder: 'NAME,...', help: 'Sign only for these domains and address ranges' }),
+  ...keyFlags,
+  ...lifetimeFlags,
+}
+
+export const init = command({
+  usage: '[--cert FILE --key FILE]',
+  description:
+    'Makes a root certificate and its key. With --cert and --key it takes over one that OpenSSL or cfssl made.',
+  examples: [
+    { line: 'cactl init --organization example', about: 'an authority for ten years' },
+    { line: 'cactl init --permit example.org,10.0.0.0/8', about: 'one that can only sign for these names' },
+    { line: 'cactl init --cert ca.pem --key ca-key.pem', about: 'take over an authority' },
+  ],
+  flags: initFlags,
+  argsMax: 0,
+  run: runInit,
+})
+
+async function runInit(context: Context, invocation: Invocation<typeof initFlags>): Promise<number> {
+  const { flags } = invocation
   const { io, depot, passphrases, now } = context
   if (await depot.hasAuthority()) throw alreadyExistsError('CA')
-  const permitted = listIn(flags, 'permit')
-  const [cert, key] = [flags.text('cert'), flags.text('key')]
+  const permitted = flags.permit
+  const [cert, key] = [flags.cert, flags.key]
   const created = now()
   const authority =
     cert !== '' || key !== ''
       ? await takeOver(context, cert, key)
       : await createAuthority({
           subject: subjectIn(flags, authorityName(created)),
-          keyType: keyTypeIn(flags),
-          lifetimeMs: lifetimeIn(flags),
+          keyType: keyTypeIn(invocation),
+          lifetimeMs: lifetimeIn(invocation),
           nameConstraints: permitted.length === 0 ? undefined : onlyFor(permitted),
           now: created,
         })

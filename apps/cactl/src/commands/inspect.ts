@@ -1,17 +1,25 @@
 import { printJson, renderTable } from '@cluster/cli'
 import { type Certificate, describeKey, renderName, roleOf } from '@cluster/pki'
 import { visibleText } from '@cluster/prelude'
-import { nameIn } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { nameIn, reportFormatFlag } from '../arguments.ts'
+import { command } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'
 
-export const inspect: RunCommand = async (context, { flags, args }) => {
-  const [certificate] = await resolveCertificateChain(context, nameIn(args))
-  const facts = factsOf(certificate)
-  if (flags.text('output') === 'json') printJson(context.io, facts)
-  else context.io.stdout.write(renderTable(Object.entries(facts).flatMap(([fact, value]) => rowOf(fact, value))))
-  return 0
-}
+export const inspect = command({
+  usage: 'NAME|FILE|URL',
+  description:
+    'Shows for whom and for what a certificate is, and until when. Takes a name from the depot, any file, or the address of a server.',
+  examples: [{ line: 'cactl inspect /etc/kvd/server.crt', about: 'any certificate' }],
+  flags: { output: reportFormatFlag },
+  argsMax: 1,
+  run: async (context, { flags, args }) => {
+    const [certificate] = await resolveCertificateChain(context, nameIn(args))
+    const facts = factsOf(certificate)
+    if (flags.output === 'json') printJson(context.io, facts)
+    else context.io.stdout.write(renderTable(Object.entries(facts).flatMap(([fact, value]) => rowOf(fact, value))))
+    return 0
+  },
+})
 
 const factsOf = (certificate: Certificate) => {
   const { subject, issuer, serial, notBefore, notAfter, publicKey, fingerprint, extensions } = certificate

@@ -1,17 +1,46 @@
 import { readFile } from 'node:fs/promises'
+import { type Invocation, listFlag, stringFlag } from '@cluster/cli'
 import { createKey, createRequest, readCfsslRequest } from '@cluster/pki'
-import { alreadyExistsError, keyTypeIn, listIn, nameIn, subjectIn } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { alreadyExistsError, keyFlags, keyTypeIn, nameIn, subjectFlags, subjectIn } from '../arguments.ts'
+import { type Context, command } from '../context.ts'
 
-export const newCert: RunCommand = async ({ io, depot, passphrases }, { flags, args }) => {
+const newCertFlags = {
+  ip: listFlag({ placeholder: 'ADDRESS', help: 'IP address of the machine; 127.0.0.1 if you give no name at all' }),
+  domain: listFlag({ placeholder: 'NAME', help: 'DNS name of the machine' }),
+  ...subjectFlags,
+  csrJson: stringFlag({ placeholder: 'FILE', help: 'Take names and kind of key from a request file of cfssl' }),
+  ...keyFlags,
+}
+
+export const newCert = command({
+  usage: '[--ip ADDRESS] [--domain NAME] NAME',
+  description:
+    'Makes a private key and a request for a certificate. Clients can dial the machine by the addresses and domains that you give.',
+  examples: [
+    {
+      line: 'cactl new-cert --ip 10.0.0.1 --domain core-01.example.org core-01',
+      about: 'for a machine with two names',
+    },
+    { line: 'cactl new-cert --csr-json csr.json core-01', about: 'from a request file of cfssl' },
+  ],
+  flags: newCertFlags,
+  argsMax: 1,
+  run: runNewCert,
+})
+
+async function runNewCert(
+  { io, depot, passphrases }: Context,
+  invocation: Invocation<typeof newCertFlags>,
+): Promise<number> {
+  const { flags, args } = invocation
   const name = nameIn(args)
   // The name of a revoked host can be used again.
   if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
     throw alreadyExistsError('Certificate request')
-  const file = flags.text('csr-json')
+  const file = flags.csrJson
   const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
-  const given = [...listIn(flags, 'ip'), ...listIn(flags, 'domain'), ...(asked?.names ?? [])]
-  const key = await createKey(asked?.keyType ?? keyTypeIn(flags))
+  const given = [...flags.ip, ...flags.domain, ...(asked?.names ?? [])]
+  const key = await createKey(asked?.keyType ?? keyTypeIn(invocation))
   const request = await createRequest({
     subject: asked?.subject ?? subjectIn(flags, name),
     key,

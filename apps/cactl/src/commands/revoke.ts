@@ -1,14 +1,36 @@
-import { isRevocationReason } from '@cluster/pki'
+import { choiceFlag, type Invocation } from '@cluster/cli'
 import { nameIn } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { type Context, command } from '../context.ts'
 
-export const revoke: RunCommand = async ({ io, depot, passphrases, now }, { flags, args }) => {
+const revokeFlags = {
+  reason: choiceFlag({
+    choices: ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'],
+    default: 'unspecified',
+    placeholder: 'VALUE',
+    help: 'Why: unspecified, keyCompromise, superseded, cessationOfOperation, affiliationChanged',
+  }),
+}
+
+export const revoke = command({
+  usage: '[--reason REASON] NAME',
+  description:
+    'Revokes every certificate that NAME ever got, and makes the revocation list anew. It counts where that list is.',
+  examples: [{ line: 'cactl revoke --reason keyCompromise core-01', about: 'after a machine was stolen' }],
+  flags: revokeFlags,
+  argsMax: 1,
+  run: runRevoke,
+})
+
+async function runRevoke(
+  { io, depot, passphrases, now }: Context,
+  { flags, args }: Invocation<typeof revokeFlags>,
+): Promise<number> {
   const name = nameIn(args)
-  const reason = flags.text('reason')
+  const reason = flags.reason
   await passphrases.open('CA key', async (passphrase) => {
     // Verify the passphrase first. Otherwise the journal could record a revocation that cannot be published.
     await depot.readAuthority(passphrase)
-    const { length } = await depot.revoke(name, isRevocationReason(reason) ? reason : 'unspecified', now())
+    const { length } = await depot.revoke(name, reason, now())
     io.stdout.write(`Revoked ${length === 1 ? '1 certificate' : `${length} certificates`} of ${name}\n`)
     await depot.publishRevocationLists(passphrase, now())
   })
@@ -16,8 +38,13 @@ export const revoke: RunCommand = async ({ io, depot, passphrases, now }, { flag
   return 0
 }
 
-export const printRevocationList: RunCommand = async ({ io, depot, passphrases, now }) => {
-  const lists = await passphrases.open('CA key', (passphrase) => depot.publishRevocationLists(passphrase, now()))
-  io.stdout.write(lists.map(({ pem }) => pem).join(''))
-  return 0
-}
+export const printRevocationList = command({
+  description: 'Makes the revocation list anew and prints it. A list is valid for a week: run this each day.',
+  examples: [{ line: 'cactl crl > /etc/kvd/ca.crl', about: 'for servers' }],
+  argsMax: 0,
+  run: async ({ io, depot, passphrases, now }) => {
+    const lists = await passphrases.open('CA key', (passphrase) => depot.publishRevocationLists(passphrase, now()))
+    io.stdout.write(lists.map(({ pem }) => pem).join(''))
+    return 0
+  },
+})

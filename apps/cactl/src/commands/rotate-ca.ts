@@ -1,6 +1,7 @@
+import { choiceFlag, type Invocation } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
 import { authorityName } from '../arguments.ts'
-import type { Context, RunCommand } from '../context.ts'
+import { type Context, command } from '../context.ts'
 
 /** The instructions for the operator in each state. Following them in order keeps all machines connected. */
 const next = {
@@ -10,19 +11,39 @@ const next = {
   signing: 'Copy the new certificates to their machines.\nWhen all have them: cactl rotate-ca --step finish\n',
 } as const
 
-export const rotateAuthority: RunCommand = async (context, { flags }) => {
+const rotateCaFlags = {
+  step: choiceFlag({
+    choices: ['prepare', 'sign', 'finish'],
+    default: undefined,
+    placeholder: 'STEP',
+    help: 'prepare, sign or finish',
+  }),
+}
+
+export const rotateAuthority = command({
+  usage: '[--step STEP]',
+  description:
+    'Replaces the authority in three steps: prepare makes a new one, sign lets it sign all certificates anew, finish forgets the old one. Between them you copy files to your machines; without --step it says which.',
+  examples: [{ line: 'cactl rotate-ca', about: 'what to do next' }],
+  flags: rotateCaFlags,
+  argsMax: 0,
+  run: runRotateAuthority,
+})
+
+async function runRotateAuthority(
+  context: Context,
+  { flags, given }: Invocation<typeof rotateCaFlags>,
+): Promise<number> {
   const { io, depot } = context
-  await take(context, flags.text('step'))
+  await take(context, flags.step)
   const rotation = await depot.readRotation()
   io.stdout.write(
-    rotation === 'none' && flags.given('step')
-      ? 'Copy the output of "cactl chain" to every machine again.\n'
-      : next[rotation],
+    rotation === 'none' && given.step ? 'Copy the output of "cactl chain" to every machine again.\n' : next[rotation],
   )
   return 0
 }
 
-async function take({ io, depot, passphrases, now }: Context, step: string): Promise<void> {
+async function take({ io, depot, passphrases, now }: Context, step: string | undefined): Promise<void> {
   if (step === 'prepare') {
     const { subject } = await depot.readAuthorityCertificate()
     const owner = subject.flatMap(([kind, value]) => (kind === 'C' || kind === 'O' ? [[kind, value] as const] : []))

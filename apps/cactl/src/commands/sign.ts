@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import type { FlagValues } from '@cluster/cli'
+import { type FlagValues, type Invocation, stringFlag } from '@cluster/cli'
 import {
   PkiError,
   type Profile,
@@ -9,19 +9,47 @@ import {
   readRequest,
   signRequest,
 } from '@cluster/pki'
-import { alreadyExistsError, dayMs, lifetimeIn, nameIn } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeIn, nameIn } from '../arguments.ts'
+import { type Context, command } from '../context.ts'
 
 /**
  * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
  */
 const yearMs = 365 * dayMs
 
-export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags, args }) => {
+const signFlags = {
+  profile: stringFlag({
+    placeholder: 'PROFILE',
+    help: 'peer, server, client, member, agent or operator; with --config one of its profiles',
+  }),
+  csr: stringFlag({ placeholder: 'FILE', help: 'Sign this request' }),
+  config: stringFlag({ placeholder: 'FILE', help: 'Take the profile from a configuration of cfssl' }),
+  ...lifetimeFlags,
+}
+
+export const sign = command({
+  usage: '[--profile PROFILE] NAME',
+  description:
+    'Makes the certificate that was asked for with new-cert, valid for a year. Members of a store need the profile peer, which is for servers and clients.',
+  examples: [
+    { line: 'cactl sign core-01', about: 'for a member of a store' },
+    { line: 'cactl sign --profile client --days 30 ann', about: 'for a person' },
+    { line: 'cactl sign --csr web.csr web', about: 'a request that OpenSSL made' },
+  ],
+  flags: signFlags,
+  argsMax: 1,
+  run: runSign,
+})
+
+async function runSign(
+  { io, depot, passphrases, now }: Context,
+  invocation: Invocation<typeof signFlags>,
+): Promise<number> {
+  const { flags, args } = invocation
   const name = nameIn(args)
   if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
     throw alreadyExistsError('Certificate')
-  const file = flags.text('csr')
+  const file = flags.csr
   const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
   // The subject of an external request is untrusted, so NAME replaces it.
   const subject = file === '' ? undefined : name
@@ -30,7 +58,7 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
   const certificate = await signRequest(authority, request, {
     profile,
     subject,
-    lifetimeMs: lifetimeIn(flags) ?? lifetimeMs,
+    lifetimeMs: lifetimeIn(invocation) ?? lifetimeMs,
     now: now(),
   })
   await depot.createCertificate(name, certificate)
@@ -42,9 +70,9 @@ export const sign: RunCommand = async ({ io, depot, passphrases, now }, { flags,
 }
 
 async function profileIn(
-  flags: FlagValues,
+  flags: FlagValues<typeof signFlags>,
 ): Promise<{ readonly profile: ProfileName | Profile; readonly lifetimeMs?: number }> {
-  const [name, config] = [flags.text('profile'), flags.text('config')]
+  const [name, config] = [flags.profile, flags.config]
   if (config !== '')
     return { profile: readCfsslProfile(await readFile(config, 'utf8'), name === '' ? undefined : name) }
   const chosen = name === '' ? 'peer' : name

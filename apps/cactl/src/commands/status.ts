@@ -1,19 +1,29 @@
-import { printJson } from '@cluster/cli'
+import { type Invocation, printJson } from '@cluster/cli'
 import type { Certificate } from '@cluster/pki'
 import type { DepotEntry } from '@cluster/pki/files'
-import { dayMs } from '../arguments.ts'
-import type { RunCommand } from '../context.ts'
+import { dayMs, reportFormatFlag } from '../arguments.ts'
+import { type Context, command } from '../context.ts'
 
 type State = 'OK' | 'WARN' | 'EXPIRED' | 'REVOKED' | 'Unsigned'
 
-export const status: RunCommand = async ({ io, depot, now }, { flags }) => {
+const statusFlags = { output: reportFormatFlag }
+
+export const status = command({
+  description: 'Lists the authority and all certificates. Those with less than 60 days are marked.',
+  examples: [{ line: 'cactl status', about: 'what to renew' }],
+  flags: statusFlags,
+  argsMax: 0,
+  run: runStatus,
+})
+
+async function runStatus({ io, depot, now }: Context, { flags }: Invocation<typeof statusFlags>): Promise<number> {
   const entries = [{ name: 'CA', certificate: await depot.readAuthorityCertificate() }, ...(await depot.list())]
   const lines = entries.map((entry) => ({
     ...entry,
     state: stateOf(entry, now()),
     days: daysLeft(entry.certificate, now()),
   }))
-  if (flags.text('output') === 'json') {
+  if (flags.output === 'json') {
     const json = lines.map(({ name, state, certificate }) => ({
       name,
       state,

@@ -1,35 +1,47 @@
 /** `flanneld check PEER`: the first broken hop. */
-import { outputForm, printTable } from '@cluster/cli'
+import { type Command, defineCommand, outputFlag, printTable } from '@cluster/cli'
 import type { CheckReport, Hop } from '@cluster/flannel'
 import { isClusterError } from '@cluster/prelude'
-import type { Run } from '../command.ts'
+import type { Context } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
+import { machineFlags } from '../flag-table.ts'
 import { askOrRead, type NetworkToRead } from '../without-daemon.ts'
 
-export const check: Run = async (context, { flags, args }) => {
-  const { io, signal } = context
-  const [peer, ...more] = args
-  if (peer === undefined || more.length > 0) {
-    io.stderr.write('flanneld check needs one peer\nname it by its subnet, an address in it, or its public address\n')
-    return 2
-  }
-  const answer = await askOrRead(context, flags, `/v1/check?peer=${encodeURIComponent(peer)}`, (networks) =>
-    checkDirectly(networks, peer, signal),
-  )
-  if (!isCheckReport(answer)) {
-    throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
-      hint: 'check that the daemon and this command have the same version',
+export const check: Command<Context> = defineCommand({
+  usage: '[--output FORM] PEER',
+  description:
+    'PEER is the subnet of a machine, an address in it, or its public address.\n' +
+    'Checks lease, link, route, neighbour, forwarding entry, firewall and MTU, in the order in which a packet needs\n' +
+    'them. Then checks for a second whether arriving packets are dropped. Exits with 1 if a hop is broken.',
+  examples: [{ line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' }],
+  flags: { output: outputFlag, ...machineFlags },
+  argsMax: 1,
+  run: async (context, invocation) => {
+    const { flags, args } = invocation
+    const { io, signal } = context
+    const [peer, ...more] = args
+    if (peer === undefined || more.length > 0) {
+      io.stderr.write('flanneld check needs one peer\nname it by its subnet, an address in it, or its public address\n')
+      return 2
+    }
+    const answer = await askOrRead(context, invocation, `/v1/check?peer=${encodeURIComponent(peer)}`, (networks) =>
+      checkDirectly(networks, peer, signal),
+    )
+    if (!isCheckReport(answer)) {
+      throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
+        hint: 'check that the daemon and this command have the same version',
+      })
+    }
+    printTable(io, flags.output, {
+      heading: ['HOP', 'STATE', 'FOUND'],
+      rows: answer.hops.map(({ name, state, found }) => [name, state, found]),
+      json: answer,
     })
-  }
-  printTable(io, outputForm(flags.text('output')), {
-    heading: ['HOP', 'STATE', 'FOUND'],
-    rows: answer.hops.map(({ name, state, found }) => [name, state, found]),
-    json: answer,
-  })
-  if (answer.broken === undefined) return 0
-  for (const complaint of complaints(answer)) io.stderr.write(`${complaint}\n`)
-  return 1
-}
+    if (answer.broken === undefined) return 0
+    for (const complaint of complaints(answer)) io.stderr.write(`${complaint}\n`)
+    return 1
+  },
+})
 
 /** In the first network that knows the peer; the last one's refusal stands when none does. */
 async function checkDirectly(

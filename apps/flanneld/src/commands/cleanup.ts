@@ -1,49 +1,66 @@
 /** `flanneld cleanup`: takes away all that was made on this machine. */
+
 import { rm } from 'node:fs/promises'
-import { outputForm, printJson } from '@cluster/cli'
+import { booleanFlag, type Command, defineCommand, outputFlag, printJson, stringFlag } from '@cluster/cli'
 import { cleanup as cleanUp } from '@cluster/flannel'
 import { silentLogger } from '@cluster/prelude'
 import { isDaemonRunning } from '../ask-daemon.ts'
-import type { Run } from '../command.ts'
+import type { Context } from '../command.ts'
 import { connectStore } from '../connect-store.ts'
 import { FlanneldError } from '../errors.ts'
 import { openMachineKernel } from '../machine-kernel.ts'
 import { apiMemoryOf, fileOf } from '../subnet-file.ts'
 
-export const cleanup: Run = async ({ io, networks, store, signal }, { flags }) => {
-  const releaseLease = flags.boolean('release-lease')
-  const publicIp = flags.text('public-ip')
-  if (releaseLease && publicIp === '') {
-    io.stderr.write('--release-lease needs --public-ip, the address to which the lease belongs\n')
-    return 2
-  }
-  if (await isDaemonRunning(networks, signal)) {
-    throw new FlanneldError('flanneld/usage', 'flanneld is running and would make everything again', {
-      hint: 'stop it first: systemctl stop flanneld',
-    })
-  }
-  const memory = apiMemoryOf(networks)
-  await using kv = await connectStore(store, silentLogger, memory)
-  const reports = []
-  for (const network of networks) {
-    const { name } = network
-    await using kernel = await openMachineKernel({ filter: 'auto' })
-    const options = {
-      kv,
-      kernel,
-      prefix: store.prefix,
-      subnetFile: fileOf(network),
-      releaseLease,
-      name,
-      publicIp,
+export const cleanup: Command<Context> = defineCommand({
+  usage: '[--release-lease --public-ip IP]',
+  description:
+    'Use this when a machine leaves the network. Stop flanneld first: it leaves everything in place when it stops,\n' +
+    'so that a restart loses no packet.',
+  examples: [
+    { line: 'flanneld cleanup', about: 'The machine gets the same subnet when it returns' },
+    { line: 'flanneld cleanup --release-lease --public-ip 10.0.0.11', about: 'Other machines can get the subnet' },
+  ],
+  flags: {
+    releaseLease: booleanFlag({ help: 'Also give the subnet back' }),
+    publicIp: stringFlag({ help: 'Public address of the lease' }),
+    output: outputFlag,
+  },
+  argsMax: 0,
+  run: async ({ io, networks, store, signal }, { flags }) => {
+    const releaseLease = flags.releaseLease
+    const publicIp = flags.publicIp
+    if (releaseLease && publicIp === '') {
+      io.stderr.write('--release-lease needs --public-ip, the address to which the lease belongs\n')
+      return 2
     }
-    reports.push(await cleanUp(options, signal))
-  }
-  const [removed, failures] = [reports.flatMap((one) => one.removed), reports.flatMap((one) => one.failures)]
-  if (memory !== undefined && failures.length === 0) await rm(memory.path, { force: true })
-  if (outputForm(flags.text('output')) === 'json') printJson(io, { removed, failures })
-  else for (const line of removed) io.stdout.write(`${line}\n`)
-  for (const failure of failures) io.stderr.write(`not removed: ${failure}\n`)
-  if (removed.length === 0 && failures.length === 0) io.stderr.write('nothing to remove\n')
-  return failures.length === 0 ? 0 : 1
-}
+    if (await isDaemonRunning(networks, signal)) {
+      throw new FlanneldError('flanneld/usage', 'flanneld is running and would make everything again', {
+        hint: 'stop it first: systemctl stop flanneld',
+      })
+    }
+    const memory = apiMemoryOf(networks)
+    await using kv = await connectStore(store, silentLogger, memory)
+    const reports = []
+    for (const network of networks) {
+      const { name } = network
+      await using kernel = await openMachineKernel({ filter: 'auto' })
+      const options = {
+        kv,
+        kernel,
+        prefix: store.prefix,
+        subnetFile: fileOf(network),
+        releaseLease,
+        name,
+        publicIp,
+      }
+      reports.push(await cleanUp(options, signal))
+    }
+    const [removed, failures] = [reports.flatMap((one) => one.removed), reports.flatMap((one) => one.failures)]
+    if (memory !== undefined && failures.length === 0) await rm(memory.path, { force: true })
+    if (flags.output === 'json') printJson(io, { removed, failures })
+    else for (const line of removed) io.stdout.write(`${line}\n`)
+    for (const failure of failures) io.stderr.write(`not removed: ${failure}\n`)
+    if (removed.length === 0 && failures.length === 0) io.stderr.write('nothing to remove\n')
+    return failures.length === 0 ? 0 : 1
+  },
+})

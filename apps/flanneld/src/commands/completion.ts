@@ -1,16 +1,28 @@
 /** `flanneld completion SHELL`. */
-import { type CommandLine, completionShells, isCompletionShell, renderCompletion } from '@cluster/cli'
-import type { Context, Run } from '../command.ts'
+import {
+  type Command,
+  type CommandLine,
+  completionShells,
+  defineCommand,
+  isCompletionShell,
+  renderCompletion,
+} from '@cluster/cli'
+import type { Context } from '../command.ts'
 
-/** Completes the commands of a command line, which this one is part of. */
-export const completionOf =
-  (line: CommandLine<Context>): Run =>
-  async ({ io }, { args }) => {
-    const [shell = ''] = args
-    if (!isCompletionShell(shell)) {
-      io.stderr.write(`flanneld completion takes one of ${completionShells.join(', ')}\n`)
-      return 2
-    }
-    io.stdout.write(renderCompletion(line, shell))
-    return 0
-  }
+/** Takes the command line as an argument, because that command line lists this command. */
+export const completionOf = (line: CommandLine<Context>): Command<Context> =>
+  defineCommand({
+    usage: 'bash|zsh|fish',
+    description: 'Completes commands and flags.',
+    examples: [{ line: 'source <(flanneld completion bash)', about: 'In this shell' }],
+    argsMax: 1,
+    run: async ({ io }, { args }) => {
+      const [shell = ''] = args
+      if (!isCompletionShell(shell)) {
+        io.stderr.write(`flanneld completion takes one of ${completionShells.join(', ')}\n`)
+        return 2
+      }
+      io.stdout.write(await renderCompletion(line, shell))
+      return 0
+    },
+  })

@@ -2,7 +2,15 @@
 
 import { chmod, lstat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { outputForm, printJson } from '@cluster/cli'
+import {
+  booleanFlag,
+  type Command,
+  defineCommand,
+  type Invocation,
+  outputFlag,
+  printJson,
+  stringFlag,
+} from '@cluster/cli'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
   parseSubnetEnv,
@@ -13,65 +21,133 @@ import {
   renderPodmanDefault,
   type SubnetEnv,
 } from '@cluster/subnet'
-import type { Context, Run } from '../command.ts'
+import type { Context } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
+import { commandFlags } from '../flag-table.ts'
 import { readSubnetFile } from '../subnet-file.ts'
 
-type Flags = Parameters<Run>[1]['flags']
+/** The flags of all three commands. `consumer` is the program that reads the output. */
+const containerFlags = (consumer: string) => ({
+  f: stringFlag({ default: commandFlags.subnetFile.default, help: 'Subnet file to read' }),
+  d: stringFlag({ help: 'Write to this file instead of standard output' }),
+  output: { ...outputFlag, help: `Form of the answer: table (as ${consumer} takes it), plain (the same) or json` },
+})
+
+type ContainerInvocation = Invocation<ReturnType<typeof containerFlags>>
 
 /** As mk-docker-opts.sh, which takes what a missing file does not say from the environment. */
-export const dockerOptions: Run = async (context, { flags }) => {
-  const file = fileNamed(context, flags)
-  const text = await readSubnetFile(file)
-  if (text === undefined && (context.io.env['FLANNEL_SUBNET'] ?? '') === '') throw missing(file)
-  const rendered = renderDockerOptions(
-    text === undefined ? undefined : parseVariables(text),
-    {
-      individual: flags.boolean('i'),
-      combined: flags.boolean('c'),
-      withoutIpMasq: flags.boolean('m'),
-      combinedKey: flags.text('k'),
-    },
-    context.io.env,
-  )
-  if (!rendered.ok) {
-    throw new FlanneldError('flanneld/subnet-file', `${file}: ${rendered.error.message}`, { hint: rendered.error.hint })
-  }
-  const json = (): unknown => Object.fromEntries(parseVariables(rendered.value))
-  await give(context, flags, rendered.value, json)
-  return 0
-}
-
-export const podmanOptions: Run = async (context, { flags }) => {
-  const env = await subnetEnv(context, flags)
-  if (flags.boolean('default')) {
-    const text = renderPodmanDefault(env)
-    await give(context, flags, text, () => JSON.parse(text))
+export const dockerOptions: Command<Context> = defineCommand({
+  usage: '[-f FILE] [-d FILE] [-i] [-c] [-m] [-k KEY]',
+  description:
+    'Prints what mk-docker-opts.sh of flannel writes. Without -i and -c, prints both forms.\n' +
+    'Fails while this machine has no subnet, so that docker cannot start outside the overlay.',
+  examples: [{ line: 'flanneld docker-opts -d /run/docker_opts.env -i', about: 'As CoreOS starts docker' }],
+  flags: {
+    ...containerFlags('dockerd'),
+    i: booleanFlag({ help: 'One variable for each option' }),
+    c: booleanFlag({ help: 'All options in one variable' }),
+    m: booleanFlag({ help: 'Leave out --ip-masq' }),
+    k: stringFlag({ default: 'DOCKER_OPTS', help: 'Name of the variable with all options' }),
+  },
+  argsMax: 0,
+  // As mk-docker-opts.sh.
+  usageExitCode: 1,
+  run: async (context, invocation) => {
+    const { flags } = invocation
+    const file = fileNamed(context, invocation)
+    const text = await readSubnetFile(file)
+    if (text === undefined && (context.io.env['FLANNEL_SUBNET'] ?? '') === '') throw missing(file)
+    const rendered = renderDockerOptions(
+      text === undefined ? undefined : parseVariables(text),
+      {
+        individual: flags.i,
+        combined: flags.c,
+        withoutIpMasq: flags.m,
+        combinedKey: flags.k,
+      },
+      context.io.env,
+    )
+    if (!rendered.ok) {
+      throw new FlanneldError('flanneld/subnet-file', `${file}: ${rendered.error.message}`, {
+        hint: rendered.error.hint,
+      })
+    }
+    const json = (): unknown => Object.fromEntries(parseVariables(rendered.value))
+    await give(context, flags, rendered.value, json)
     return 0
-  }
-  const words = podmanWords(env)
-  await give(context, flags, `${words.join(' ')}\n`, () => words)
-  return 0
-}
+  },
+})
 
-export const nspawnOptions: Run = async (context, { flags }) => {
-  const files = renderNspawnFiles(await subnetEnv(context, flags))
-  const folder = flags.text('d')
-  if (outputForm(flags.text('output')) === 'json') printJson(context.io, files)
-  else if (folder === '') for (const { path, text } of files) context.io.stdout.write(`# ${path}\n${text}\n`)
-  for (const { path, text } of folder === '' ? [] : files) {
-    const file = join(folder, path)
-    // systemd-networkd is not root: whatever the umask is, it has to get there, and nobody else may write.
-    if (ensureDirectory(dirname(file), 0o755)) await chmod(dirname(file), 0o755)
-    await writeFileAtomic(file, text, { mode: 0o644 })
-  }
-  return 0
-}
+export const podmanOptions: Command<Context> = defineCommand({
+  usage: '[--default] [-f FILE] [-d FILE]',
+  description:
+    'Prints the arguments for podman. If flanneld masquerades, podman uses a bridge that must already exist:\n' +
+    'see nspawn-opts. With --default, prints the file that replaces the default network of podman: containers then need\n' +
+    'no --network, and can publish ports.',
+  examples: [
+    { line: 'podman $(flanneld podman-opts)', about: 'Once for each subnet' },
+    {
+      line: 'flanneld podman-opts --default -d /etc/containers/networks/podman.json',
+      about: 'For all containers that name no network',
+    },
+  ],
+  flags: {
+    ...containerFlags('podman'),
+    default: booleanFlag({ help: 'Print the default network of podman instead' }),
+  },
+  argsMax: 0,
+  run: async (context, invocation) => {
+    const { flags } = invocation
+    const env = await subnetEnv(context, invocation)
+    if (flags.default) {
+      const text = renderPodmanDefault(env)
+      await give(context, flags, text, () => JSON.parse(text))
+      return 0
+    }
+    const words = podmanWords(env)
+    await give(context, flags, `${words.join(' ')}\n`, () => words)
+    return 0
+  },
+})
 
-async function give({ io }: Context, flags: Flags, text: string, json: () => unknown): Promise<void> {
-  const file = flags.text('d')
+export const nspawnOptions: Command<Context> = defineCommand({
+  usage: '[-f FILE] [-d DIRECTORY]',
+  description:
+    'The files make a bridge with the subnet of this machine and connect every systemd-nspawn@.service container to it.\n' +
+    'With -d DIRECTORY, writes them below that directory; use / for this machine.',
+  examples: [
+    { line: 'flanneld nspawn-opts', about: 'To look at' },
+    { line: 'flanneld nspawn-opts -d / && networkctl reload', about: 'To use them' },
+  ],
+  flags: {
+    ...containerFlags('systemd-networkd'),
+  },
+  argsMax: 0,
+  run: async (context, invocation) => {
+    const { flags } = invocation
+    const files = renderNspawnFiles(await subnetEnv(context, invocation))
+    const folder = flags.d
+    if (flags.output === 'json') printJson(context.io, files)
+    else if (folder === '') for (const { path, text } of files) context.io.stdout.write(`# ${path}\n${text}\n`)
+    for (const { path, text } of folder === '' ? [] : files) {
+      const file = join(folder, path)
+      // systemd-networkd is not root: whatever the umask is, it has to get there, and nobody else may write.
+      if (ensureDirectory(dirname(file), 0o755)) await chmod(dirname(file), 0o755)
+      await writeFileAtomic(file, text, { mode: 0o644 })
+    }
+    return 0
+  },
+})
+
+async function give(
+  { io }: Context,
+  flags: ContainerInvocation['flags'],
+  text: string,
+  json: () => unknown,
+): Promise<void> {
+  const file = flags.d
   if (file !== '') await writeTarget(file, text)
-  else if (outputForm(flags.text('output')) === 'json') printJson(io, json())
+  else if (flags.output === 'json') printJson(io, json())
   else io.stdout.write(text)
 }
 
@@ -84,9 +160,9 @@ async function writeTarget(path: string, text: string): Promise<void> {
 }
 
 /** @throws FlanneldError `flanneld/usage` where there are several: containers of one bridge are in one network */
-function fileNamed({ networks }: Context, flags: Flags): string {
+function fileNamed({ networks }: Context, { flags, given }: ContainerInvocation): string {
   const [first, ...others] = networks
-  if (flags.given('f') || first === undefined) return flags.text('f')
+  if (given.f || first === undefined) return flags.f
   if (others.length === 0) return first.subnetFile
   throw new FlanneldError('flanneld/usage', `there are ${networks.length} networks, but the options are for one`, {
     hint: `choose its subnet file: ${networks.map(({ subnetFile }) => `-f ${subnetFile}`).join(', or ')}`,
@@ -98,8 +174,8 @@ const missing = (file: string): FlanneldError =>
     hint: 'start flanneld, which writes it, or name another file with -f',
   })
 
-async function subnetEnv(context: Context, flags: Flags): Promise<SubnetEnv> {
-  const file = fileNamed(context, flags)
+async function subnetEnv(context: Context, invocation: ContainerInvocation): Promise<SubnetEnv> {
+  const file = fileNamed(context, invocation)
   const text = await readSubnetFile(file)
   if (text === undefined) throw missing(file)
   const read = parseSubnetEnv(text)

@@ -1,35 +1,48 @@
 /** `flanneld status`: the own lease, the peers and their state. */
-import { outputForm, printJson, printTable } from '@cluster/cli'
+import { type Command, defineCommand, outputFlag, printJson, printTable } from '@cluster/cli'
 import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
-import type { Run } from '../command.ts'
+import type { Context } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
+import { machineFlags } from '../flag-table.ts'
 import { goDuration } from '../flannel-words.ts'
 import { version } from '../version.ts'
 import { askOrRead } from '../without-daemon.ts'
 
 type StatusAnswer = { readonly version: string; readonly networks: readonly FlannelStatus[] }
 
-export const status: Run = async (context, { flags }) => {
-  const { io, signal } = context
-  const answer = await askOrRead(context, flags, '/v1/status', async (networks) => {
-    const { readStatus } = await import('@cluster/flannel')
-    return { version, networks: await Promise.all(networks.map((network) => readStatus(network, signal))) }
-  })
-  if (!isStatusAnswer(answer)) {
-    throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
-      hint: 'check that the daemon and this command have the same version',
+export const status: Command<Context> = defineCommand({
+  usage: '[--output FORM]',
+  description:
+    'Asks the flanneld on this machine. If none runs, reads the store and the kernel.\n' +
+    'Exits with 0 if the overlay is ready, otherwise with 1.',
+  examples: [
+    { line: 'flanneld status', about: 'For a person' },
+    { line: 'flanneld status --output json', about: 'For a script' },
+  ],
+  flags: { output: outputFlag, ...machineFlags },
+  argsMax: 0,
+  run: async (context, invocation) => {
+    const { io, signal } = context
+    const answer = await askOrRead(context, invocation, '/v1/status', async (networks) => {
+      const { readStatus } = await import('@cluster/flannel')
+      return { version, networks: await Promise.all(networks.map((network) => readStatus(network, signal))) }
     })
-  }
-  const form = outputForm(flags.text('output'))
-  if (form === 'json') printJson(io, answer)
-  else {
-    for (const network of answer.networks) {
-      if (form === 'table') io.stdout.write(`${statusLines(network).join('\n')}\n\n`)
-      printTable(io, form, { heading: peerHeading, rows: network.peers.map(peerRow), json: network.peers })
+    if (!isStatusAnswer(answer)) {
+      throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
+        hint: 'check that the daemon and this command have the same version',
+      })
     }
-  }
-  return answer.networks.every(({ ready }) => ready) ? 0 : 1
-}
+    const form = invocation.flags.output
+    if (form === 'json') printJson(io, answer)
+    else {
+      for (const network of answer.networks) {
+        if (form === 'table') io.stdout.write(`${statusLines(network).join('\n')}\n\n`)
+        printTable(io, form, { heading: peerHeading, rows: network.peers.map(peerRow), json: network.peers })
+      }
+    }
+    return answer.networks.every(({ ready }) => ready) ? 0 : 1
+  },
+})
 
 /** Only the daemon answers at its socket, so that the outer form is proof enough. */
 const isStatusAnswer = (value: unknown): value is StatusAnswer =>

@@ -1,9 +1,10 @@
 /** Which lines of a list are asked for: `list-units web-1 'db-*' --state failed --machine m2`. Nothing is left out unasked. */
-import { exitCodes, type Invocation, printWrongUsage } from '@cluster/cli'
+import { exitCodes, type Flag, type Invocation, printUsageError } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
 import { findMachines, isPattern, nearestNames, parseUnitArguments, unitMatcher } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import type { Context } from '../context.ts'
+import type { machineFilterFlag } from '../flags.ts'
 
 /** What a filter looks at in a line. */
 export type Filtered = {
@@ -16,7 +17,7 @@ export type Filtered = {
 export type ListFilter<Row> = {
   /** Name of the command, for where to get help. */
   readonly command: string
-  readonly invocation: Invocation
+  readonly invocation: Invocation<{ state: Flag<readonly string[]>; machine: typeof machineFilterFlag }>
   readonly machines: MachinesById
   /** States that there are, beside those of the lines. */
   readonly knownStates: readonly string[]
@@ -34,14 +35,17 @@ export function filterRows<Row>(
   all: readonly Row[],
   { command, invocation: { args, flags }, machines, knownStates, look, missing }: ListFilter<Row>,
 ): Result<{ readonly rows: readonly Row[]; readonly exitCode: number }, number> {
-  const states = listOf(flags.text('state'))
+  const states = flags.state
   const seen = new Set([...all.flatMap((row) => look(row).states), ...knownStates])
   const unknown = states.find((state) => !seen.has(state))
   if (unknown !== undefined) {
-    const wrong = { message: `--state is "${unknown}": no unit is ever in it`, meant: nearestWords(unknown, seen) }
-    return err(printWrongUsage(io, wrong, `fleetctl ${command} --help`))
+    const wrong = {
+      message: `--state is "${unknown}": no unit is ever in it`,
+      suggestions: nearestWords(unknown, seen),
+    }
+    return err(printUsageError(io, wrong, `fleetctl ${command} --help`))
   }
-  const here = findMachines(listOf(flags.text('machine')), machines)
+  const here = findMachines(flags.machine, machines)
   if (!here.ok) {
     io.stderr.write(`Cannot list: ${here.error}\n`)
     return err(exitCodes.failed)
@@ -66,5 +70,3 @@ export function filterRows<Row>(
   }
   return ok({ rows, exitCode: absent.length > 0 ? exitCodes.failed : exitCodes.done })
 }
-
-const listOf = (text: string): readonly string[] => text.split(',').filter((part) => part !== '')

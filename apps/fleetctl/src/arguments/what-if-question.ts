@@ -1,9 +1,22 @@
 /** The question of `fleetctl what-if`, from the words of a person. */
 
-import type { FlagValues } from '@cluster/cli'
+import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import type { WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataRemarks } from '@cluster/scheduler'
+
+/** The flags of `what-if` that are part of the question. */
+export const questionFlags = {
+  any: integerFlag({ help: 'Lose every set of N machines: 1, 2 or 3' }),
+  by: stringFlag({
+    placeholder: 'KEY[=VALUE]',
+    help: 'Lose all machines with this metadata; with KEY alone, each value in turn',
+  }),
+  count: integerFlag({ default: 1, help: 'Add N machines' }),
+  metadata: listFlag({ placeholder: 'KEY=VALUE', help: 'Metadata of the added machines' }),
+}
+
+type QuestionInvocation = Invocation<typeof questionFlags>
 
 /** What can be asked about. */
 export const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
@@ -21,7 +34,8 @@ const anyMax = 3
 const machinesMax = 10_000
 
 /** The question that the words ask. */
-export function parseQuestion(args: readonly string[], flags: FlagValues): Result<NamedQuestion, WrongQuestion> {
+export function parseQuestion(invocation: QuestionInvocation): Result<NamedQuestion, WrongQuestion> {
+  const { args, given } = invocation
   const [word, ...names] = args
   const subject = subjects.find((each) => each === word)
   if (word === undefined) return wrong(`Say what happens: ${subjects.join(', ')}`, 'lose 1a000000')
@@ -29,13 +43,13 @@ export function parseQuestion(args: readonly string[], flags: FlagValues): Resul
     const near = subjects.find((each) => nearestWords(word, [each]).length > 0) ?? 'lose'
     return wrong(`${word} is none of ${subjects.join(', ')}`, exampleOf[near])
   }
-  const stray = strayFlag(subject, flags)
+  const stray = strayFlag(subject, invocation)
   if (stray !== undefined) return wrong(`--${stray} does not go with ${subject}`, exampleOf[subject])
   switch (subject) {
     case 'add-machine':
-      return parseAddMachine(names, flags)
+      return parseAddMachine(names, invocation)
     case 'lose':
-      return flags.given('any') || flags.given('by') ? parseSets(names, flags) : someOf(subject, names, 'machines')
+      return given.any || given.by ? parseSets(names, invocation) : someOf(subject, names, 'machines')
     case 'drain':
       return someOf(subject, names, 'machines')
     case 'add':
@@ -67,44 +81,50 @@ function someOf(
   return machines.length === 0 ? wrong(`Name ${what} to ${kind}`, exampleOf[kind]) : ok({ kind, machines })
 }
 
-const ownFlags: Readonly<Record<string, (typeof subjects)[number]>> = {
-  any: 'lose',
-  by: 'lose',
-  metadata: 'add-machine',
-  count: 'add-machine',
-}
+/** The subject to which each flag belongs. */
+const subjectOfFlag = [
+  ['any', 'lose'],
+  ['by', 'lose'],
+  ['metadata', 'add-machine'],
+  ['count', 'add-machine'],
+] as const
 
-const strayFlag = (subject: string, flags: FlagValues): string | undefined =>
-  Object.keys(ownFlags).find((name) => flags.given(name) && ownFlags[name] !== subject)
+const strayFlag = (subject: string, { given }: QuestionInvocation): string | undefined =>
+  subjectOfFlag.find(([flag, owner]) => given[flag] && owner !== subject)?.[0]
 
-function parseSets(names: readonly string[], flags: FlagValues): Result<NamedQuestion, WrongQuestion> {
+function parseSets(
+  names: readonly string[],
+  { flags, given }: QuestionInvocation,
+): Result<NamedQuestion, WrongQuestion> {
   if (names.length > 0) return wrong('Name machines, or give --any or --by, not both', exampleOf.lose)
-  if (flags.given('any') && flags.given('by')) return wrong('Give one of --any and --by', exampleOf.lose)
-  if (flags.given('any')) {
-    const count = flags.number('any')
+  if (given.any && given.by) return wrong('Give one of --any and --by', exampleOf.lose)
+  if (given.any) {
+    const count = flags.any
     if (count < 1 || count > anyMax) return wrong(`--any takes 1 to ${anyMax} machines, not ${count}`, exampleOf.lose)
     return ok({ kind: 'lose-sets', which: { kind: 'any', count } })
   }
-  const by = flags.text('by')
+  const by = flags.by
   const [key = '', ...values] = by.split('=')
   if (key === '') return wrong('--by takes a key of metadata, such as zone, or zone=eu-1a', 'lose --by zone')
   const value = values.join('=')
   return ok({ kind: 'lose-sets', which: { kind: 'metadata', key, value: values.length === 0 ? undefined : value } })
 }
 
-function parseAddMachine(names: readonly string[], flags: FlagValues): Result<NamedQuestion, WrongQuestion> {
+function parseAddMachine(
+  names: readonly string[],
+  { flags }: QuestionInvocation,
+): Result<NamedQuestion, WrongQuestion> {
   const { 'add-machine': example } = exampleOf
   if (names.length > 0) return wrong(`A new machine has no ID yet: leave ${names.join(' ')} out`, example)
-  const count = flags.given('count') ? flags.number('count') : 1
+  const { count } = flags
   if (count < 1 || count > machinesMax) return wrong(`--count takes 1 to ${machinesMax}, not ${count}`, example)
   const metadata: [string, string][] = []
-  for (const pair of flags.text('metadata').split(',')) {
+  for (const pair of flags.metadata) {
     const at = pair.indexOf('=')
-    if (pair === '') continue
     if (at < 1) return wrong(`--metadata takes KEY=VALUE, not ${pair}`, example)
     metadata.push([pair.slice(0, at), pair.slice(at + 1)])
   }
-  const [remark] = metadataRemarks(flags.text('metadata'))
+  const [remark] = metadataRemarks(flags.metadata.join(','))
   if (remark !== undefined) return wrong(`--metadata: ${remark}`, example)
   return ok({ kind: 'add-machine', count, metadata: Object.fromEntries(metadata) })
 }

@@ -1,5 +1,5 @@
 /** Cordons set and taken away, one machine after the other; what was done is told also when a later one fails. */
-import { exitCodes, type Invocation, outputForm, printJson } from '@cluster/cli'
+import { exitCodes, type Invocation, type outputFlag, printJson } from '@cluster/cli'
 import type { FleetCordon } from '@cluster/fleet-api'
 import { findMachines, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
@@ -17,7 +17,7 @@ export type CordonChange = {
 /** Runs the command on the machines that are named, up or cordoned. */
 export async function changeCordons(
   context: FleetContext,
-  { args, flags }: Invocation,
+  { args, flags }: Invocation<{ output: typeof outputFlag }>,
   { verb, done, cordon, change }: CordonChange,
 ): Promise<number> {
   const { io, fleet, signal } = context
@@ -25,7 +25,7 @@ export async function changeCordons(
     io.stderr.write(`Name one machine or more\nExample: fleetctl ${verb} 1a000000\n`)
     return exitCodes.usage
   }
-  const form = outputForm(flags.text('output'))
+  const form = flags.output
   const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
   const end = (code: number): number => {
     if (form === 'json') printJson(io, changed)

@@ -1,7 +1,8 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
-import { exitCodes, type Invocation, outputForm } from '@cluster/cli'
+import { exitCodes, type Invocation } from '@cluster/cli'
 import { findStates, findUnits, isActive, reasonOf, resolveUnits, type StopEvent, stopUnits } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
+import type { deactivationFlags } from '../flags.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
@@ -10,7 +11,11 @@ import { reasonLines } from '../print/unit-reason.ts'
 
 type Verb = 'stop' | 'unload'
 
-export async function runDeactivation(context: FleetContext, { args, flags }: Invocation, verb: Verb): Promise<number> {
+export async function runDeactivation(
+  context: FleetContext,
+  { args, flags }: Invocation<typeof deactivationFlags>,
+  verb: Verb,
+): Promise<number> {
   const { io, fleet, signal } = context
   if (args.length === 0) {
     io.stderr.write('No units given\n')
@@ -22,10 +27,10 @@ export async function runDeactivation(context: FleetContext, { args, flags }: In
     const named = await resolveUnits(context, args)
     const names = named.units.map(({ name }) => name)
     const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
-    results = collectResults(io, outputForm(flags.text('output')))
+    results = collectResults(io, flags.output)
     const exitCode = await printNotFound(context, results, named, known)
-    const timeoutMs = timeoutOf(flags.number('block-attempts'))
-    const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.boolean('no-block'), timeoutMs }
+    const timeoutMs = timeoutOf(flags.blockAttempts)
+    const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
     const print = createStopPrinter(context, results, verb, timeoutMs)
     const units = names.flatMap((name) => known.get(name) ?? [])
     const isDone = await printEvents(context, stopUnits(context, units, options), (event) => {

@@ -3,7 +3,7 @@
  * already, the differences between the cluster and this computer are shown.
  */
 
-import { exitCodes, isInterruption } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, isInterruption, stringFlag } from '@cluster/cli'
 import {
   type AdoptionCandidate,
   describeDrift,
@@ -14,13 +14,38 @@ import {
   pollUnits,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { yesFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { printEvents } from '../print/progress.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const adoptFlags = {
+  all: booleanFlag({ help: 'Take over all services whose files are in /etc/systemd/system' }),
+  unitsDirectory: stringFlag({
+    placeholder: 'DIR',
+    default: '/run/fleet/units',
+    help: 'Where fleetd of this machine keeps its unit files',
+  }),
+  yes: yesFlag,
+}
+
+export const command = fleetCommand({
+  usage: '[--yes] UNIT... | --all',
+  description:
+    'First shows what would be taken over, and asks. The services go on running, with the same processes, and stay on\n' +
+    'this machine. Of a unit that the cluster has, shows what is different here, such as drop-ins.',
+  examples: [
+    { line: 'fleetctl adopt web.service', about: 'One service of this computer' },
+    { line: 'fleetctl adopt --all', about: 'All that run from files in /etc/systemd/system' },
+  ],
+  flags: adoptFlags,
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof adoptFlags>): Promise<number> {
   const { io, fleet, host, ask, signal } = context
-  const isAll = flags.boolean('all')
+  const isAll = flags.all
   if (isAll === args.length > 0) {
     io.stderr.write('Name units of this computer, or use --all\nExample: fleetctl adopt web.service\n')
     return exitCodes.usage
@@ -70,11 +95,11 @@ export const run: RunCommand = async (context, { args, flags }) => {
     io.stdout.write(
       'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
     )
-    if (!flags.boolean('yes') && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim())) {
+    if (!flags.yes && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim())) {
       io.stderr.write('Nothing done\n')
       return exitCodes.failed
     }
-    for (const candidate of candidates) await adopt(context, candidate, flags.text('units-directory'))
+    for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
     return exitCode
   } catch (error) {
     if (isInterruption(error)) throw error

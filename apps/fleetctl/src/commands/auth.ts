@@ -1,75 +1,162 @@
 /** `fleetctl auth`: who may do what through the API, and why. Ours. */
+
 import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
-import { exitCodes, outputForm, printJson } from '@cluster/cli'
+import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJson } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { visibleText } from '@cluster/prelude'
 import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
 import { unsupported } from '../change/cordons.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { Context, FleetContext } from '../context.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
-  const { io, fleet, signal } = context
-  const [word = 'list', user, ...others] = args
-  const isJson = outputForm(flags.text('output')) === 'json'
-  const say = (text: string): number => {
-    if (!isJson) io.stdout.write(`${text}\n`)
-    return exitCodes.done
-  }
-  try {
-    const rules = await fleet.accessRules(signal)
-    if (rules === 'unsupported') return unsupported(context, 'show who may do what')
-    const known = rules.users.find(({ name }) => name === user)
-    const before = known?.roles ?? []
-    if (user === undefined) {
-      if (word === 'list') return list(context, rules, isJson)
-      if (word !== 'on' && word !== 'off') return usage(context, `Name a user\nExample: fleetctl auth ${word} anna`)
-      await fleet.switchAccess(word === 'on', signal)
-      return say(
-        word === 'on' ? 'Roles hold from now on.' : 'Roles hold no more: whoever reaches the API may do everything.',
-      )
-    }
-    switch (word) {
-      case 'grant': {
-        if (others.length === 0) return usage(context, `Name a role\nExample: fleetctl auth grant ${user} viewer`)
-        await fleet.setRoles(user, [...new Set([...before, ...others])], signal)
-        return say(`${user} has ${others.join(', ')}.${rules.isOn ? '' : ' Roles do not hold yet: fleetctl auth on'}`)
-      }
-      case 'revoke': {
-        const missing = others.find((role) => !before.includes(role))
-        // Somebody may have a token and no role.
-        if (known === undefined || missing !== undefined) {
-          io.stderr.write(`Nothing done: ${user} does not have ${missing ?? 'any role'}\n`)
-          return exitCodes.failed
-        }
-        const left = others.length === 0 ? [] : before.filter((role) => !others.includes(role))
-        await fleet.setRoles(user, left, signal)
-        return say(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
-      }
-      case 'token': {
-        const made = await fleet.newToken(user, signal)
-        if (made === 'unsupported') return unsupported(context, 'make a token')
-        if (isJson) printJson(io, { user, token: made.token })
-        else io.stdout.write(`${made.token}\n`)
+/** The input of every subcommand. */
+type Request = {
+  readonly rules: FleetAccessRules
+  readonly args: readonly string[]
+  readonly isJson: boolean
+  /** Prints a confirmation, unless JSON was asked for, and returns exit code 0. */
+  readonly say: (text: string) => number
+}
+
+/** The input of a subcommand whose first argument is a user. */
+type UserRequest = Request & {
+  readonly user: string
+  /** The user's entry in the rules, if there is one. */
+  readonly known: FleetAccessRules['users'][number] | undefined
+  /** The user's roles before this command. */
+  readonly before: readonly string[]
+  /** The arguments after the user. */
+  readonly others: readonly string[]
+}
+
+type Declaration = CommandSummary & { readonly usage?: string; readonly argsMax?: number }
+
+const subcommand = (
+  { name, summary, ...declaration }: Declaration,
+  run: (context: FleetContext, request: Request) => Promise<number>,
+) => ({
+  name,
+  summary,
+  ...fleetCommand({
+    ...declaration,
+    flags: { output: outputFlag },
+    run: async (context, { args, flags }) => {
+      const { io, fleet, signal } = context
+      const isJson = flags.output === 'json'
+      const say = (text: string): number => {
+        if (!isJson) io.stdout.write(`${text}\n`)
         return exitCodes.done
       }
-      case 'password': {
-        if (others.length > 0)
-          return usage(context, 'Name only the user. The password is asked for, or read from stdin')
-        await fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), signal)
-        return say(`${user} has a new password.`)
+      try {
+        const rules = await fleet.accessRules(signal)
+        if (rules === 'unsupported') return unsupported(context, 'show who may do what')
+        return await run(context, { rules, args, isJson, say })
+      } catch (error) {
+        return printFailure(context, `Error with "auth ${name}": `, error)
       }
-      case 'can-i': {
-        // Before "auth on", only certificates may do everything.
-        const holds = rules.isOn || known?.hasToken === true || known?.hasPassword === true
-        return await explain(context, { user, roles: before, holds, asked: others, isJson })
-      }
-      default:
-        return usage(context, `There is no "auth ${word}"\nExample: fleetctl auth grant ${user} viewer`)
-    }
-  } catch (error) {
-    return printFailure(context, `Error with "auth ${word}": `, error)
+    },
+  }),
+})
+
+const userSubcommand = (
+  declaration: Declaration,
+  run: (context: FleetContext, request: UserRequest) => Promise<number>,
+) =>
+  subcommand(declaration, async (context, request) => {
+    const [user, ...others] = request.args
+    if (user === undefined) return usage(context, `Name a user\nExample: fleetctl auth ${declaration.name} anna`)
+    const known = request.rules.users.find(({ name }) => name === user)
+    return await run(context, { ...request, user, known, before: known?.roles ?? [], others })
+  })
+
+export const command: CommandGroup<Context> = {
+  description:
+    'Roles: viewer (sees everything), operator (also starts and stops units), deployer (also submits and removes\n' +
+    'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only.\n' +
+    'USER is the common name of a client certificate, or has a token or a password. Roles hold after "auth on".\n' +
+    'Whoever can use the unix socket of a fleetd may do everything.',
+  examples: [
+    { line: "fleetctl auth grant deploy 'operator:web@*'", about: 'May start and stop these units' },
+    {
+      line: 'fleetctl auth token deploy > deploy.token',
+      about: 'For --token-file, or for curl with "Authorization: Bearer"',
+    },
+    { line: 'fleetctl auth password ann', about: 'Asks for a new password, for --user or for curl -u' },
+    { line: 'fleetctl auth can-i deploy stop db.service', about: 'Explains the decision' },
+    { line: 'fleetctl auth on', about: 'From now on, the roles hold' },
+  ],
+  defaultSubcommand: 'list',
+  subcommands: [
+    subcommand(
+      { name: 'list', summary: 'List the users and their roles', argsMax: 0 },
+      async (context, { rules, isJson }) => list(context, rules, isJson),
+    ),
+    subcommand({ name: 'on', summary: 'Enforce the roles', argsMax: 0 }, async ({ fleet, signal }, { say }) => {
+      await fleet.switchAccess(true, signal)
+      return say('Roles hold from now on.')
+    }),
+    subcommand({ name: 'off', summary: 'Stop enforcing the roles', argsMax: 0 }, async ({ fleet, signal }, { say }) => {
+      await fleet.switchAccess(false, signal)
+      return say('Roles hold no more: whoever reaches the API may do everything.')
+    }),
+    userSubcommand({ name: 'grant', summary: 'Give roles to a user', usage: 'USER ROLE...' }, grant),
+    userSubcommand(
+      { name: 'revoke', summary: 'Take roles from a user; all of them if none is named', usage: 'USER [ROLE...]' },
+      revoke,
+    ),
+    userSubcommand({ name: 'token', summary: 'Print a new token for a user', usage: 'USER' }, createToken),
+    userSubcommand({ name: 'password', summary: 'Ask for a new password for a user', usage: 'USER' }, setPassword),
+    userSubcommand(
+      { name: 'can-i', summary: 'Explain whether a user may do something', usage: 'USER VERB [UNIT|MACHINE]' },
+      canI,
+    ),
+  ],
+}
+
+async function grant(context: FleetContext, { rules, user, before, others, say }: UserRequest): Promise<number> {
+  const { fleet, signal } = context
+  if (others.length === 0) return usage(context, `Name a role\nExample: fleetctl auth grant ${user} viewer`)
+  await fleet.setRoles(user, [...new Set([...before, ...others])], signal)
+  return say(`${user} has ${others.join(', ')}.${rules.isOn ? '' : ' Roles do not hold yet: fleetctl auth on'}`)
+}
+
+async function revoke(context: FleetContext, { user, known, before, others, say }: UserRequest): Promise<number> {
+  const { io, fleet, signal } = context
+  const missing = others.find((role) => !before.includes(role))
+  // Somebody may have a token and no role.
+  if (known === undefined || missing !== undefined) {
+    io.stderr.write(`Nothing done: ${user} does not have ${missing ?? 'any role'}\n`)
+    return exitCodes.failed
   }
+  const left = others.length === 0 ? [] : before.filter((role) => !others.includes(role))
+  await fleet.setRoles(user, left, signal)
+  return say(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
+}
+
+async function createToken(context: FleetContext, { user, isJson }: UserRequest): Promise<number> {
+  const { io, fleet, signal } = context
+  const made = await fleet.newToken(user, signal)
+  if (made === 'unsupported') return unsupported(context, 'make a token')
+  if (isJson) printJson(io, { user, token: made.token })
+  else io.stdout.write(`${made.token}\n`)
+  return exitCodes.done
+}
+
+async function setPassword(context: FleetContext, { user, others, say }: UserRequest): Promise<number> {
+  const { fleet, signal } = context
+  if (others.length > 0) return usage(context, 'Name only the user. The password is asked for, or read from stdin')
+  await fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), signal)
+  return say(`${user} has a new password.`)
+}
+
+async function canI(
+  context: FleetContext,
+  { rules, user, known, before, others, isJson }: UserRequest,
+): Promise<number> {
+  // Before "auth on", only certificates may do everything.
+  const holds = rules.isOn || known?.hasToken === true || known?.hasPassword === true
+  return await explain(context, { user, roles: before, holds, asked: others, isJson })
 }
 
 function usage({ io }: FleetContext, text: string): number {

@@ -1,21 +1,38 @@
 /** `fleetctl brake`: what the engine holds back after a mass loss, and letting it go. Ours. */
 
-import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
+import { exitCodes, type Invocation, outputFlag, paintFor, printJson } from '@cluster/cli'
 import type { FleetBrake } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { wrapped } from '../print/wrap.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const brakeFlags = { output: outputFlag }
+
+export const command = fleetCommand({
+  usage: '[release]',
+  description:
+    'When several machines vanish at once, it may be the network. Only a third of all units move then; the others\n' +
+    'wait for their machines to return. "release" moves the units of machines that are away now.',
+  examples: [
+    { line: 'fleetctl brake', about: 'Is anything held back?' },
+    { line: 'fleetctl brake release', about: 'The machines are lost for good' },
+  ],
+  flags: brakeFlags,
+  completions: ['release', 'status'],
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof brakeFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const [word = 'status', ...others] = args
   if (others.length > 0 || (word !== 'status' && word !== 'release')) {
     io.stderr.write('Say nothing, or release\nExample: fleetctl brake release\n')
     return exitCodes.usage
   }
-  const isJson = outputForm(flags.text('output')) === 'json'
+  const isJson = flags.output === 'json'
   try {
     const brake = await fleet.brake(signal)
     if (brake === 'unsupported') return unsupported(context, 'show the brake')
@@ -40,7 +57,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
 
 function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
   if (brake.kind === 'idle') return 'The brake does not hold.\n'
-  const paint = paintFor(io.stdout, io.env, { noColor: settings.boolean('no-color') })
+  const paint = paintFor(io.stdout, io.env, { noColor: settings.noColor })
   const width = io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,

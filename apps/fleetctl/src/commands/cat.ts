@@ -1,11 +1,25 @@
 /** `fleetctl cat`: the text of a unit as the cluster has it; of a pattern's units one after the other. */
-import { exitCodes, outputForm, printJson } from '@cluster/cli'
+import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { didYouMean, findUnits, parseUnitArguments, resolveUnits } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
-import type { RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const catFlags = { output: outputFlag }
+
+export const command = fleetCommand({
+  usage: 'UNIT',
+  description: 'The cluster keeps sections and options in order, but no comments and no blank lines.',
+  examples: [{ line: 'fleetctl cat hello.service', about: 'What was sent' }],
+  flags: catFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof catFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const [argument] = parseUnitArguments(args)
   if (argument === undefined || args.length > 1) {
@@ -23,7 +37,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
     }
     const units = known.map(({ name, options }) => ({ unit: name, text: renderOptions(options), options }))
     const [first] = units
-    if (outputForm(flags.text('output')) === 'json') printJson(io, units.length === 1 ? first : units)
+    if (flags.output === 'json') printJson(io, units.length === 1 ? first : units)
     else if (units.length === 1) io.stdout.write(first?.text ?? '')
     else io.stdout.write(units.map(({ unit, text }) => `# ${unit}\n${text}`).join('\n'))
     return exitCodes.done

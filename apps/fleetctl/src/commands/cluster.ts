@@ -1,7 +1,17 @@
 /** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time; and `rotate-ca`. Ours. */
 
 import { existsSync } from 'node:fs'
-import { exitCodes, type Invocation } from '@cluster/cli'
+import {
+  booleanFlag,
+  type CommandDeclaration,
+  type CommandGroup,
+  defineCommand,
+  exitCodes,
+  type Flags,
+  type FlagValues,
+  type Invocation,
+  integerFlag,
+} from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
 import { joinPem } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
@@ -15,23 +25,85 @@ import {
 } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
+import { clusterFileFlags, machineIdFlag } from '../flags.ts'
 import { type ClusterFolders, foldersOf, forRoot, machineIdOf } from '../machines/cluster-files.ts'
 import { ownAddress } from '../machines/own-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { storeMembers } from '../machines/store-members.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
 
-export const run = async (context: Context, invocation: Invocation): Promise<number> => {
-  const [word, address, ...others] = invocation.args
-  try {
-    if (word === 'init' && others.length === 0) return await init(context, invocation, address)
-    if (word === 'join' && others.length === 0) return await join(context, invocation, address)
-    if (word === 'rotate-ca' && address === undefined) return await rotateAuthority(context, invocation.flags)
-  } catch (error) {
-    return printFailure(context, `Error with "cluster ${word}": `, forRoot(error))
-  }
-  context.io.stderr.write('Say init, join or rotate-ca\nExample: fleetctl cluster init\n')
-  return exitCodes.usage
+const initFlags = {
+  ...clusterFileFlags,
+  machineId: machineIdFlag,
+  port: integerFlag({ default: 2379, help: 'The first of three ports: store, its members, machines that join' }),
+}
+
+const joinFlags = { ...initFlags, store: booleanFlag({ help: 'This machine keeps the store, too' }) }
+
+/** Prints the errors of a subcommand under its name. */
+const reporting =
+  <F extends Flags>(name: string, run: CommandDeclaration<Context, F>['run']): CommandDeclaration<Context, F>['run'] =>
+  (context, invocation) =>
+    run(context, invocation).catch((error: unknown) =>
+      printFailure(context, `Error with "cluster ${name}": `, forRoot(error)),
+    )
+
+const setupHelp =
+  'Makes certificates for this machine, and writes them and the configuration of fleetd. Needs root; start fleetd next.\n' +
+  'ADDRESS is where other machines reach this one; name it if there are several.'
+
+export const command: CommandGroup<Context> = {
+  description: 'The store is on the first machine, and on those that join with --store. Have one or three of them.',
+  examples: [
+    { line: 'fleetctl cluster init', about: 'The first machine' },
+    { line: 'fleetctl cluster join', about: 'Every other machine, with a token from "token create"' },
+  ],
+  subcommands: [
+    {
+      name: 'init',
+      summary: 'Make this machine the first of a new cluster',
+      ...defineCommand({
+        usage: '[ADDRESS]',
+        description: `${setupHelp}\nAlso makes the authority of the cluster.`,
+        examples: [
+          { line: 'fleetctl cluster init', about: 'The first machine' },
+          { line: 'fleetctl cluster init 10.0.0.11', about: 'The same, on this one of its addresses' },
+        ],
+        flags: initFlags,
+        argsMax: 1,
+        run: reporting<typeof initFlags>('init', (context, invocation) =>
+          init(context, invocation, invocation.args[0]),
+        ),
+      }),
+    },
+    {
+      name: 'join',
+      summary: 'Let this machine join a cluster',
+      ...defineCommand({
+        usage: '[--store] [ADDRESS]',
+        description: `${setupHelp}\nReads a token from stdin, as "token create" prints it.`,
+        examples: [{ line: 'fleetctl cluster join --store', about: 'One of the three machines that keep the store' }],
+        flags: joinFlags,
+        argsMax: 1,
+        run: reporting<typeof joinFlags>('join', (context, invocation) =>
+          join(context, invocation, invocation.args[0]),
+        ),
+      }),
+    },
+    {
+      name: 'rotate-ca',
+      summary: 'Give the cluster a new authority, and each machine a new certificate',
+      ...defineCommand({
+        description: 'Run it on the first machine, while the cluster runs. Needs root.',
+        flags: {
+          ...clusterFileFlags,
+          timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
+        },
+        argsMax: 0,
+        run: reporting('rotate-ca', (context, { flags }) => rotateAuthority(context, flags)),
+      }),
+    },
+  ],
 }
 
 /** Settings that these commands write. If one of them is there already, nothing is changed. */
@@ -51,8 +123,11 @@ const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
 /** "systemctl enable --now" does not restart it: the machine would look as if it had joined, and stay alone. */
-async function refuseRunningFleetd({ runProgram, signal }: Context, flags: Invocation['flags']): Promise<void> {
-  if (flags.text('config') !== '/etc/fleet/fleet.conf') return
+async function refuseRunningFleetd(
+  { runProgram, signal }: Context,
+  flags: FlagValues<typeof clusterFileFlags>,
+): Promise<void> {
+  if (flags.config !== clusterFileFlags.config.default) return
   if ((await runProgram(['systemctl', '--quiet', 'is-active', 'fleetd.service'], signal)) !== 0) return
   throw new SettingsError(
     'fleetctl/invalid-settings',
@@ -63,20 +138,20 @@ async function refuseRunningFleetd({ runProgram, signal }: Context, flags: Invoc
   )
 }
 
-async function init(context: Context, { flags }: Invocation, given?: string): Promise<number> {
+async function init(context: Context, { flags }: Invocation<typeof initFlags>, given?: string): Promise<number> {
   const [folders, machine, conf] = [
     foldersOf(flags),
     await machineIdOf(context, flags),
-    await openFleetConf(flags.text('config')),
+    await openFleetConf(flags.config),
   ]
   if (conf.get('trust_dir') !== undefined)
     throw new SettingsError('fleetctl/invalid-settings', 'this machine is in a cluster already', {
-      hint: `nothing was changed; see trust_dir in ${flags.text('config')}. ${toBeginAnew}`,
+      hint: `nothing was changed; see trust_dir in ${flags.config}. ${toBeginAnew}`,
     })
   conf.refuse(writtenKeys)
   await refuseRunningFleetd(context, flags)
   const address = await ownAddress(given ?? conf.get('public_ip'))
-  const { client, peer, joins } = urlsAt(address, flags.number('port'))
+  const { client, peer, joins } = urlsAt(address, flags.port)
   const { request } = await createMachineRequest(machine, folders)
   const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {
     if (!isClusterError(error, 'pki/exists')) throw error
@@ -110,7 +185,7 @@ async function init(context: Context, { flags }: Invocation, given?: string): Pr
 /** Only fleetd knows `certificate_life`. It renews the first certificate when it starts. */
 const briefMs = 30_000
 
-async function join(context: Context, { flags }: Invocation, address?: string): Promise<number> {
+async function join(context: Context, { flags }: Invocation<typeof joinFlags>, address?: string): Promise<number> {
   if (address !== undefined && !isIpAddress(address))
     throw new SettingsError('fleetctl/invalid-settings', `"${address.replace(/#.*/s, '#…')}" is not an IP address`, {
       hint: 'leave it out, or name the address of this machine that the others use; the token is asked for',
@@ -118,10 +193,10 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
   const [folders, machine, conf] = [
     foldersOf(flags),
     await machineIdOf(context, flags),
-    await openFleetConf(flags.text('config')),
+    await openFleetConf(flags.config),
   ]
   const [hasJoined, keptStore] = [conf.get('trust_dir') !== undefined, conf.get('store_dir') !== undefined]
-  const keepsStore = keptStore || flags.boolean('store')
+  const keepsStore = keptStore || flags.store
   if (!hasJoined) {
     conf.refuse(writtenKeys)
     await refuseRunningFleetd(context, flags)
@@ -153,7 +228,7 @@ async function join(context: Context, { flags }: Invocation, address?: string): 
     return exitCodes.done
   }
   const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
-  const { client, peer } = urlsAt(joined.address, flags.number('port'))
+  const { client, peer } = urlsAt(joined.address, flags.port)
   const { peerUrls, clientUrls } = await storeMembers(joined.store[0], tls, keepsStore ? peer : undefined)
   await conf.set({
     trust_dir: folders.trust,

@@ -1,11 +1,22 @@
 /** `fleetctl cordon`: machines that get no further units. Ours. */
+import { outputFlag } from '@cluster/cli'
 import { changeCordons } from '../change/cordons.ts'
-import type { RunCommand } from '../context.ts'
+import { machineCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 
-export const run: RunCommand = (context, invocation) =>
-  changeCordons(context, invocation, {
-    verb: 'cordon',
-    done: 'cordoned',
-    cordon: 'cordoned',
-    change: (id) => context.fleet.cordon({ machineId: id, drain: false }, context.signal),
-  })
+export const command = fleetCommand({
+  usage: 'MACHINE...',
+  description:
+    'A machine is known by its ID, the beginning of its ID, its address or its host name.\n' +
+    'A cordon ends with "uncordon". Global units ignore it.',
+  examples: [{ line: 'fleetctl cordon m1', about: 'Nothing new on this machine' }],
+  flags: { output: outputFlag },
+  completionsFrom: machineCompletions,
+  run: (context, invocation) =>
+    changeCordons(context, invocation, {
+      verb: 'cordon',
+      done: 'cordoned',
+      cordon: 'cordoned',
+      change: (id) => context.fleet.cordon({ machineId: id, drain: false }, context.signal),
+    }),
+})

@@ -2,7 +2,7 @@
  * `fleetctl destroy`: units out of the cluster. Waits until no machine has them, unless told not to
  * (docs/rules/fleet.md trap 24).
  */
-import { exitCodes, outputForm } from '@cluster/cli'
+import { exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   findStates,
@@ -12,14 +12,29 @@ import {
   resolveUnits,
   waitForRemoval,
 } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { deactivationFlags, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound } from '../print/results.ts'
 import { reasonLines } from '../print/unit-reason.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+export const command = fleetCommand({
+  usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
+  description: 'Waits until the machines have stopped them. Local files stay.',
+  examples: [
+    { line: 'fleetctl destroy hello.service web@1', about: 'Two units' },
+    { line: "fleetctl destroy 'web-*'", about: 'All units with a matching name' },
+  ],
+  flags: deactivationFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof deactivationFlags>): Promise<number> {
   const { io, fleet, signal } = context
   if (args.length === 0) {
     io.stderr.write('No units given\n')
@@ -32,11 +47,11 @@ export const run: RunCommand = async (context, { args, flags }) => {
     named = await resolveUnits(context, args, { templates: true })
     const names = named.units.map(({ name }) => name)
     known = await findUnitsToDestroy(fleet, names, signal)
-    states = flags.boolean('no-block') ? [] : await findStates(fleet, [...known.keys()], signal)
+    states = flags.noBlock ? [] : await findStates(fleet, [...known.keys()], signal)
   } catch (error) {
     return printFailure(context, '', error)
   }
-  const results = collectResults(io, outputForm(flags.text('output')))
+  const results = collectResults(io, flags.output)
   const destroyed: string[] = []
   try {
     let exitCode = await printNotFound(context, results, named, known)
@@ -58,8 +73,8 @@ export const run: RunCommand = async (context, { args, flags }) => {
         exitCode = exitCodes.failed
       }
     }
-    if (flags.boolean('no-block')) return exitCode
-    const timeoutMs = timeoutOf(flags.number('block-attempts'))
+    if (flags.noBlock) return exitCode
+    const timeoutMs = timeoutOf(flags.blockAttempts)
     return (await waitUntilGone(context, destroyed, { statesBefore: states, timeoutMs })) || exitCode
   } finally {
     results.end()

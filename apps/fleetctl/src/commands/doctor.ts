@@ -1,5 +1,5 @@
 /** `fleetctl doctor`: what is wrong with this machine; `doctor tls HOST`: with a connection, from both sides. Ours. */
-import { exitCodes, type Invocation, outputForm, printJson } from '@cluster/cli'
+import { defineCommand, exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
 import {
   type Certificate,
@@ -25,9 +25,30 @@ type Finding = {
   readonly hint: string
 }
 
-export const run = async (context: Context, { args, flags }: Invocation): Promise<number> => {
+const doctorFlags = { output: outputFlag }
+
+export const command = defineCommand({
+  usage: '[tls HOST[:PORT]]',
+  description:
+    'Checks systemd, cgroups, clocks, names, SELinux, disk, ports, firewall, store and fleetd, and says what to do.\n' +
+    'With tls: connects to a fleetd or a store over TLS and lists what is wrong with the certificates of both sides.\n' +
+    'The port is 49153 if you give none.',
+  examples: [
+    { line: 'fleetctl doctor', about: 'Why is this machine no good member?' },
+    { line: 'fleetctl --ca-file ca.crt doctor tls 10.0.0.1', about: 'Is its certificate good?' },
+    {
+      line: 'fleetctl --ca-file ca.crt --cert-file ann.crt --key-file ann.key doctor tls 10.0.0.1:2379',
+      about: 'Does the store let me in?',
+    },
+  ],
+  flags: doctorFlags,
+  completions: ['tls'],
+  run,
+})
+
+async function run(context: Context, { args, flags }: Invocation<typeof doctorFlags>): Promise<number> {
   const { io, settings } = context
-  if (args.length === 0) return await examineComputer(context, outputForm(flags.text('output')) === 'json')
+  if (args.length === 0) return await examineComputer(context, flags.output === 'json')
   const [topic, host, ...others] = args
   const url = topic === 'tls' && others.length === 0 ? urlOf(host ?? '') : undefined
   if (url === undefined) {
@@ -45,7 +66,7 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
       ...(await dial(url, tls)),
     ]
     const isWell = findings.every(({ severity }) => severity === 'warning')
-    if (outputForm(flags.text('output')) === 'json')
+    if (flags.output === 'json')
       printJson(io, { url: url.origin, server: server === undefined ? null : describe(server), findings })
     else {
       if (server !== undefined) {

@@ -1,6 +1,15 @@
 /** `fleetctl drain`: tells what would move, asks, and has machines left. Ours. */
 
-import { exitCodes, outputForm, paintFor, printJson, startProgress } from '@cluster/cli'
+import {
+  exitCodes,
+  type Invocation,
+  numberFlag,
+  type OutputForm,
+  outputFlag,
+  paintFor,
+  printJson,
+  startProgress,
+} from '@cluster/cli'
 import {
   type Consequences,
   type DrainResult,
@@ -15,13 +24,15 @@ import {
   shortMachineId,
 } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, machineCompletions, showAllFlag, yesFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
 
 type Options = {
-  readonly form: ReturnType<typeof outputForm>
+  readonly form: OutputForm
   readonly all: boolean
   readonly full: boolean
   /** Absent: for ever. */
@@ -39,21 +50,44 @@ type Drain = {
   readonly options: Options
 }
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const drainFlags = {
+  all: showAllFlag,
+  full: fullFlag,
+  output: outputFlag,
+  timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
+  yes: yesFlag,
+}
+
+export const command = fleetCommand({
+  usage: '[--yes] [--timeout SECONDS] MACHINE...',
+  description:
+    'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
+    'their units. What fits nowhere else stays until it fits. Global units stay. "uncordon" ends a drain.\n' +
+    'Exits with 0 when no unit is left. Ctrl-C stops the waiting, not the drain.',
+  examples: [
+    { line: 'fleetctl drain m1', about: 'Before you switch the machine off' },
+    { line: 'fleetctl drain --yes m1 && ssh m1 poweroff', about: 'In a script' },
+  ],
+  flags: drainFlags,
+  completionsFrom: machineCompletions,
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof drainFlags>): Promise<number> {
   const { io, fleet, signal } = context
   if (args.length === 0) {
     io.stderr.write('Name one machine or more\nExample: fleetctl drain 1a000000\n')
     return exitCodes.usage
   }
-  const seconds = flags.number('timeout')
+  const seconds = flags.timeout
   if (!(seconds >= 0)) {
     io.stderr.write('--timeout is a number of seconds, 0 for no limit\n')
     return exitCodes.usage
   }
   const options: Options = {
-    form: outputForm(flags.text('output')),
-    all: flags.boolean('all'),
-    full: flags.boolean('full'),
+    form: flags.output,
+    all: flags.all,
+    full: flags.full,
     timeoutMs: seconds === 0 ? undefined : seconds * 1000,
   }
   let drain: Drain
@@ -72,14 +106,14 @@ export const run: RunCommand = async (context, { args, flags }) => {
     return printFailure(context, 'Error reading the cluster: ', error)
   }
   if (options.form === 'table') io.stdout.write(`Draining ${drain.named}\n\n${foretold(drain)}\n`)
-  if (!flags.boolean('yes') && !(await agrees(drain))) return exitCodes.failed
+  if (!flags.yes && !(await agrees(drain))) return exitCodes.failed
   return await carryOut(drain)
 }
 
 const foretold = ({ context: { io, settings }, snapshot, expected, options }: Drain): string =>
   renderConsequences(expected, {
     machines: snapshot.machines,
-    paint: paintFor(io.stdout, io.env, { noColor: settings.boolean('no-color') }),
+    paint: paintFor(io.stdout, io.env, { noColor: settings.noColor }),
     all: options.all,
     full: options.full,
     width: io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined,

@@ -1,19 +1,31 @@
 /** `fleetctl engine`: which machine places units now. Ours. */
-import { exitCodes, outputForm, printJson } from '@cluster/cli'
+import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { machineLabel, machinesById } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
-import type { RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 
-export const run: RunCommand = async (context, { flags }) => {
+const engineFlags = { full: fullFlag, output: outputFlag }
+
+export const command = fleetCommand({
+  usage: '[--full]',
+  description: 'One fleetd of the cluster places all units. If its machine is lost, another one takes over.',
+  examples: [{ line: 'fleetctl ssh "$(fleetctl engine --full)" journalctl -u fleetd', about: 'What does it do?' }],
+  flags: engineFlags,
+  run,
+})
+
+async function run(context: FleetContext, { flags }: Invocation<typeof engineFlags>): Promise<number> {
   const { io, fleet, signal } = context
   try {
     const [engine, machines] = await Promise.all([fleet.engine(signal), fleet.listMachines(signal)])
     if (engine === 'unsupported') return unsupported(context, 'show the engine')
     const { machineId } = engine
-    if (outputForm(flags.text('output')) === 'json') printJson(io, { machine: machineId ?? null })
+    if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined)
-      io.stdout.write(`${machineLabel(machineId, machinesById(machines), { full: flags.boolean('full') })}\n`)
+      io.stdout.write(`${machineLabel(machineId, machinesById(machines), { full: flags.full })}\n`)
     else io.stderr.write('No machine places units now. Another one takes over within seconds.\n')
     return machineId === undefined ? exitCodes.failed : exitCodes.done
   } catch (error) {

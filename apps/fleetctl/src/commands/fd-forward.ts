@@ -2,11 +2,17 @@
  * `fleetctl fd-forward SOCKET`: what a fleetctl elsewhere starts here for its `--tunnel`. Source:
  * docs/rules/fleet.md §10.3.
  */
-import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
+import { defineCommand, exitCodes, type Invocation, isInterruption } from '@cluster/cli'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 
-export async function run({ io, host, signal }: Context, { args }: Invocation): Promise<number> {
+export const command = defineCommand({
+  usage: 'SOCKET',
+  description: 'A fleetctl on another computer runs this here for its --tunnel.',
+  run,
+})
+
+async function run({ io, host, signal }: Context, { args }: Invocation): Promise<number> {
   const [path, ...others] = args
   if (path === undefined || others.length > 0) {
     io.stderr.write('Provide a single argument\n')

@@ -1,5 +1,5 @@
 /** `fleetctl journal`: the log of a unit, from its machine; of a global unit from all that have it. */
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import {
   didYouMean,
   findMachine,
@@ -11,20 +11,54 @@ import {
   parseUnitArguments,
   resolveUnits,
 } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { sshPortFlag, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
 import type { LogPlace, LogRequest } from '../machines/log-forms.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
 import { printFailure } from '../print/failure.ts'
 
-export const run: RunCommand = async (context, invocation) => {
+const journalFlags = {
+  follow: booleanFlag({ short: 'f', help: 'Keep printing new lines' }),
+  lines: integerFlag({ short: 'n', default: 10, help: 'Begin with the last N lines' }),
+  machine: stringFlag({
+    placeholder: 'MACHINE',
+    help: 'Show what this machine has, such as the one that the unit was on before',
+  }),
+  output: stringFlag({
+    placeholder: 'FORM',
+    default: 'short',
+    help: 'Form of the lines, as journalctl knows them: short, cat, json, ...',
+  }),
+  sshPort: sshPortFlag,
+  sudo: booleanFlag({ help: 'Run journalctl with sudo' }),
+}
+
+export const command = fleetCommand({
+  usage: '[--follow] [--lines N] UNIT',
+  description:
+    'Reads the log on the machine that has the unit, through fleetd; by SSH with --sudo and in rare forms.\n' +
+    'Shows all machines of a global unit. With --follow, follows the unit to another machine.',
+  examples: [
+    { line: 'fleetctl journal --lines 100 hello.service', about: 'The last hundred lines' },
+    { line: 'fleetctl journal -f hello.service', about: 'New lines as they appear' },
+  ],
+  flags: journalFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  isEndless: ({ follow }) => follow,
+  run,
+})
+
+async function run(context: FleetContext, invocation: Invocation<typeof journalFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const { args, flags } = invocation
   const request: LogRequest = {
-    lines: flags.number('lines'),
-    follow: flags.boolean('follow'),
-    form: flags.text('output'),
-    sudo: flags.boolean('sudo'),
+    lines: flags.lines,
+    follow: flags.follow,
+    form: flags.output,
+    sudo: flags.sudo,
   }
   const [argument] = parseUnitArguments(args)
   if (argument === undefined || args.length > 1) {
@@ -40,7 +74,7 @@ export const run: RunCommand = async (context, invocation) => {
       io.stderr.write(`Unit ${argument.name} does not exist.\n${meant === undefined ? '' : `${meant}\n`}`)
       return exitCodes.failed
     }
-    const asked = flags.text('machine')
+    const asked = flags.machine
     if (asked !== '') return await printFrom(context, names, asked, request, invocation)
     const places = await Promise.all(
       units.map(
@@ -83,7 +117,7 @@ async function printFrom(
   units: readonly string[],
   asked: string,
   request: LogRequest,
-  invocation: Invocation,
+  invocation: Invocation<typeof journalFlags>,
 ): Promise<number> {
   const machine = findMachine(asked, machinesById(await context.fleet.listMachines(context.signal)))
   if (!machine.ok) {

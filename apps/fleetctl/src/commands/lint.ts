@@ -1,5 +1,15 @@
 /** `fleetctl lint`: what is wrong or doubtful in unit files, before a cluster sees them. Ours; needs no daemon. */
-import { exitCodes, type Invocation, paintFor, printJson } from '@cluster/cli'
+import {
+  booleanFlag,
+  choiceFlag,
+  defineCommand,
+  exitCodes,
+  type Invocation,
+  integerFlag,
+  paintFor,
+  printJson,
+  stringFlag,
+} from '@cluster/cli'
 import { isQuadletFile, quadletFindings } from '@cluster/fleet-ops/quadlet'
 import {
   fixUnits,
@@ -26,6 +36,26 @@ import {
 } from '../print/lint-report.ts'
 import { version } from '../version.ts'
 
+const lintFlags = {
+  fix: booleanFlag({ help: 'Repair the files in place; comments and order stay' }),
+  maxFindings: integerFlag({ default: 200, help: 'Show at most N findings per file, worst first (0 = all)' }),
+  name: stringFlag({ placeholder: 'UNIT', default: 'stdin.service', help: 'Name of the unit on stdin' }),
+  output: choiceFlag({
+    choices: ['text', 'json', 'sarif'],
+    default: 'text',
+    placeholder: 'FORM',
+    help: 'Form of the answer: text, json or sarif',
+  }),
+  severity: choiceFlag({
+    choices: ['error', 'warning', 'info'],
+    default: 'warning',
+    placeholder: 'LEVEL',
+    help: 'Show findings from this level on: error, warning or info',
+  }),
+  systemdVersion: integerFlag({ default: 252, help: 'The oldest systemd that runs these units' }),
+  thisMachine: booleanFlag({ help: 'Also check that programs and other units exist on this computer' }),
+}
+
 const ranks: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, info: 2 }
 
 const isSeverity = (text: string): text is LintSeverity => Object.hasOwn(ranks, text)
@@ -33,16 +63,16 @@ const isSeverity = (text: string): text is LintSeverity => Object.hasOwn(ranks, 
 /** The command on the files of a computer. */
 export const runOn =
   (disk: LintFiles) =>
-  async (context: Context, { args, flags }: Invocation): Promise<number> => {
+  async (context: Context, { args, flags }: Invocation<typeof lintFlags>): Promise<number> => {
     const { io } = context
     if (args.length === 0) {
       io.stderr.write('Name files or folders of units, or - for stdin\nExample: fleetctl lint units/\n')
       return exitCodes.usage
     }
-    const severity = flags.text('severity')
+    const severity = flags.severity
     const rank = isSeverity(severity) ? ranks[severity] : ranks.warning
     const isShown = (finding: LintFinding): boolean => ranks[finding.severity] <= rank
-    const found = await find(context, disk, args, flags.text('name'))
+    const found = await find(context, disk, args, flags.name)
     const { files, unreadable } = found
     for (const { path, why, remedy } of unreadable) io.stderr.write(`Cannot lint ${path}: ${why}\n${remedy}\n`)
     if (files.length === 0) return exitCodes.failed
@@ -50,24 +80,24 @@ export const runOn =
     const quadlet = files.filter(isQuadletFile)
     const units = files.filter((file) => !quadlet.includes(file))
     const lintContext = await contextOf(disk, units, {
-      isOnThisMachine: flags.boolean('this-machine'),
-      systemdVersion: flags.number('systemd-version'),
+      isOnThisMachine: flags.thisMachine,
+      systemdVersion: flags.systemdVersion,
     })
-    const fixed = flags.boolean('fix') ? fixUnits(units, lintContext, isShown) : { files: units, fixed: [] }
-    const isWritten = flags.boolean('fix') ? await write(context, disk, units, fixed.files, fixed.fixed) : true
-    const most = flags.number('max-findings')
+    const fixed = flags.fix ? fixUnits(units, lintContext, isShown) : { files: units, fixed: [] }
+    const isWritten = flags.fix ? await write(context, disk, units, fixed.files, fixed.fixed) : true
+    const most = flags.maxFindings
     const linted = lintReport(fixed.files, lintContext, { findingsMax: most > 0 ? most : Infinity })
     const findings = [...linted.findings, ...(await quadletFindings(quadlet, context.files))]
     const { omissions } = linted
     const report: Report = {
-      form: flags.text('output'),
+      form: flags.output,
       findings,
       shown: findings.filter(isShown),
       omissions,
       shownOmissions: omissions.flatMap((omission) => shownPart(omission, rank)),
       files: [...fixed.files, ...quadlet],
       // with --fix the text of stdin is the answer
-      isFilter: flags.boolean('fix') && args.includes('-'),
+      isFilter: flags.fix && args.includes('-'),
     }
     print(context, report)
     const isWhole = unreadable.length === 0 && isWritten && omissions.every(({ why }) => why === undefined)
@@ -164,9 +194,24 @@ function print({ io, settings }: Context, report: Report): void {
     return
   }
   const sink = isFilter ? io.stderr : io.stdout
-  const paint = paintFor(sink, io.env, { noColor: settings.boolean('no-color') })
+  const paint = paintFor(sink, io.env, { noColor: settings.noColor })
   const lines = linesOf(files)
   for (const finding of shown) sink.write(renderFinding(finding, lines.get(finding.path) ?? [], paint))
   for (const omission of shownOmissions) sink.write(renderOmission(omission, paint))
   io.stderr.write(`${renderSummary(report, { files: files.length })}\n`)
 }
+
+export const command = defineCommand<Context, typeof lintFlags>({
+  usage: '[--fix] FILE|FOLDER|-...',
+  description:
+    'Reads files on this computer, each by itself and all together. Does not ask the cluster.\n' +
+    'Exits with 1 if there are errors.',
+  examples: [
+    { line: 'fleetctl lint units/', about: 'A folder, with its drop-ins' },
+    { line: 'fleetctl lint --fix units/web@.service', about: 'Repair mistakes that have only one solution' },
+    { line: 'fleetctl lint --output sarif units/', about: 'For a code host' },
+    { line: 'fleetctl lint --name web.service - < draft', about: 'A text from elsewhere' },
+  ],
+  flags: lintFlags,
+  run: async (context, invocation) => runOn((await import('../files/lint-files.ts')).lintFiles)(context, invocation),
+})

@@ -1,10 +1,12 @@
 /** `fleetctl list-machines`: the machines that are up. */
 
-import { exitCodes, outputForm, printTable } from '@cluster/cli'
+import { exitCodes, type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { findMachine, hostNames, isPattern, machinesById, shortMachineId } from '@cluster/fleet-ops'
 import { matchGlob } from '@cluster/unit-file'
-import type { RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, machineCompletions, noLegendFlag, watchFlag } from '../flags.ts'
+import { listCommand } from '../fleet-command.ts'
 import { failureOf } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, metadataCell, refuseFields } from '../print/fields.ts'
 
@@ -16,23 +18,52 @@ const columnsFor = (full: boolean): readonly Column<FleetMachine>[] => [
   { name: 'cordon', cell: ({ cordon }) => cordon ?? '-' },
 ]
 
-export const run: RunCommand = async ({ io, fleet, signal }, { args, flags }) => {
-  const known = columnsFor(flags.boolean('full'))
-  const columns = chooseColumns(flags.text('fields'), known)
+const listMachinesFlags = {
+  fields: stringFlag({
+    placeholder: 'LIST',
+    default: 'machine,ip,metadata',
+    help: 'Columns: machine, ip, host, metadata, cordon',
+  }),
+  full: fullFlag,
+  metadata: listFlag({ placeholder: 'KEY[=VALUE]', help: 'Show only machines with this metadata' }),
+  noLegend: noLegendFlag,
+  output: outputFlag,
+  watch: watchFlag,
+}
+
+export const command = listCommand({
+  usage: '[--metadata KEY[=VALUE]] [MACHINE|PATTERN]...',
+  description: 'Machines that are away are not listed.',
+  examples: [
+    { line: 'fleetctl list-machines', about: 'All of them' },
+    { line: 'fleetctl list-machines --metadata disk=ssd', about: 'Only those with an SSD' },
+    { line: 'fleetctl list-machines --output json', about: 'For a script' },
+  ],
+  flags: listMachinesFlags,
+  completionsFrom: machineCompletions,
+  run,
+})
+
+async function run(
+  { io, fleet, signal }: FleetContext,
+  { args, flags, given }: Invocation<typeof listMachinesFlags>,
+): Promise<number> {
+  const known = columnsFor(flags.full)
+  const columns = chooseColumns(flags.fields, known)
   if (!columns.ok) return refuseFields(io, flags, columns.error)
   try {
     const all = await fleet.listMachines(signal)
-    const { machines, complaints } = chooseMachines(all, args, flags.text('metadata'))
+    const { machines, complaints } = chooseMachines(all, args, flags.metadata)
     // The recorded columns, unless there is more to tell: host names to a person, cordons to everybody.
-    const shown = flags.given('fields')
+    const shown = given.fields
       ? columns.value
       : known.filter(({ name }) => {
           if (name === 'host') return io.stdout.isTerminal && machines.some(({ hostName }) => hostName !== undefined)
           return name !== 'cordon' || machines.some(({ cordon }) => cordon !== undefined)
         })
-    printTable(io, outputForm(flags.text('output')), {
+    printTable(io, flags.output, {
       ...layOut(shown, machines),
-      withoutHeading: flags.boolean('no-legend'),
+      withoutHeading: flags.noLegend,
       json: machines.map(({ id, primaryIp, hostName, metadata, cordon }) => ({
         machine: id,
         ip: primaryIp || null,
@@ -55,7 +86,7 @@ export const run: RunCommand = async ({ io, fleet, signal }, { args, flags }) =>
 function chooseMachines(
   all: readonly FleetMachine[],
   args: readonly string[],
-  metadata: string,
+  pairs: readonly string[],
 ): { readonly machines: readonly FleetMachine[]; readonly complaints: readonly string[] } {
   const byId = machinesById(all)
   const wanted = new Set<string>()
@@ -72,7 +103,6 @@ function chooseMachines(
     if (found.ok) wanted.add(found.value.id)
     else complaints.push(`Cannot list ${arg}: ${found.error}`)
   }
-  const pairs = metadata.split(',').filter((pair) => pair !== '')
   const machines = all.filter(
     (machine) =>
       (args.length === 0 || wanted.has(machine.id)) &&

@@ -1,12 +1,14 @@
 /** `fleetctl list-unit-files`: all units of the cluster, what is wanted of them and where they are. */
 
-import { outputForm, printTable } from '@cluster/cli'
+import { type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
 import { isGlobal, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
-import type { RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, machineFilterFlag, noLegendFlag, unitCompletions, watchFlag } from '../flags.ts'
+import { listCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
 
@@ -38,11 +40,37 @@ function columnsFor(machines: MachinesById, full: boolean): readonly Column<Row>
   ]
 }
 
-export const run: RunCommand = async (context, invocation) => {
+const listUnitFilesFlags = {
+  fields: stringFlag({
+    placeholder: 'LIST',
+    default: 'unit,hash,dstate,state,target',
+    help: 'Columns: unit, hash, dstate, state, target, global, desc',
+  }),
+  full: fullFlag,
+  machine: machineFilterFlag,
+  noLegend: noLegendFlag,
+  output: outputFlag,
+  state: listFlag({ placeholder: 'STATE', help: 'Show only this state: inactive, loaded or launched' }),
+  watch: watchFlag,
+}
+
+export const command = listCommand({
+  usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
+  description: 'DSTATE is the state that you asked for, STATE the current state, TARGET the chosen machine.',
+  examples: [
+    { line: 'fleetctl list-unit-files --state inactive', about: 'Units that nobody has started' },
+    { line: 'fleetctl list-unit-files --fields unit --no-legend', about: 'Only names, for a script' },
+  ],
+  flags: listUnitFilesFlags,
+  completionsFrom: unitCompletions,
+  run,
+})
+
+async function run(context: FleetContext, invocation: Invocation<typeof listUnitFilesFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const { flags } = invocation
-  const full = flags.boolean('full')
-  const fields = flags.text('fields')
+  const full = flags.full
+  const fields = flags.fields
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
   if (!checked.ok) return refuseFields(io, flags, checked.error)
   if (checked.value.some(({ name }) => name === 'tmachine')) {
@@ -67,9 +95,9 @@ export const run: RunCommand = async (context, invocation) => {
     })
     if (!filtered.ok) return filtered.error
     const { rows, exitCode } = filtered.value
-    printTable(io, outputForm(flags.text('output')), {
+    printTable(io, flags.output, {
       ...layOut(chosen.value, rows),
-      withoutHeading: flags.boolean('no-legend'),
+      withoutHeading: flags.noLegend,
       json: rows.map((row) => ({
         unit: row.unit.name,
         hash: row.hash,

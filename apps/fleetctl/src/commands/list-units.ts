@@ -1,10 +1,12 @@
 /** `fleetctl list-units`: what systemd says of units, one line for each machine that has them, and why some are in trouble. */
-import { outputForm, printTable } from '@cluster/cli'
+import { type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, machineFilterFlag, noLegendFlag, unitCompletions, watchFlag } from '../flags.ts'
+import { listCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
 import { reasonLines } from '../print/unit-reason.ts'
@@ -20,11 +22,40 @@ const columnsFor = (machines: MachinesById, full: boolean): readonly Column<Flee
   { name: 'reason', cell: ({ report }) => report?.reason?.text ?? '-' },
 ]
 
-export const run: RunCommand = async (context, invocation) => {
+const listUnitsFlags = {
+  fields: stringFlag({
+    placeholder: 'LIST',
+    default: 'unit,machine,active,sub',
+    help: 'Columns: unit, machine, load, active, sub, hash, reason',
+  }),
+  full: fullFlag,
+  machine: machineFilterFlag,
+  noLegend: noLegendFlag,
+  output: outputFlag,
+  state: listFlag({ placeholder: 'STATE', help: 'Show only this state: active, failed, running, ...' }),
+  watch: watchFlag,
+}
+
+export const command = listCommand({
+  usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
+  description:
+    'Shows one line for each unit and machine, and below the list why units are in trouble.\n' +
+    'Units without a machine are not listed: see "list-unit-files".',
+  examples: [
+    { line: 'fleetctl list-units --state failed', about: 'What is broken, and why' },
+    { line: "fleetctl list-units 'web-*' --machine m2", about: 'Some units of one machine' },
+    { line: 'fleetctl list-units --output json', about: 'For a script' },
+  ],
+  flags: listUnitsFlags,
+  completionsFrom: unitCompletions,
+  run,
+})
+
+async function run(context: FleetContext, invocation: Invocation<typeof listUnitsFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const { flags } = invocation
-  const full = flags.boolean('full')
-  const fields = flags.text('fields')
+  const full = flags.full
+  const fields = flags.fields
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
   if (!checked.ok) return refuseFields(io, flags, checked.error)
   try {
@@ -46,8 +77,8 @@ export const run: RunCommand = async (context, invocation) => {
     const { rows: states, exitCode } = filtered.value
     const chosen = chooseColumns(fields, columnsFor(machines, full))
     if (!chosen.ok) return 1
-    const form = outputForm(flags.text('output'))
-    const withoutHeading = flags.boolean('no-legend')
+    const form = flags.output
+    const withoutHeading = flags.noLegend
     printTable(io, form, {
       ...layOut(chosen.value, states),
       withoutHeading,

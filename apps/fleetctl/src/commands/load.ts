@@ -1,5 +1,17 @@
 /** `fleetctl load`: units onto a machine, without starting them. */
-import { runActivation } from '../change/activation.ts'
-import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) => runActivation(context, invocation, 'load')
+import { runActivation } from '../change/activation.ts'
+import { activationFlags, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
+
+export const command = fleetCommand({
+  usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
+  description:
+    'Sends units that the cluster does not have, and waits until a machine has loaded each of them.\n' +
+    'A running unit keeps running.',
+  examples: [{ line: 'fleetctl load units/*.service', about: 'A folder' }],
+  flags: activationFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'start',
+  run: (context, invocation) => runActivation(context, invocation, 'load'),
+})

@@ -1,12 +1,14 @@
 /** `fleetctl machine revoke`: shuts a machine out of the cluster. Ours; needs the cluster's authority. */
+
 import { readFile } from 'node:fs/promises'
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { type CommandGroup, defineCommand, exitCodes, type Invocation } from '@cluster/cli'
 import { readTlsFiles } from '@cluster/http'
 import { readCertificate, roleOf } from '@cluster/pki'
 import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
+import { clusterFileFlags } from '../flags.ts'
 import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files.ts'
 import { removeFromStore } from '../machines/store-members.ts'
 import { printFailure } from '../print/failure.ts'
@@ -14,11 +16,31 @@ import { printFailure } from '../print/failure.ts'
 /** fleetd on this machine looks once a second; but if the machine that leaves has led the store, an election comes first. */
 const timeoutMs = 30_000
 
-export const run = async (context: Context, { args, flags }: Invocation): Promise<number> => {
+export const command: CommandGroup<Context> = {
+  examples: [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }],
+  subcommands: [
+    {
+      name: 'revoke',
+      summary: 'Revoke the certificate of a machine',
+      ...defineCommand({
+        usage: 'MACHINE',
+        description:
+          'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
+          'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
+        examples: [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }],
+        flags: clusterFileFlags,
+        argsMax: 1,
+        run: revoke,
+      }),
+    },
+  ],
+}
+
+async function revoke(context: Context, { args, flags }: Invocation<typeof clusterFileFlags>): Promise<number> {
   const { io, clock, signal } = context
-  const [word, wanted = '', ...others] = args
-  if (word !== 'revoke' || wanted === '' || others.length > 0) {
-    io.stderr.write('Say revoke and a machine\nExample: fleetctl machine revoke 10.0.0.13\n')
+  const [wanted = ''] = args
+  if (wanted === '') {
+    io.stderr.write('Name a machine\nExample: fleetctl machine revoke 10.0.0.13\n')
     return exitCodes.usage
   }
   const refuse = (why: string): number => {
@@ -37,7 +59,7 @@ export const run = async (context: Context, { args, flags }: Invocation): Promis
       return refuse('this is the machine with the authority of the cluster')
 
     // First: without its certificate, it could not confirm that it leaves, and the store may need that.
-    const store = (await openFleetConf(flags.text('config'))).get('store_listen')
+    const store = (await openFleetConf(flags.config)).get('store_listen')
     const leaving = store === undefined ? undefined : removeFromStore(store, await readTlsFiles(folders), machine)
     const trouble = await leaving?.catch((error: unknown) => error)
     await authority.revoke(machine)

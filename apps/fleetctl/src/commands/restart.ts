@@ -1,5 +1,5 @@
 /** `fleetctl restart`: a rolling restart of units. */
-import { exitCodes, outputForm } from '@cluster/cli'
+import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
   findUnits,
   localFileDiffers,
@@ -9,21 +9,35 @@ import {
   restartUnits,
   sourceOf,
 } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { blockAttemptsFlag, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { log, printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound, type Results } from '../print/results.ts'
 import { createStartPrinter } from '../print/start-events.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const restartFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
+
+export const command = fleetCommand({
+  usage: '[--block-attempts N] UNIT|PATTERN...',
+  description: 'Restarts one unit after another: the next one stops only when the one before runs again.',
+  examples: [{ line: 'fleetctl restart web@1 web@2', about: 'Two instances, never both down' }],
+  flags: restartFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, fleet, files, signal } = context
   if (args.length === 0) {
     io.stderr.write('No units given\n')
     return exitCodes.done
   }
-  const results = collectResults(io, outputForm(flags.text('output')))
-  const timeoutMs = timeoutOf(flags.number('block-attempts'))
+  const results = collectResults(io, flags.output)
+  const timeoutMs = timeoutOf(flags.blockAttempts)
   /** The restart that has begun and not finished. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {

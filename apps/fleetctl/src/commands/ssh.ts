@@ -3,20 +3,46 @@
  * docs/rules/fleet.md §10.4.
  */
 
-import { exitCodes } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { findMachine, isGlobal, machineLabel, machinesById, parseUnitArguments } from '@cluster/fleet-ops'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { machineCompletions, sshPortFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { isReachable, runSsh, sshFailed } from '../machines/on-machine.ts'
 import { processFolderOf } from '../machines/process-machine.ts'
 import { knownHostsFile, sshCall } from '../machines/ssh.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const sshFlags = {
+  forwardAgent: booleanFlag({ short: 'A', help: 'Let the machine use your SSH keys' }),
+  machine: stringFlag({ short: 'm', placeholder: 'MACHINE', help: 'Go to this machine' }),
+  sshPort: sshPortFlag,
+  unit: stringFlag({ short: 'u', placeholder: 'UNIT', help: 'Go to the machine that has this unit' }),
+}
+
+export const command = fleetCommand({
+  usage: '[-A] MACHINE|UNIT [COMMAND...]',
+  description:
+    'Uses the ssh of this computer. With a unit, goes to the machine that has it. COMMAND takes all words that\n' +
+    'follow, flags too, and gives its exit code.',
+  examples: [
+    { line: 'fleetctl ssh m1', about: 'A shell on this machine' },
+    { line: 'fleetctl ssh m1 sudo reboot', about: 'One command' },
+    { line: 'fleetctl ssh hello.service', about: 'A shell where this unit runs' },
+    { line: 'fleetctl --tunnel m1.example.org ssh m2', about: 'Through another machine' },
+  ],
+  flags: sshFlags,
+  completionsFrom: machineCompletions,
+  ownArgsMax: (isGiven) => (isGiven('machine') || isGiven('unit') ? 0 : 1),
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof sshFlags>): Promise<number> {
   const { io, host } = context
-  const [machineName, unitName] = [flags.text('machine'), flags.text('unit')]
+  const [machineName, unitName] = [flags.machine, flags.unit]
   const isNamed = machineName !== '' || unitName !== ''
   const words = isNamed ? args : args.slice(1)
   let found: Result<FleetMachine, Refusal>
@@ -38,9 +64,9 @@ export const run: RunCommand = async (context, { args, flags }) => {
   if (!isReachable(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
   const [program, ...call] = sshCall(context, machine.primaryIp, {
-    port: flags.number('ssh-port'),
+    port: flags.sshPort,
     mayAsk: true,
-    forwardsAgent: flags.boolean('forward-agent'),
+    forwardsAgent: flags.forwardAgent,
   })
   // By itself ssh gives a command no terminal, and complains of a shell without one.
   const terminal = (await host.hasTerminal()) ? '-t' : '-T'

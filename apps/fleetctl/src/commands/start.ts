@@ -1,5 +1,23 @@
 /** `fleetctl start`: units into the cluster, onto a machine, and running. */
-import { runActivation } from '../change/activation.ts'
-import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) => runActivation(context, invocation, 'start')
+import { runActivation } from '../change/activation.ts'
+import { activationFlags, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
+
+export const command = fleetCommand({
+  usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
+  description:
+    'Sends units that the cluster does not have, chooses a machine for each, and starts them there.\n' +
+    'web@1 is made from the template web@.service, in the cluster or in the same folder.\n' +
+    'Waits until the units run.',
+  examples: [
+    { line: 'fleetctl start hello.service', about: 'The unit in this file' },
+    { line: 'fleetctl start web@1 web@2 web@3', about: 'Three instances of a template' },
+    { line: 'fleetctl start --replace units/*.service', about: 'A whole folder, with its latest changes' },
+    { line: 'fleetctl start shop/', about: "All containers of a folder of podman's Quadlet files, on one machine" },
+  ],
+  flags: activationFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'start',
+  run: (context, invocation) => runActivation(context, invocation, 'start'),
+})

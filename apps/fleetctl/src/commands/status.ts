@@ -3,7 +3,7 @@
  * own words; of other machines what they publish, or systemd's words by ssh where that is all there is.
  */
 
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { choiceFlag, exitCodes, type Invocation } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
 import {
   didYouMean,
@@ -16,7 +16,9 @@ import {
   type UnitArgument,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { sshPortFlag, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { readFleetLog } from '../machines/fleet-log.ts'
 import { runOnMachine } from '../machines/on-machine.ts'
 import { printProcessStatus, printPublishedStatus, processFolderOf } from '../machines/process-machine.ts'
@@ -25,10 +27,37 @@ import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
 import { reasonDetails } from '../print/unit-reason.ts'
 
-export const run: RunCommand = async (context, invocation) => {
+const statusFlags = {
+  output: choiceFlag({
+    choices: ['text', 'json'],
+    default: 'text',
+    placeholder: 'FORM',
+    help: 'Form of the answer without a unit: text or json',
+  }),
+  sshPort: sshPortFlag,
+}
+
+export const command = fleetCommand({
+  usage: '[UNIT|PATTERN...]',
+  description:
+    'Without a unit: machines, store, certificates, and units in trouble; exits with 1 if something needs you.\n' +
+    'With units: runs systemctl if the unit is on this machine; else shows what its machine reports.\n' +
+    'Exits with the code of systemctl: 0 if the unit runs, 3 if it does not.',
+  examples: [
+    { line: 'fleetctl status', about: 'Is everything well?' },
+    { line: 'fleetctl status hello.service', about: 'One unit' },
+    { line: "fleetctl status 'web-*'", about: 'All units with a matching name' },
+  ],
+  flags: statusFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run,
+})
+
+async function run(context: FleetContext, invocation: Invocation<typeof statusFlags>): Promise<number> {
   const { io } = context
   if (invocation.args.length === 0) {
-    const form = invocation.flags.text('output') === 'json' ? 'json' : 'text'
+    const form = invocation.flags.output === 'json' ? 'json' : 'text'
     return await printClusterStatus(context, form).catch((error: unknown) => {
       const exitCode = printFailure(context, 'Error asking the cluster: ', error)
       if (exitCode === exitCodes.failed) io.stderr.write('To find out why: fleetctl doctor\n')
@@ -69,7 +98,7 @@ type Place = {
 async function printStatus(
   context: FleetContext,
   argument: UnitArgument,
-  invocation: Invocation,
+  invocation: Invocation<typeof statusFlags>,
   { begin, isOneOfMany }: Place,
 ): Promise<number> {
   const { io, fleet, signal } = context
@@ -111,7 +140,7 @@ async function printStatusOn(
   context: FleetContext,
   unit: FleetUnit,
   machineId: string,
-  invocation: Invocation,
+  invocation: Invocation<typeof statusFlags>,
 ): Promise<number> {
   const { io, fleet, signal } = context
   const { name } = unit

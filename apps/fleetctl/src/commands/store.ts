@@ -1,6 +1,6 @@
 /** `fleetctl store`: which machines keep the store together, and changes of that. Ours. */
 
-import { exitCodes, isInterruption, outputForm, printTable } from '@cluster/cli'
+import { type CommandGroup, exitCodes, isInterruption, type OutputForm, outputFlag, printTable } from '@cluster/cli'
 import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
 import {
   emptyOnError,
@@ -14,36 +14,88 @@ import {
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import { unsupported } from '../change/cordons.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { Context, FleetContext } from '../context.ts'
+import { machineCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
 import { layOut } from '../print/fields.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const changeCommand = (name: string, change: typeof add, description: string) =>
+  fleetCommand({
+    usage: 'MACHINE|URL',
+    description,
+    flags: { output: outputFlag },
+    argsMax: 1,
+    completionsFrom: machineCompletions,
+    run: async (context, { args: [wanted = ''] }) => {
+      const { io, fleet, signal } = context
+      if (wanted === '') {
+        io.stderr.write(`Name a machine\nExample: fleetctl store ${name} 10.0.0.12\n`)
+        return exitCodes.usage
+      }
+      return await withStore(context, name, async (store) => {
+        // Without a majority of the store, fleetd lists no machines; the members are known all the same.
+        const listed = await emptyOnError(fleet.listMachines(signal))
+        return await change(context, store, wanted, machinesById(listed))
+      })
+    },
+  })
+
+export const command: CommandGroup<Context> = {
+  description:
+    'Three machines keep the store together, so that any one may fail.\n' +
+    'To replace a dead machine, remove it, then add another one.',
+  examples: [
+    { line: 'fleetctl store', about: 'May a machine fail now?' },
+    { line: 'fleetctl store add 10.0.0.12', about: 'One more machine for the store' },
+    { line: 'fleetctl store remove 10.0.0.13', about: 'This machine is gone for good' },
+  ],
+  defaultSubcommand: 'status',
+  subcommands: [
+    {
+      name: 'status',
+      summary: 'Show the members, and how many may fail now',
+      ...fleetCommand({
+        flags: { output: outputFlag },
+        argsMax: 0,
+        run: (context, { flags }) =>
+          withStore(context, 'status', async (store) => printStore(context, store, flags.output)),
+      }),
+    },
+    {
+      name: 'add',
+      summary: 'Let one more machine keep the store',
+      ...changeCommand('add', add, 'Waits until the machine has all data and counts.'),
+    },
+    {
+      name: 'remove',
+      summary: 'Take a machine out of the store for good',
+      ...changeCommand('remove', remove, 'Refused while the others would be no majority.'),
+    },
+  ],
+}
+
+/** Reads the membership of the store for a subcommand, and prints its errors. */
+async function withStore(
+  context: FleetContext,
+  name: string,
+  use: (store: FleetStore) => Promise<number>,
+): Promise<number> {
   const { io, fleet, signal } = context
-  const [word = 'status', wanted = '', ...others] = args
-  const isChange = word === 'add' || word === 'remove'
-  if (others.length > 0 || (isChange ? wanted === '' : word !== 'status' || wanted !== '')) {
-    io.stderr.write('Say status, or add or remove and a machine\nExample: fleetctl store add 10.0.0.12\n')
-    return exitCodes.usage
-  }
   try {
     const store = await fleet.store(signal)
     if (store === 'unsupported') return unsupported(context, 'show the store')
-    if (!isChange) return printStore(context, store, outputForm(flags.text('output')))
-    // Without a majority of the store, fleetd lists no machines; the members are known all the same.
-    const listed = await emptyOnError(fleet.listMachines(signal))
-    const change = word === 'add' ? add : remove
-    return await change(context, store, wanted, machinesById(listed))
+    return await use(store)
   } catch (error) {
     if (isFleetApiError(error) && error.code === 'fleet-api/refused') {
       io.stderr.write(`Nothing done: ${error.answer?.message || failureOf(error).message}\n`)
       return exitCodes.failed
     }
-    return printFailure(context, `Error with "store ${word}": `, error)
+    return printFailure(context, `Error with "store ${name}": `, error)
   }
 }
 
-function printStore({ io }: FleetContext, store: FleetStore, form: ReturnType<typeof outputForm>): number {
+function printStore({ io }: FleetContext, store: FleetStore, form: OutputForm): number {
   const columns = [
     { name: 'member', cell: ({ name }: FleetStoreMember) => nameCell(name) },
     { name: 'address', cell: ({ peerUrls }: FleetStoreMember) => peerUrls[0] ?? '-' },

@@ -1,11 +1,22 @@
 /** `fleetctl uncordon`: machines that get units again. Ours. */
+import { outputFlag } from '@cluster/cli'
 import { changeCordons } from '../change/cordons.ts'
-import type { RunCommand } from '../context.ts'
+import { machineCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 
-export const run: RunCommand = (context, invocation) =>
-  changeCordons(context, invocation, {
-    verb: 'uncordon',
-    done: 'uncordoned',
-    cordon: null,
-    change: (id) => context.fleet.uncordon(id, context.signal),
-  })
+export const command = fleetCommand({
+  usage: 'MACHINE...',
+  description:
+    'A machine is known by its ID, the beginning of its ID, its address or its host name.\n' +
+    'Also works for a machine that is away. Units that have moved do not come back.',
+  examples: [{ line: 'fleetctl uncordon m1', about: 'The machine is back in use' }],
+  flags: { output: outputFlag },
+  completionsFrom: machineCompletions,
+  run: (context, invocation) =>
+    changeCordons(context, invocation, {
+      verb: 'uncordon',
+      done: 'uncordoned',
+      cordon: null,
+      change: (id) => context.fleet.uncordon(id, context.signal),
+    }),
+})

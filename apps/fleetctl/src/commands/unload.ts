@@ -1,5 +1,18 @@
 /** `fleetctl unload`: units off their machine, but still in the cluster. */
-import { runDeactivation } from '../change/deactivation.ts'
-import type { RunCommand } from '../context.ts'
 
-export const run: RunCommand = (context, invocation) => runDeactivation(context, invocation, 'unload')
+import { runDeactivation } from '../change/deactivation.ts'
+import { deactivationFlags, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
+
+export const command = fleetCommand({
+  usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
+  description: 'Stops units that run.',
+  examples: [
+    { line: 'fleetctl unload hello.service', about: 'One unit' },
+    { line: "fleetctl unload 'web-*'", about: 'All units with a matching name' },
+  ],
+  flags: deactivationFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run: (context, invocation) => runDeactivation(context, invocation, 'unload'),
+})

@@ -1,10 +1,15 @@
 /** `fleetctl version`. As the original it makes a client first, so that a bad endpoint shows. */
-import { outputForm, printJson } from '@cluster/cli'
-import type { RunCommand } from '../context.ts'
+import { outputFlag, printJson } from '@cluster/cli'
+import { fleetCommand } from '../fleet-command.ts'
 import { version } from '../version.ts'
 
-export const run: RunCommand = async ({ io }, { flags }) => {
-  if (outputForm(flags.text('output')) === 'json') printJson(io, { version })
-  else io.stdout.write(`fleetctl version ${version}\n`)
-  return 0
-}
+export const command = fleetCommand({
+  description: 'Prints the version of fleetctl, not that of the cluster.',
+  flags: { output: outputFlag },
+  argsMax: 0,
+  run: async ({ io }, { flags }) => {
+    if (flags.output === 'json') printJson(io, { version })
+    else io.stdout.write(`fleetctl version ${version}\n`)
+    return 0
+  },
+})

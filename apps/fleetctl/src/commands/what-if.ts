@@ -1,6 +1,16 @@
 /** `fleetctl what-if`: where changes would lead, planned here on what the API tells once. Ours; changes nothing. */
 
-import { exitCodes, type OutputForm, outputForm, paintFor, printJson, renderTable, startProgress } from '@cluster/cli'
+import {
+  booleanFlag,
+  exitCodes,
+  type Invocation,
+  type OutputForm,
+  outputFlag,
+  paintFor,
+  printJson,
+  renderTable,
+  startProgress,
+} from '@cluster/cli'
 import {
   type Consequences,
   consequencesOf,
@@ -25,8 +35,10 @@ import {
 } from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
 import { createPlanner, type Planner, type SetOutcome, type SetsProgress, whatIfLost } from '@cluster/scheduler'
-import { type NamedQuestion, parseQuestion } from '../arguments/what-if-question.ts'
-import type { FleetContext, RunCommand } from '../context.ts'
+import { type NamedQuestion, parseQuestion, questionFlags } from '../arguments/what-if-question.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint, log } from '../print/log.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
@@ -47,9 +59,37 @@ type Asking = {
   }
 }
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const whatIfFlags = {
+  all: showAllFlag,
+  ...questionFlags,
+  failOnUnplaced: booleanFlag({ help: 'Exit with 1 if a unit would find no machine' }),
+  full: fullFlag,
+  output: outputFlag,
+}
+
+export const command = fleetCommand({
+  usage: 'drain|lose MACHINE... | lose --any N | lose --by KEY | add-machine | add|edit FILE... | remove UNIT...',
+  description:
+    'Shows which units would move, which would find no machine and why, and the load of machines before and after.\n' +
+    '"lose --any 2" tries every two machines, "lose --by zone" every zone, and shows the worst case.\n' +
+    'With --fail-on-unplaced, exits with 1 if a unit would find no machine.',
+  examples: [
+    { line: 'fleetctl what-if drain m1', about: 'Before you switch the machine off' },
+    { line: 'fleetctl what-if lose --any 2 --fail-on-unplaced', about: 'In CI: may any two machines fail?' },
+    { line: 'fleetctl what-if add units/*.service', about: 'Do these units fit?' },
+    { line: 'fleetctl what-if add-machine --metadata disk=ssd', about: 'Would one more machine help?' },
+  ],
+  flags: whatIfFlags,
+  completions: ['add', 'add-machine', 'drain', 'edit', 'lose', 'remove'],
+  completionsFrom: machineCompletions,
+  quadlet: 'start',
+  run,
+})
+
+async function run(context: FleetContext, invocation: Invocation<typeof whatIfFlags>): Promise<number> {
+  const { flags } = invocation
   const { io, fleet, signal } = context
-  const asked = parseQuestion(args, flags)
+  const asked = parseQuestion(invocation)
   if (!asked.ok) {
     io.stderr.write(`${asked.error.message}\nExample: fleetctl what-if ${asked.error.example}\n`)
     return exitCodes.usage
@@ -70,10 +110,10 @@ export const run: RunCommand = async (context, { args, flags }) => {
       return exitCodes.failed
     }
     const options = {
-      form: outputForm(flags.text('output')),
-      all: flags.boolean('all'),
-      full: flags.boolean('full'),
-      failOnUnplaced: flags.boolean('fail-on-unplaced'),
+      form: flags.output,
+      all: flags.all,
+      full: flags.full,
+      failOnUnplaced: flags.failOnUnplaced,
     }
     const title = questionText(question.value, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
     const asking = { context, planner, snapshot, question: question.value, title, options }
@@ -136,7 +176,7 @@ const rendered = ({ context, snapshot, question, options }: Asking, consequences
   const { io, settings } = context
   return renderConsequences(consequences, {
     machines: snapshot.machines,
-    paint: paintFor(io.stdout, io.env, { noColor: settings.boolean('no-color') }),
+    paint: paintFor(io.stdout, io.env, { noColor: settings.noColor }),
     all: options.all,
     full: options.full,
     width: io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined,

@@ -1,6 +1,6 @@
 /** `fleetctl why`: for each machine the rule that decided, the line of the unit file, and what would help. Ours. */
 
-import { exitCodes, outputForm, paintFor, printJson } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, outputFlag, paintFor, printJson, stringFlag } from '@cluster/cli'
 import {
   didYouMean,
   explainUnit,
@@ -15,12 +15,38 @@ import {
   type UnitArgument,
   type WhyAnswer,
 } from '@cluster/fleet-ops'
-import type { FleetContext, RunCommand } from '../context.ts'
+import type { FleetContext } from '../context.ts'
+import { fullFlag, unitCompletions } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { renderWhy, withCells } from '../print/why-report.ts'
 
-export const run: RunCommand = async (context, { args, flags }) => {
+const whyFlags = {
+  all: booleanFlag({ help: 'Name every machine, not only the first few' }),
+  full: fullFlag,
+  machine: stringFlag({ placeholder: 'MACHINE', help: 'Show only what this machine says' }),
+  output: outputFlag,
+}
+
+export const command = fleetCommand({
+  usage: '[--machine MACHINE] UNIT',
+  description:
+    'Shows which machines can run the unit, and the line of the unit file that rules out the others.\n' +
+    'If no machine can run the unit, it also lists changes that would help (each one tested).\n' +
+    'UNIT may be a file that is not in the cluster yet.',
+  examples: [
+    { line: 'fleetctl why hello.service', about: 'A unit that does not start' },
+    { line: 'fleetctl why hello.service --machine m2', about: 'Why not on this machine?' },
+    { line: 'fleetctl why units/web.service', about: 'A file, before you start it' },
+  ],
+  flags: whyFlags,
+  completionsFrom: unitCompletions,
+  quadlet: 'act',
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof whyFlags>): Promise<number> {
   const { io, files } = context
   const [unit, ...others] = args.length === 1 ? parseUnitArguments(args) : []
   if (unit === undefined || others.length > 0) {
@@ -31,7 +57,7 @@ export const run: RunCommand = async (context, { args, flags }) => {
     const explained = await explainUnit(context, unit, files)
     if (!explained.ok) return await printUnexplained(context, unit, explained.error)
     const { answer, snapshot } = explained.value
-    const asked = flags.text('machine')
+    const asked = flags.machine
     const machine = asked === '' ? undefined : findMachine(asked, snapshot.machines)
     if (machine?.ok === false) {
       io.stderr.write(`Nothing shown: ${machine.error}\n`)
@@ -42,12 +68,12 @@ export const run: RunCommand = async (context, { args, flags }) => {
       id === undefined
         ? answer
         : { ...answer, lines: answer.summary, reasons: answer.reasons.filter((each) => each.machineId === id) }
-    const form = outputForm(flags.text('output'))
+    const form = flags.output
     if (form === 'json') printJson(io, jsonOf(shown, snapshot))
     else {
-      const full = flags.boolean('full')
+      const full = flags.full
       if (form === 'plain') printPlain(context, withCells(shown, snapshot.machines, full), snapshot, full)
-      else print(context, shown, snapshot, { full, all: flags.boolean('all') })
+      else print(context, shown, snapshot, { full, all: flags.all })
     }
     return exitCodes.done
   } catch (error) {
@@ -79,7 +105,7 @@ function print(
   options: { readonly full: boolean; readonly all: boolean },
 ): void {
   const { stdout } = io
-  const paint = paintFor(stdout, io.env, { noColor: settings.boolean('no-color') })
+  const paint = paintFor(stdout, io.env, { noColor: settings.noColor })
   const width = stdout.isTerminal ? (stdout.columns ?? 80) : undefined
   stdout.write(
     renderWhy(answer, statesOf(snapshot, answer.unit), { machines: snapshot.machines, paint, width, ...options }),

@@ -5,6 +5,7 @@ import type { FlagValues } from '@cluster/cli'
 import type { ClusterAuthority } from '@cluster/trust'
 import { type MachineFiles, machineFilesIn, openClusterAuthority } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
+import type { clusterFileFlags } from '../flags.ts'
 import { SettingsError } from '../print/failure.ts'
 
 export type ClusterFolders = MachineFiles & {
@@ -13,13 +14,13 @@ export type ClusterFolders = MachineFiles & {
   readonly auditLog: string
 }
 
-export function foldersOf(flags: FlagValues): ClusterFolders {
-  const trust = join(flags.text('dir'), 'trust')
+export function foldersOf(flags: FlagValues<typeof clusterFileFlags>): ClusterFolders {
+  const trust = join(flags.dir, 'trust')
   return {
     ...machineFilesIn(trust),
     trust,
-    store: join(flags.text('dir'), 'store'),
-    auditLog: join(flags.text('dir'), 'audit.log'),
+    store: join(flags.dir, 'store'),
+    auditLog: join(flags.dir, 'audit.log'),
   }
 }
 
@@ -33,8 +34,8 @@ export async function openAuthorityHere({ authority }: ClusterFolders): Promise<
 }
 
 /** @throws SettingsError */
-export async function machineIdOf({ host }: Context, flags: FlagValues): Promise<string> {
-  const id = flags.text('machine-id') || ((await host.machineId()) ?? '')
+export async function machineIdOf({ host }: Context, flags: { readonly machineId: string }): Promise<string> {
+  const id = flags.machineId || ((await host.machineId()) ?? '')
   if (/^[0-9a-f]{32}$/.test(id)) return id
   throw new SettingsError('fleetctl/invalid-settings', `"${id}" is not the ID of a machine`, {
     hint: 'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it',

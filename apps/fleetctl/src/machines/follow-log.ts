@@ -4,6 +4,7 @@ import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
 import { findUnits, isGlobal, type MachinesById, machineLabel, machinesById, machinesOf } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
+import type { sshPortFlag } from '../flags.ts'
 import type { LogPlace, LogRequest } from './log-forms.ts'
 import { sshFailed } from './on-machine.ts'
 import { printUnitLog } from './unit-log.ts'
@@ -31,7 +32,7 @@ export async function followLogs(
   context: FleetContext,
   units: readonly string[],
   request: LogRequest,
-  invocation: Invocation,
+  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {
   const { io, clock, signal } = context
   const readers = new Map<string, Reader>()
@@ -85,7 +86,12 @@ export async function followLogs(
 
 const keyOf = ({ unit, machineId }: LogPlace): string => `${unit} ${machineId}`
 
-function read(context: FleetContext, place: LogPlace, request: LogRequest, invocation: Invocation): Reader {
+function read(
+  context: FleetContext,
+  place: LogPlace,
+  request: LogRequest,
+  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
+): Reader {
   const stopping = new AbortController()
   const signal = AbortSignal.any([context.signal, stopping.signal])
   const ended = printUnitLog({ ...context, signal }, place, request, invocation).then(

@@ -6,6 +6,7 @@ import type { Invocation } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { machineLabel, machinesById, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
+import type { sshPortFlag } from '../flags.ts'
 import { knownHostsFile, shellQuoted, sshCall } from './ssh.ts'
 
 export type Command = readonly [string, ...string[]]
@@ -18,7 +19,7 @@ export async function runOnMachine(
   context: FleetContext,
   machineId: string,
   command: Command,
-  invocation: Invocation,
+  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {
   if ((await context.host.machineId()) === machineId) return await runHere(context, command)
   const machine = (await context.fleet.listMachines(context.signal)).find(({ id }) => id === machineId)
@@ -32,7 +33,7 @@ export async function runOnMachine(
   if (!isReachable(context, machine)) return 1
   const mayAsk = await context.host.hasTerminal()
   if (mayAsk) await context.host.makeFolderFor(knownHostsFile(context))
-  const call = sshCall(context, machine.primaryIp, { port: invocation.flags.number('ssh-port'), mayAsk })
+  const call = sshCall(context, machine.primaryIp, { port: invocation.flags.sshPort, mayAsk })
   return await runSsh(context, [...call, command.map(shellQuoted).join(' ')], machine)
 }
 
@@ -69,7 +70,7 @@ export async function runSsh(
   machine: FleetMachine,
 ): Promise<number> {
   const exitCode = await runProgram(call, signal)
-  const target = `${settings.text('ssh-username')}@${machine.primaryIp}`
+  const target = `${settings.sshUsername}@${machine.primaryIp}`
   if (exitCode === undefined) {
     io.stderr.write('Unable to SSH to remote host: there is no ssh on this computer\nInstall openssh-client.\n')
     return sshFailed

@@ -14,7 +14,7 @@ export async function processFolderOf(
   { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
 ): Promise<string | undefined> {
-  const folders = settings.text('process-dir').split(',')
+  const folders = settings.processDir.split(',')
   return (await host.processMachines(folders.filter((folder) => folder !== ''))).get(machineId)
 }
 

@@ -3,14 +3,18 @@ import { exitCodes, type FlagValues } from '@cluster/cli'
 import { type MachineCertificate, rotateClusterAuthority } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
+import type { clusterFileFlags } from '../flags.ts'
 import { foldersOf, openAuthorityHere } from './cluster-files.ts'
 
 const steps = { prepare: 'Machines learn the new authority.', sign: 'Machines get new certificates.' } as const
 
-export async function rotateAuthority({ io, clock, signal }: Context, flags: FlagValues): Promise<number> {
+export async function rotateAuthority(
+  { io, clock, signal }: Context,
+  flags: FlagValues<typeof clusterFileFlags> & { readonly timeout: number },
+): Promise<number> {
   const folders = foldersOf(flags)
   const authority = await openAuthorityHere(folders)
-  const options = { storage: machineStorageOf(folders), timeoutMs: flags.number('timeout') * 1000, clock, signal }
+  const options = { storage: machineStorageOf(folders), timeoutMs: flags.timeout * 1000, clock, signal }
   for await (const event of rotateClusterAuthority(authority, options)) {
     if (event.kind === 'step') io.stderr.write(`${steps[event.step]}\n`)
     else if (event.kind === 'finished') {

@@ -19,21 +19,15 @@ export type SshOptions = {
 export function sshCall(
   { settings, host }: Pick<Context, 'settings' | 'host'>,
   address: string,
-  {
-    port = 22,
-    user = settings.text('ssh-username'),
-    mayAsk = false,
-    forwardsAgent = false,
-    isDirect = false,
-  }: SshOptions = {},
+  { port = 22, user = settings.sshUsername, mayAsk = false, forwardsAgent = false, isDirect = false }: SshOptions = {},
 ): readonly [string, ...string[]] {
-  const tunnel = isDirect ? '' : settings.text('tunnel')
+  const tunnel = isDirect ? '' : settings.tunnel
   const option = (text: string): readonly string[] => ['-o', text]
   return [
     'ssh',
     ...(mayAsk ? [] : option('BatchMode=yes')),
-    ...option(`ConnectTimeout=${Math.max(1, Math.ceil(settings.number('ssh-timeout')))}`),
-    ...(settings.boolean('strict-host-key-checking')
+    ...option(`ConnectTimeout=${Math.max(1, Math.ceil(settings.sshTimeout))}`),
+    ...(settings.strictHostKeyChecking
       ? [
           ...option(`StrictHostKeyChecking=${mayAsk ? 'ask' : 'yes'}`),
           // The original cannot read hashed names, and may use the same file.
@@ -58,7 +52,7 @@ export function sshCall(
 
 /** Where keys of machines are kept. */
 export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'host'>): string =>
-  settings.text('known-hosts-file').replace(/^~(?=\/|$)/, host.homeFolder)
+  settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
 /** The parts of `--tunnel`: `[USER@]HOST[:PORT]`. */
 export function tunnelPlace(text: string): {

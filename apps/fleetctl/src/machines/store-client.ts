@@ -2,6 +2,7 @@
  * `--driver=etcd`: the cluster through its store, without asking a fleetd. What fleetd's API answers is worked out here;
  * the fleetds of the cluster see the change in the store and carry it out. Source: docs/rules/fleet.md §10.1.
  */
+
 import { createStoreApi } from '@cluster/fleet'
 import { FleetApiError, type FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
@@ -24,9 +25,9 @@ export function openStore(
   { settings, clock }: Pick<Context, 'settings' | 'clock'>,
   { endpoints, socketPath, tls }: StorePlace,
 ): FleetClient & AsyncDisposable {
-  const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.number('request-timeout') * 1000, clock }
+  const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.requestTimeout * 1000, clock }
   const kv = connectEtcd(options)
-  const client = clientOfStore(kv, { prefix: settings.text('etcd-key-prefix'), clock, endpoint: endpoints.join(',') })
+  const client = clientOfStore(kv, { prefix: settings.etcdKeyPrefix, clock, endpoint: endpoints.join(',') })
   return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }
 }
 

@@ -1,4 +1,5 @@
 /** The way to a far cluster: the ssh of this computer forwards a socket here to where fleetd listens there. */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -24,7 +25,7 @@ export async function openTunnel(
   endpoint: FleetEndpoint,
 ): Promise<Tunnel> {
   const { settings, signal } = context
-  const { user = settings.text('ssh-username'), address, port } = tunnelPlace(settings.text('tunnel'))
+  const { user = settings.sshUsername, address, port } = tunnelPlace(settings.tunnel)
   const place = placeOf(endpoint)
   await context.host.makeFolderFor(knownHostsFile(context))
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))

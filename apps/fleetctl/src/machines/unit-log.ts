@@ -4,6 +4,7 @@
  */
 import type { Invocation } from '@cluster/cli'
 import type { FleetContext } from '../context.ts'
+import type { sshPortFlag } from '../flags.ts'
 import { printFleetLog } from './fleet-log.ts'
 import type { LogPlace, LogRequest } from './log-forms.ts'
 import { runOnMachine } from './on-machine.ts'
@@ -14,7 +15,7 @@ export async function printUnitLog(
   context: FleetContext,
   { unit, machineId }: LogPlace,
   request: LogRequest,
-  invocation: Invocation,
+  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {
   const folder = await processFolderOf(context, machineId)
   if (folder !== undefined) return await printProcessLog(context, { ...request, name: unit, machineId, folder })

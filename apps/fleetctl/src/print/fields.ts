@@ -1,5 +1,5 @@
 /** `--fields`: which columns a list prints. Source: docs/rules/fleet.md §10.3. */
-import { exitCodes, type FlagValues, type Io } from '@cluster/cli'
+import { exitCodes, type Io } from '@cluster/cli'
 import { err, ok, type Result } from '@cluster/prelude'
 
 export type Column<Row> = {
@@ -23,9 +23,9 @@ export function chooseColumns<Row>(
 }
 
 /** Gives the original's exit code; with `--watch`, which outlasts failures, that of wrong usage. */
-export function refuseFields({ stderr }: Io, flags: FlagValues, why: string): number {
+export function refuseFields({ stderr }: Io, flags: { readonly watch: boolean }, why: string): number {
   stderr.write(`${why}\n`)
-  return flags.boolean('watch') ? exitCodes.usage : exitCodes.failed
+  return flags.watch ? exitCodes.usage : exitCodes.failed
 }
 
 /** Heading and cells of the rows. */

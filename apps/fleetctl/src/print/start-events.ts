@@ -84,7 +84,7 @@ function printUnschedulable(
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
   const { io, settings } = context
-  const paint = paintFor(io.stderr, io.env, { noColor: settings.boolean('no-color') })
+  const paint = paintFor(io.stderr, io.env, { noColor: settings.noColor })
   const width = io.stderr.isTerminal ? (io.stderr.columns ?? 80) : undefined
   const style = { machines: snapshot.machines, paint, full: false, all: false, width }
   io.stderr.write(renderWhy(answer, statesOf(snapshot, unit), style))

@@ -1,16 +1,24 @@
 /** auth enable, disable. */
+
+import type { CommandGroup, Invocation } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
-import { type Context, exitCode, type Invocation, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { failed, printPlainFailure } from '../failure.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 
 /** Rights are checked from now on. */
-export const authEnable: Run = (context, invocation) =>
-  switchAuth(context, invocation, 'Enabled', ({ auth }, signal) => auth.enable({ signal }))
+const authEnable = command({
+  description: 'Needs a user named root, who may do everything.',
+  run: (context, invocation) =>
+    switchAuth(context, invocation, 'Enabled', ({ auth }, signal) => auth.enable({ signal })),
+})
 
 /** No rights are checked any more. */
-export const authDisable: Run = (context, invocation) =>
-  switchAuth(context, invocation, 'Disabled', ({ auth }, signal) => auth.disable({ signal }))
+const authDisable = command({
+  run: (context, invocation) =>
+    switchAuth(context, invocation, 'Disabled', ({ auth }, signal) => auth.disable({ signal })),
+})
 
 async function switchAuth(
   context: Context,
@@ -36,3 +44,11 @@ export const withPlainFailures = (context: Context, use: (api: V2Api) => Promise
       return printPlainFailure(context, error)
     }
   })
+
+export const auth: CommandGroup<Context> = {
+  defaultSubcommand: 'help',
+  subcommands: [
+    { name: 'enable', summary: 'Turn users and rights on', ...authEnable },
+    { name: 'disable', summary: 'Turn users and rights off', ...authDisable },
+  ],
+}

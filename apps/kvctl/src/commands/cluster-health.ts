@@ -3,19 +3,24 @@
  *
  * @see docs/rules/etcd-v2.md §7.5
  */
-import { untilReaderGone } from '@cluster/cli'
+import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
-import { type Context, exitCode, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { sayUnreachable } from '../failure.ts'
 import { totalDeadline, withUnsyncedApi } from '../open-api.ts'
 
 const pauseMs = 10_000
 
 /** Exit 0 for a healthy cluster, 5 for another; with `--forever` it ends when interrupted or read no more, with 0. */
-export const clusterHealth: Run = async (context, { flags }) =>
-  flags.isOn('forever')
-    ? await untilReaderGone(context.io, context.signal, (signal) => look({ ...context, signal }, { isForever: true }))
-    : await look(context, { isForever: false })
+export const clusterHealth = command({
+  flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
+  argsMax: 0,
+  run: async (context, { flags }) =>
+    flags.forever
+      ? await untilReaderGone(context.io, context.signal, (signal) => look({ ...context, signal }, { isForever: true }))
+      : await look(context, { isForever: false }),
+})
 
 async function look(context: Context, { isForever }: { readonly isForever: boolean }): Promise<number> {
   return await withUnsyncedApi(context, async (api) => {

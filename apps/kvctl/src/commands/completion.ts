@@ -1,20 +1,24 @@
 /** Completion scripts for three shells, made from the declaration of the commands. */
-import { completionShells, isCompletionShell, renderCompletion } from '@cluster/cli'
-import { type Command, exitCode, type Run } from '../command.ts'
-import { commandLineOf } from '../command-line.ts'
+import { type CommandLine, completionShells, isCompletionShell, renderCompletion } from '@cluster/cli'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
-import type { Flag } from '../go-flags.ts'
 
-/** The command that prints the script for the shell that is named; `commands` and `globalFlags` are what is completed. */
-export const completionOf =
-  (commands: readonly Command[], globalFlags: readonly Flag[]): Run =>
-  async ({ io }, { args: [shell = ''] }) => {
-    if (!isCompletionShell(shell)) {
-      throw failed(
-        shell === '' ? 'no shell given' : `no completion for ${JSON.stringify(shell)}`,
-        `use one of: ${completionShells.join(', ')}`,
-      )
-    }
-    io.stdout.write(renderCompletion(commandLineOf(commands, globalFlags), shell))
-    return exitCode.done
-  }
+/** Takes the command line as an argument, because that command line lists this command. */
+export const completionOf = (line: CommandLine<Context>) =>
+  command({
+    usage: 'bash|zsh|fish',
+    description: 'Completes commands and flags.',
+    examples: [{ line: 'source <(kvctl completion bash)', about: 'In this shell' }],
+    argsMax: 1,
+    run: async ({ io }, { args: [shell = ''] }) => {
+      if (!isCompletionShell(shell)) {
+        throw failed(
+          shell === '' ? 'no shell given' : `no completion for ${JSON.stringify(shell)}`,
+          `use one of: ${completionShells.join(', ')}`,
+        )
+      }
+      io.stdout.write(await renderCompletion(line, shell))
+      return exitCode.done
+    },
+  })

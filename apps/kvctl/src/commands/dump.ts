@@ -1,20 +1,28 @@
 /** Prints what stands in a data directory: whose it is, files, snapshots, and every entry of the log. */
+
 import type { Command } from '@cluster/kv-store/v2'
 import { type ByteString, textOf } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
-import { exitCode, type Run } from '../command.ts'
+import { exitCode } from '../command.ts'
 import { inspectDirectory, readEntry } from '../data-directory.ts'
-import { directoryOf, isJson } from './check.ts'
+import { command } from '../define-command.ts'
+import { reportFormatFlag } from '../flags.ts'
+import { directoryOf } from './check.ts'
 
 /** One line for each thing, or one JSON object. Exit 1 when something is damaged; what can be read is printed anyway. */
-export const dump: Run = async (context, { flags, args }) => {
-  const directory = directoryOf(args)
-  const write = isJson(flags.text('output')) ? writeJson : writeText
-  const inspection = inspectDirectory(directory)
-  write(inspection, (text) => context.io.stdout.write(text))
-  const isDamaged = inspection.findings.some(({ severity }) => severity === 'error')
-  return isDamaged ? exitCode.badArgument : exitCode.done
-}
+export const dump = command({
+  usage: 'DIR',
+  description: 'Only reads files, so the store may be running. A write in progress looks damaged.',
+  flags: { output: reportFormatFlag },
+  run: async (context, { flags, args }) => {
+    const directory = directoryOf(args)
+    const write = flags.output === 'json' ? writeJson : writeText
+    const inspection = inspectDirectory(directory)
+    write(inspection, (text) => context.io.stdout.write(text))
+    const isDamaged = inspection.findings.some(({ severity }) => severity === 'error')
+    return isDamaged ? exitCode.badArgument : exitCode.done
+  },
+})
 
 type Write = (text: string) => void
 

@@ -1,21 +1,39 @@
 /** Starts a program at each change of a key, without waiting for the one before. */
-import { untilReaderGone } from '@cluster/cli'
+import { type Invocation, untilReaderGone } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
-import { type Context, exitCode, type Invocation, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { badArgument } from '../failure.ts'
+import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { withApi } from '../open-api.ts'
 
-/** An interrupt is the usual end: exit 0. A program that cannot be started ends it with 1. */
-export const execWatch: Run = (context, invocation) =>
-  untilReaderGone(context.io, context.signal, (signal) => follow({ ...context, signal }, invocation))
+const execWatchFlags = { afterIndex: afterIndexFlag, recursive: recursiveFlag }
 
-async function follow(context: Context, { flags, args }: Invocation): Promise<number> {
+/** An interrupt is the usual end: exit 0. A program that cannot be started ends it with 1. */
+export const execWatch = command({
+  usage: 'KEY -- PROGRAM [ARGUMENTS]',
+  description:
+    'The program gets the change in the variables ETCD_WATCH_ACTION, ETCD_WATCH_KEY, ETCD_WATCH_VALUE and\n' +
+    'ETCD_WATCH_MODIFIED_INDEX.',
+  examples: [
+    {
+      line: 'kvctl exec-watch /config -- systemctl reload web',
+      about: 'Reload a service when its configuration changes',
+    },
+  ],
+  flags: execWatchFlags,
+  keepsTerminator: true,
+  run: (context, invocation) =>
+    untilReaderGone(context.io, context.signal, (signal) => follow({ ...context, signal }, invocation)),
+})
+
+async function follow(context: Context, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
   const { key, program } = parseWords(args)
-  const afterIndex = flags.integer('after-index')
+  const afterIndex = flags.afterIndex
   return await withApi(context, async ({ keys }) => {
     try {
       const options = {
-        isRecursive: flags.isOn('recursive'),
+        isRecursive: flags.recursive,
         // etcdctl counts it twice, so that it skips one change more than watch does: docs/rules/etcd-v2.md §7.4.
         afterIndex: afterIndex === 0n ? 0n : afterIndex + 1n,
         signal: context.signal,

@@ -2,27 +2,56 @@
  * Brings keys over from an etcd: from the data directory of 2.x or 3.x, from a server that runs, or from a snapshot of 0.4;
  * into a store that runs, or into a data directory of our own.
  */
+
 import { readFile } from 'node:fs/promises'
+import { type Invocation, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, isV2ApiError, type V2Api, type V2Node } from '@cluster/kv-client'
-import { type Context, exitCode, type Invocation, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
 import { failed } from '../failure.ts'
+import { goIntegerFlag } from '../flags.ts'
 import { type ImportedKey, keysOfNode, keysOfStore } from '../imported-keys.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { writeDataDirectory } from '../take-over.ts'
 import { keysOfSnapshot } from '../zero-four-snapshot.ts'
 
-/** Complaints about a snapshot file go to stdout, exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
-export const importKeys: Run = async (context, invocation) => {
-  const { flags } = invocation
-  const [directory, url, to] = [flags.text('data-dir'), flags.text('from'), flags.text('to')]
-  const given = [directory, url, flags.text('snap')].filter((text) => text !== '')
-  if (given.length > 1) throw failed('--data-dir, --from and --snap cannot be used together', 'use only one of them')
-  if (to !== '' && directory === '') throw failed('--to needs --data-dir', 'name the data directory of the etcd')
-  if (directory !== '' && to !== '') return await takeOver(context, directory, to)
-  if (directory !== '') return await importDirectory(context, invocation, directory)
-  return url === '' ? await importSnapshot(context, invocation) : await importFrom(context, invocation, url)
+const importFlags = {
+  dataDir: stringFlag({ placeholder: 'DIR', help: 'Read this data directory of an etcd 2.x or 3.x' }),
+  to: stringFlag({ placeholder: 'DIR', help: 'Create this data directory instead of writing to a running store' }),
+  from: stringFlag({ placeholder: 'URL', help: 'Read from this etcd' }),
+  snap: stringFlag({ placeholder: 'FILE', help: 'Read this snapshot of etcd 0.4' }),
+  hidden: repeatedFlag({
+    placeholder: 'KEY',
+    help: 'Also copy this hidden key, whose name begins with _ (repeatable)',
+  }),
+  c: goIntegerFlag({ default: 10n, help: 'Number of keys to write at the same time' }),
 }
+
+/** Complaints about a snapshot file go to stdout, exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
+export const importKeys = command({
+  usage: '--from URL | --data-dir DIR [--to DIR]',
+  description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',
+  examples: [
+    { line: 'kvctl import --from http://10.0.0.1:2379', about: 'From an etcd that runs' },
+    {
+      line: 'kvctl import --data-dir /var/lib/etcd/default --to /var/lib/kvd/data',
+      about: 'Into a new data directory, with users and roles',
+    },
+  ],
+  flags: importFlags,
+  argsMax: 0,
+  run: async (context, invocation) => {
+    const { flags } = invocation
+    const [directory, url, to] = [flags.dataDir, flags.from, flags.to]
+    const given = [directory, url, flags.snap].filter((text) => text !== '')
+    if (given.length > 1) throw failed('--data-dir, --from and --snap cannot be used together', 'use only one of them')
+    if (to !== '' && directory === '') throw failed('--to needs --data-dir', 'name the data directory of the etcd')
+    if (directory !== '' && to !== '') return await takeOver(context, directory, to)
+    if (directory !== '') return await importDirectory(context, invocation, directory)
+    return url === '' ? await importSnapshot(context, invocation) : await importFrom(context, invocation, url)
+  },
+})
 
 async function takeOver({ io, clock }: Context, directory: string, to: string): Promise<number> {
   const found = readEtcdDirectory(directory)
@@ -36,7 +65,11 @@ async function takeOver({ io, clock }: Context, directory: string, to: string): 
 const noKeys =
   'it has no keys of the v2 API; keys of the v3 API (written by etcdctl with ETCDCTL_API=3) are not copied\n'
 
-async function importDirectory(context: Context, invocation: Invocation, directory: string): Promise<number> {
+async function importDirectory(
+  context: Context,
+  invocation: Invocation<typeof importFlags>,
+  directory: string,
+): Promise<number> {
   const { store } = readEtcdDirectory(directory)
   const exit = await write(context, invocation, directory, [...keysOfStore(store)])
   const users = store.childrenOf('/2/users') ?? []
@@ -50,11 +83,11 @@ async function importDirectory(context: Context, invocation: Invocation, directo
 /** Where fleet keeps its keys. A server lists nothing that begins with `_`. */
 const hiddenByFleet = '/_coreos.com'
 
-async function importFrom(context: Context, invocation: Invocation, url: string): Promise<number> {
+async function importFrom(context: Context, invocation: Invocation<typeof importFlags>, url: string): Promise<number> {
   const { globals, random } = context
-  const requestTimeoutMs = Math.max(1, Math.ceil(globals.durationMs('timeout')))
+  const requestTimeoutMs = Math.max(1, Math.ceil(globals.timeout))
   await using source = createV2Api({ endpoints: [url], requestTimeoutMs, random })
-  const hidden = invocation.flags.list('hidden')
+  const hidden = invocation.flags.hidden
   const roots: V2Node[] = []
   for (const key of ['/', ...(hidden.length === 0 ? [hiddenByFleet] : hidden)]) {
     const options = { isRecursive: true, isQuorum: true, signal: totalDeadline(context) }
@@ -78,13 +111,13 @@ const isNotThere = (error: unknown): boolean =>
   error.failure.refusal.kind === 'keys' &&
   error.failure.refusal.errorCode === 100
 
-async function importSnapshot(context: Context, invocation: Invocation): Promise<number> {
+async function importSnapshot(context: Context, invocation: Invocation<typeof importFlags>): Promise<number> {
   const { flags } = invocation
-  const file = flags.text('snap')
+  const file = flags.snap
   if (file === '') return refuse(context, 'no snapshot file provided (use --snap)')
   const text = await readFile(file, 'utf8').catch(() => undefined)
   if (text === undefined) return refuse(context, `cannot read snapshot file ${file}`)
-  const keys = keysOfSnapshot(text, flags.list('hidden'))
+  const keys = keysOfSnapshot(text, flags.hidden)
   if (!keys.ok) return refuse(context, `cannot recover the snapshot file: ${keys.error}`)
   return await write(context, invocation, `snapshot ${file}`, keys.value)
 }
@@ -96,12 +129,12 @@ function refuse({ io }: Context, message: string): number {
 
 async function write(
   context: Context,
-  { flags }: Invocation,
+  { flags }: Invocation<typeof importFlags>,
   source: string,
   imported: readonly ImportedKey[],
 ): Promise<number> {
   const { io } = context
-  const workers = Math.min(1000, Math.max(1, Number(flags.integer('c'))))
+  const workers = Math.min(1000, Math.max(1, Number(flags.c)))
   return await withApi(context, async (api) => {
     io.stdout.write(`starting to import ${source} with ${workers} clients\n`)
     // Directories first, one after the other: a key below would make one that never ends.

@@ -3,25 +3,30 @@
  *
  * @see docs/rules/etcd-v2.md §7.5
  */
+
+import type { CommandGroup } from '@cluster/cli'
 import { isV2ApiError, type V2Api, type V2Member } from '@cluster/kv-client'
-import { type Context, exitCode, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { failed, printPlainFailure, sayFailure } from '../failure.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
 /** One line for each member. */
-export const memberList: Run = async (context, { args }) => {
-  if (args.length !== 0) throw failed('No arguments accepted')
-  return await withMembers(context, async ({ members }) => {
-    const signal = totalDeadline(context)
-    const all = await members.list({ signal })
-    const leader = await members.leader({ signal }).catch((error: unknown) => {
-      throw isV2ApiError(error) ? failed(`Failed to get leader:  ${sayFailure(error)}`) : error
+const memberList = command({
+  run: async (context, { args }) => {
+    if (args.length !== 0) throw failed('No arguments accepted')
+    return await withMembers(context, async ({ members }) => {
+      const signal = totalDeadline(context)
+      const all = await members.list({ signal })
+      const leader = await members.leader({ signal }).catch((error: unknown) => {
+        throw isV2ApiError(error) ? failed(`Failed to get leader:  ${sayFailure(error)}`) : error
+      })
+      context.io.stdout.write(all.map((member) => `${describeMember(member, leader)}\n`).join(''))
+      return exitCode.done
     })
-    context.io.stdout.write(all.map((member) => `${describeMember(member, leader)}\n`).join(''))
-    return exitCode.done
-  })
-}
+  },
+})
 
 function describeMember({ id, name, peerUrls, clientUrls }: V2Member, leader: V2Member): string {
   const peers = `peerURLs=${peerUrls.join(',')}`
@@ -30,48 +35,54 @@ function describeMember({ id, name, peerUrls, clientUrls }: V2Member, leader: V2
 }
 
 /** Lets a member in, and prints the environment that it is to be started with. */
-export const memberAdd: Run = async (context, { args }) => {
-  const [name, url, ...others] = args
-  if (name === undefined || url === undefined || others.length > 0) {
-    throw failed('Provide a name and a single member peerURL')
-  }
-  const wrong = checkPeerUrl(url)
-  return await withMembers(context, async ({ members }) => {
-    if (wrong !== undefined) throw failed(wrong)
-    const signal = totalDeadline(context)
-    const added = await members.add([url], { signal })
-    context.io.stdout.write(`Added member named ${name} with ID ${added.id} to cluster\n\n`)
-    const all = await members.list({ signal })
-    const cluster = all.flatMap((member) =>
-      member.peerUrls.map((peerUrl) => `${member.id === added.id ? name : member.name}=${peerUrl}`),
-    )
-    context.io.stdout.write(`ETCD_NAME="${name}"\n`)
-    context.io.stdout.write(`ETCD_INITIAL_CLUSTER="${cluster.join(',')}"\n`)
-    context.io.stdout.write('ETCD_INITIAL_CLUSTER_STATE="existing"\n')
-    return exitCode.done
-  })
-}
+const memberAdd = command({
+  usage: 'NAME PEER-URL',
+  run: async (context, { args }) => {
+    const [name, url, ...others] = args
+    if (name === undefined || url === undefined || others.length > 0) {
+      throw failed('Provide a name and a single member peerURL')
+    }
+    const wrong = checkPeerUrl(url)
+    return await withMembers(context, async ({ members }) => {
+      if (wrong !== undefined) throw failed(wrong)
+      const signal = totalDeadline(context)
+      const added = await members.add([url], { signal })
+      context.io.stdout.write(`Added member named ${name} with ID ${added.id} to cluster\n\n`)
+      const all = await members.list({ signal })
+      const cluster = all.flatMap((member) =>
+        member.peerUrls.map((peerUrl) => `${member.id === added.id ? name : member.name}=${peerUrl}`),
+      )
+      context.io.stdout.write(`ETCD_NAME="${name}"\n`)
+      context.io.stdout.write(`ETCD_INITIAL_CLUSTER="${cluster.join(',')}"\n`)
+      context.io.stdout.write('ETCD_INITIAL_CLUSTER_STATE="existing"\n')
+      return exitCode.done
+    })
+  },
+})
 
 /** Takes a member out, by its id and not by its name. */
-export const memberRemove: Run = async (context, { args }) => {
-  const [id, ...others] = args
-  if (id === undefined || others.length > 0) throw failed('Provide a single member ID')
-  return await withMembers(context, async ({ members }) => {
-    const signal = totalDeadline(context)
-    const all = await members.list({ signal })
-    for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
-    if (!all.some((member) => member.id === id)) {
-      throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
-    }
-    await members.remove(id, { signal }).catch((error: unknown) => {
-      throw isV2ApiError(error)
-        ? failed(`Received an error trying to remove member ${id}: ${sayFailure(error)}`)
-        : error
+const memberRemove = command({
+  usage: 'ID',
+  run: async (context, { args }) => {
+    const [id, ...others] = args
+    if (id === undefined || others.length > 0) throw failed('Provide a single member ID')
+    return await withMembers(context, async ({ members }) => {
+      const signal = totalDeadline(context)
+      const all = await members.list({ signal })
+      for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
+      if (!all.some((member) => member.id === id)) {
+        throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
+      }
+      await members.remove(id, { signal }).catch((error: unknown) => {
+        throw isV2ApiError(error)
+          ? failed(`Received an error trying to remove member ${id}: ${sayFailure(error)}`)
+          : error
+      })
+      context.io.stdout.write(`Removed member ${id} from cluster\n`)
+      return exitCode.done
     })
-    context.io.stdout.write(`Removed member ${id} from cluster\n`)
-    return exitCode.done
-  })
-}
+  },
+})
 
 /** Word for word, with etcdctl's name: tools/vectors/sets/etcdctl-v2/members.json. */
 const nameHint = ({ name, id }: V2Member): string =>
@@ -80,17 +91,22 @@ const nameHint = ({ name, id }: V2Member): string =>
   'https://github.com/coreos/etcd/blob/master/Documentation/runtime-configuration.md#remove-a-member\n\n'
 
 /** Gives a member other peer URLs. */
-export const memberUpdate: Run = async (context, { args }) => {
-  const [id, urls, ...others] = args
-  if (id === undefined || urls === undefined || others.length > 0) {
-    throw failed('Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)')
-  }
-  return await withMembers(context, async ({ members }) => {
-    await members.update(id, urls.split(','), { signal: totalDeadline(context) })
-    context.io.stdout.write(`Updated member with ID ${id} in cluster\n`)
-    return exitCode.done
-  })
-}
+const memberUpdate = command({
+  usage: 'ID PEER-URL[,PEER-URL]',
+  run: async (context, { args }) => {
+    const [id, urls, ...others] = args
+    if (id === undefined || urls === undefined || others.length > 0) {
+      throw failed(
+        'Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)',
+      )
+    }
+    return await withMembers(context, async ({ members }) => {
+      await members.update(id, urls.split(','), { signal: totalDeadline(context) })
+      context.io.stdout.write(`Updated member with ID ${id} in cluster\n`)
+      return exitCode.done
+    })
+  },
+})
 
 const withMembers = (context: Context, use: (api: V2Api) => Promise<number>): Promise<number> =>
   withApi(context, async (api) => {
@@ -109,4 +125,14 @@ function saidByServer(error: unknown): unknown {
   if (!isV2ApiError(error) || error.failure.kind !== 'refused') return error
   const { status } = error.failure.refusal
   return [404, 409, 410].includes(status) || status >= 500 ? error : failed(`unexpected status code ${status}`)
+}
+
+export const member: CommandGroup<Context> = {
+  defaultSubcommand: 'help',
+  subcommands: [
+    { name: 'list', summary: 'List the members', ...memberList },
+    { name: 'add', summary: 'Add a member', ...memberAdd },
+    { name: 'remove', summary: 'Remove a member', ...memberRemove },
+    { name: 'update', summary: 'Change the peer URLs of a member', ...memberUpdate },
+  ],
 }

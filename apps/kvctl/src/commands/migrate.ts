@@ -1,8 +1,11 @@
 /** Moves the state of a cluster to another store, whatever API the two speak. */
+
+import { booleanFlag, type FlagValues, repeatedFlag, stringFlag, variableName } from '@cluster/cli'
 import {
   type CopyResult,
   copyState,
   createKeyspace,
+  defaultPrefix,
   finishMigration,
   type Migration,
   switchStore,
@@ -10,45 +13,82 @@ import {
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
-import { type Context, exitCode, type Run } from '../command.ts'
-import { parseLenientEndpoint, settingOf } from '../endpoints.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
+import { parseLenientEndpoint } from '../endpoints.ts'
 import { badArgument, failed } from '../failure.ts'
-import type { FlagValues } from '../go-flags.ts'
 import { type Credentials, credentialsOf, tlsOf } from '../open-api.ts'
 
-/** One run is one step; what to do next is its last line. */
-export const migrate: Run = async (context, { flags, args }) => {
-  const { io, clock, signal } = context
-  const [from, to] = args
-  if (from === undefined || to === undefined) throw badArgument('two stores required: kvctl migrate FROM TO')
-  if (from === to) throw badArgument('FROM and TO are the same store')
-  if (flags.isOn('switch') && flags.isOn('finish')) throw badArgument('--switch and --finish are two steps: use one')
-  const credentials = await credentialsOf(context)
-  const other = contextOfTarget(context, flags)
-  const hasOtherUser = other.globals.text('username') !== context.globals.text('username')
-  const otherCredentials = hasOtherUser ? await credentialsOf(other) : credentials
-  await using source = connect(context, from, { tls: await tlsOf(context), ...credentials })
-  await using target = connect(context, to, { tls: await tlsOf(other), ...otherCredentials })
-  const migration: Migration = {
-    from: source,
-    to: target,
-    keyspace: createKeyspace(flags.text('fleet-prefix')),
-    prefixes: [createKeyspace(flags.text('flannel-prefix')).prefix, ...flags.list('prefix')],
-    clock,
-  }
-  // A line that is printed can be typed as it stands; users and files of theirs stay out of it.
-  const same = ['fleet-prefix', 'flannel-prefix', 'prefix']
-    .flatMap((name) => flags.list(name).map((key) => `--${name} ${key} `))
-    .join('')
-  const stores = `${same}${from} ${to}`
-  if (flags.isOn('finish')) return await finish(context, migration, flags.isOn('without-missing'), stores)
-  const isLast = flags.isOn('switch')
-  const copied = await (isLast ? switchStore : copyState)(migration, signal)
-  io.stdout.write(
-    `${sayCopied(copied)}\n${isLast ? saySwitch(from, to, same) : `next: kvctl migrate --switch ${stores}`}\n`,
-  )
-  return exitCode.done
+const migrateFlags = {
+  switch: booleanFlag({ help: 'Copy for the last time, and hold all units where they are' }),
+  finish: booleanFlag({ help: 'Place units again, in the new store' }),
+  withoutMissing: booleanFlag({ help: 'With --finish: machines that are missing are lost, and their units move' }),
+  toUsername: stringFlag({ placeholder: 'NAME[:PASSWORD]', help: 'User of the new store, if it is another one' }),
+  toCaFile: stringFlag({ placeholder: 'FILE', help: 'Trust the new store if this authority certified it' }),
+  toCrlFile: stringFlag({ placeholder: 'FILE', help: 'Revocation list of that authority' }),
+  toCertFile: stringFlag({ placeholder: 'FILE', help: 'Client certificate for the new store' }),
+  toKeyFile: stringFlag({ placeholder: 'FILE', help: 'Private key for --to-cert-file' }),
+  fleetPrefix: stringFlag({ placeholder: 'KEY', default: defaultPrefix, help: 'Where fleet keeps its keys' }),
+  flannelPrefix: stringFlag({
+    placeholder: 'KEY',
+    default: '/coreos.com/network',
+    help: 'Where flannel keeps its keys',
+  }),
+  prefix: repeatedFlag({ placeholder: 'KEY', help: 'Also copy everything below this key (repeatable)' }),
 }
+
+/** One run is one step; what to do next is its last line. */
+export const migrate = command({
+  usage: '[--switch | --finish] FROM TO',
+  description:
+    'Copies the state of fleet and flannel and compares it; may be repeated. With --switch it copies for the last\n' +
+    'time and says when daemons may use the new store; until --finish no unit is placed or moved.\n' +
+    'FROM and TO are URLs, several of one store with commas between them. Write v3+http://... for the v3 API of an\n' +
+    'etcd that also has the v2 API.\n' +
+    'Both stores get the same user and files, unless you name others for TO. Variables keep passwords out of command\n' +
+    'lines: ETCDCTL_USERNAME and ETCDCTL_TO_USERNAME.',
+  examples: [
+    { line: 'kvctl migrate http://10.0.0.1:2379 http://10.0.0.7:2379', about: 'Copy, and change nothing else' },
+    { line: 'kvctl migrate --switch http://10.0.0.1:2379 http://10.0.0.7:2379', about: 'Before daemons are switched' },
+    { line: 'kvctl migrate --finish http://10.0.0.1:2379 http://10.0.0.7:2379', about: 'When all are switched' },
+  ],
+  flags: migrateFlags,
+  argsMax: 2,
+  run: async (context, { flags, given, args }) => {
+    const { io, clock, signal } = context
+    const [from, to] = args
+    if (from === undefined || to === undefined) throw badArgument('two stores required: kvctl migrate FROM TO')
+    if (from === to) throw badArgument('FROM and TO are the same store')
+    if (flags.switch && flags.finish) throw badArgument('--switch and --finish are two steps: use one')
+    const credentials = await credentialsOf(context)
+    const other = contextOfTarget(context, flags)
+    const hasOtherUser = other.globals.username !== context.globals.username
+    const otherCredentials = hasOtherUser ? await credentialsOf(other) : credentials
+    await using source = connect(context, from, { tls: await tlsOf(context), ...credentials })
+    await using target = connect(context, to, { tls: await tlsOf(other), ...otherCredentials })
+    const migration: Migration = {
+      from: source,
+      to: target,
+      keyspace: createKeyspace(flags.fleetPrefix),
+      prefixes: [createKeyspace(flags.flannelPrefix).prefix, ...flags.prefix],
+      clock,
+    }
+    // A line that is printed can be typed as it stands; users and files of theirs stay out of it.
+    const same = [
+      ...(given.fleetPrefix ? [`--fleet-prefix ${flags.fleetPrefix} `] : []),
+      ...(given.flannelPrefix ? [`--flannel-prefix ${flags.flannelPrefix} `] : []),
+      ...flags.prefix.map((key) => `--prefix ${key} `),
+    ].join('')
+    const stores = `${same}${from} ${to}`
+    if (flags.finish) return await finish(context, migration, flags.withoutMissing, stores)
+    const isLast = flags.switch
+    const copied = await (isLast ? switchStore : copyState)(migration, signal)
+    io.stdout.write(
+      `${sayCopied(copied)}\n${isLast ? saySwitch(from, to, same) : `next: kvctl migrate --switch ${stores}`}\n`,
+    )
+    return exitCode.done
+  },
+})
 
 const sayCopied = ({ entries, written, removed }: CopyResult): string =>
   `the same in both stores: ${entries} keys (${written} written now, ${removed} removed)`
@@ -82,15 +122,20 @@ async function finish(
 }
 
 /** For the other store: what is given for it, and else what is given for the first. */
-function contextOfTarget(context: Context, flags: FlagValues): Context {
+function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags>): Context {
   const { globals, io, readPassword } = context
-  const text = (name: string): string => {
-    const variable = `ETCDCTL_TO_${name.toUpperCase().replace('-', '_')}`
-    return settingOf(flags, io.env, `to-${name}`, variable) || globals.text(name)
-  }
+  const setting = (flag: `to${'Username' | 'CaFile' | 'CrlFile' | 'CertFile' | 'KeyFile'}`): string | undefined =>
+    flags[flag] || io.env[variableName('ETCDCTL_', flag)]
   return {
     ...context,
-    globals: { ...globals, text },
+    globals: {
+      ...globals,
+      username: setting('toUsername') || globals.username,
+      caFile: setting('toCaFile') || globals.caFile,
+      crlFile: setting('toCrlFile') || globals.crlFile,
+      certFile: setting('toCertFile') || globals.certFile,
+      keyFile: setting('toKeyFile') || globals.keyFile,
+    },
     readPassword: () => readPassword('Password for the new store: '),
   }
 }
@@ -107,6 +152,6 @@ function connect({ globals, random, clock }: Context, words: string, access: Acc
     return endpoint.value
   })
   const open = api === 'v3' ? connectEtcd3 : api === 'v2' ? connectEtcd2 : connectEtcd
-  const requestTimeoutMs = Math.max(1, Math.ceil(globals.durationMs('timeout')))
+  const requestTimeoutMs = Math.max(1, Math.ceil(globals.timeout))
   return open({ endpoints, ...access, requestTimeoutMs, random, clock })
 }

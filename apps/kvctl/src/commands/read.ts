@@ -1,40 +1,63 @@
 /** get and ls. */
+
+import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'
 import { keyOf } from '../arguments.ts'
-import { exitCode, type Run } from '../command.ts'
+import { exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
+const sortFlag = booleanFlag({ help: 'Sort by name' })
+const quorumFlag = booleanFlag({ short: 'q', help: 'Ask a majority of the members' })
+
 /** Prints a value; a directory has none. */
-export const get: Run = async (context, { flags, args }) => {
-  const key = keyOf(args)
-  return await withApi(context, async ({ keys }) => {
-    const event = await keys.get(key, {
-      isSorted: flags.isOn('sort'),
-      isQuorum: flags.isOn('quorum'),
-      signal: totalDeadline(context),
+export const get = command({
+  usage: 'KEY',
+  examples: [{ line: 'kvctl get /greeting', about: 'One value' }],
+  flags: { sort: sortFlag, quorum: quorumFlag },
+  argsMax: 1,
+  run: async (context, { flags, args }) => {
+    const key = keyOf(args)
+    return await withApi(context, async ({ keys }) => {
+      const event = await keys.get(key, {
+        isSorted: flags.sort,
+        isQuorum: flags.quorum,
+        signal: totalDeadline(context),
+      })
+      if (event.node.isDirectory) throw failed(`${event.node.key}: is a directory`)
+      printEvent(context, event)
+      return exitCode.done
     })
-    if (event.node.isDirectory) throw failed(`${event.node.key}: is a directory`)
-    printEvent(context, event)
-    return exitCode.done
-  })
-}
+  },
+})
 
 /** Prints the keys in a directory, depth first, or the key of a file. Takes no notice of `--output`. */
-export const ls: Run = async (context, { flags, args }) =>
-  await withApi(context, async ({ keys }) => {
-    const { node } = await keys.get(args[0] ?? '/', {
-      isSorted: flags.isOn('sort'),
-      isRecursive: flags.isOn('recursive'),
-      isQuorum: flags.isOn('quorum'),
-      signal: totalDeadline(context),
-    })
-    const mark = flags.isOn('p') ? '/' : ''
-    const listed = node.isDirectory ? depthFirst(node.nodes) : [node]
-    context.io.stdout.write(listed.map(({ key, isDirectory }) => `${key}${isDirectory ? mark : ''}\n`).join(''))
-    return exitCode.done
-  })
+export const ls = command({
+  usage: '[KEY]',
+  examples: [{ line: 'kvctl ls --recursive /', about: 'All keys' }],
+  flags: {
+    sort: sortFlag,
+    recursive: booleanFlag({ short: 'r', help: 'Also list everything below it' }),
+    p: booleanFlag({ help: 'Add a slash to the names of directories' }),
+    quorum: quorumFlag,
+  },
+  argsMax: 1,
+  run: async (context, { flags, args }) =>
+    await withApi(context, async ({ keys }) => {
+      const { node } = await keys.get(args[0] ?? '/', {
+        isSorted: flags.sort,
+        isRecursive: flags.recursive,
+        isQuorum: flags.quorum,
+        signal: totalDeadline(context),
+      })
+      const mark = flags.p ? '/' : ''
+      const listed = node.isDirectory ? depthFirst(node.nodes) : [node]
+      context.io.stdout.write(listed.map(({ key, isDirectory }) => `${key}${isDirectory ? mark : ''}\n`).join(''))
+      return exitCode.done
+    }),
+})
 
 /** Without recursion: how deep a tree is, is up to whoever writes to the store. */
 function depthFirst(nodes: readonly V2Node[]): readonly V2Node[] {

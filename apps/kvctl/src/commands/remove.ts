@@ -1,21 +1,40 @@
 /** rm and rmdir. A removed directory is not printed. */
+
+import { booleanFlag, stringFlag } from '@cluster/cli'
 import type { V2DeleteOptions } from '@cluster/kv-client'
 import { keyOf } from '../arguments.ts'
-import { type Context, exitCode, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
+import { goIntegerFlag } from '../flags.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
 /** Removes a key, under conditions if they are given, or a directory. */
-export const rm: Run = (context, { flags, args }) =>
-  remove(context, keyOf(args), {
-    isRecursive: flags.isOn('recursive'),
-    isDirectory: flags.isOn('dir'),
-    prevValue: flags.text('with-value'),
-    prevIndex: flags.integer('with-index'),
-  })
+export const rm = command({
+  usage: 'KEY',
+  examples: [{ line: 'kvctl rm --recursive /app', about: 'A directory with everything in it' }],
+  flags: {
+    dir: booleanFlag({ help: 'Remove an empty directory' }),
+    recursive: booleanFlag({ short: 'r', help: 'Remove a directory with everything in it' }),
+    withValue: stringFlag({ placeholder: 'VALUE', help: 'Only if the key has this value' }),
+    withIndex: goIntegerFlag({ help: 'Only if the key was last changed at this index' }),
+  },
+  argsMax: 1,
+  run: (context, { flags, args }) =>
+    remove(context, keyOf(args), {
+      isRecursive: flags.recursive,
+      isDirectory: flags.dir,
+      prevValue: flags.withValue,
+      prevIndex: flags.withIndex,
+    }),
+})
 
 /** Removes an empty directory; a key as well: tools/vectors/sets/etcdctl-v2/directories.json. */
-export const rmdir: Run = (context, { args }) => remove(context, keyOf(args), { isDirectory: true })
+export const rmdir = command({
+  usage: 'KEY',
+  argsMax: 1,
+  run: (context, { args }) => remove(context, keyOf(args), { isDirectory: true }),
+})
 
 async function remove(context: Context, key: string, options: V2DeleteOptions): Promise<number> {
   return await withApi(context, async ({ keys }) => {

@@ -3,71 +3,95 @@
  *
  * @see docs/rules/etcd-v2.md §7.6
  */
+
+import { type CommandGroup, type Invocation, repeatedFlag } from '@cluster/cli'
 import { isV2ApiError } from '@cluster/kv-client'
-import { type Context, exitCode, type Invocation, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
 import { splitCredentials, totalDeadline } from '../open-api.ts'
 import { withPlainFailures } from './auth.ts'
 
+const rolesFlag = repeatedFlag({ placeholder: 'ROLE', help: 'Role (repeatable)' })
+
 /** Makes a user; a password that is not given is asked for. */
-export const userAdd: Run = async (context, { args }) => {
-  const word = nameOf(args)
-  return await withPlainFailures(context, async ({ auth }) => {
-    const [name = ''] = word.split(':', 1)
-    // Looked up before anybody types a password for nothing.
-    const exists = await isThere(auth.user(name, { signal: totalDeadline(context) }))
-    if (exists) throw failed(`User ${name} already exists`)
-    const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
-    await auth.addUser(name, password, { signal: totalDeadline(context) })
-    context.io.stdout.write(`User ${name} created\n`)
-    return exitCode.done
-  })
-}
+const userAdd = command({
+  usage: 'NAME[:PASSWORD]',
+  run: async (context, { args }) => {
+    const word = nameOf(args)
+    return await withPlainFailures(context, async ({ auth }) => {
+      const [name = ''] = word.split(':', 1)
+      // Looked up before anybody types a password for nothing.
+      const exists = await isThere(auth.user(name, { signal: totalDeadline(context) }))
+      if (exists) throw failed(`User ${name} already exists`)
+      const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
+      await auth.addUser(name, password, { signal: totalDeadline(context) })
+      context.io.stdout.write(`User ${name} created\n`)
+      return exitCode.done
+    })
+  },
+})
 
 /** Prints a user's roles. */
-export const userGet: Run = async (context, { args }) => {
-  const name = nameOf(args)
-  return await withPlainFailures(context, async ({ auth }) => {
-    const user = await auth.user(name, { signal: totalDeadline(context) })
-    // Two spaces before the first role: tools/vectors/sets/etcdctl-v2/auth.json.
-    const roles = user.roles.length === 0 ? '' : ['', ...user.roles].join(' ')
-    context.io.stdout.write(`User: ${user.name}\nRoles: ${roles}\n`)
-    return exitCode.done
-  })
-}
+const userGet = command({
+  usage: 'NAME',
+  run: async (context, { args }) => {
+    const name = nameOf(args)
+    return await withPlainFailures(context, async ({ auth }) => {
+      const user = await auth.user(name, { signal: totalDeadline(context) })
+      // Two spaces before the first role: tools/vectors/sets/etcdctl-v2/auth.json.
+      const roles = user.roles.length === 0 ? '' : ['', ...user.roles].join(' ')
+      context.io.stdout.write(`User: ${user.name}\nRoles: ${roles}\n`)
+      return exitCode.done
+    })
+  },
+})
 
 /** One name a line. */
-export const userList: Run = async (context, { args }) => {
-  if (args.length !== 0) throw failed('No arguments accepted')
-  return await withPlainFailures(context, async ({ auth }) => {
-    const names = await auth.users({ signal: totalDeadline(context) })
-    context.io.stdout.write(names.map((name) => `${name}\n`).join(''))
-    return exitCode.done
-  })
-}
+const userList = command({
+  run: async (context, { args }) => {
+    if (args.length !== 0) throw failed('No arguments accepted')
+    return await withPlainFailures(context, async ({ auth }) => {
+      const names = await auth.users({ signal: totalDeadline(context) })
+      context.io.stdout.write(names.map((name) => `${name}\n`).join(''))
+      return exitCode.done
+    })
+  },
+})
 
 /** Removes a user. */
-export const userRemove: Run = async (context, { args }) => {
-  const name = nameOf(args)
-  return await withPlainFailures(context, async ({ auth }) => {
-    await auth.removeUser(name, { signal: totalDeadline(context) })
-    context.io.stdout.write(`User ${name} removed\n`)
-    return exitCode.done
-  })
-}
+const userRemove = command({
+  usage: 'NAME',
+  run: async (context, { args }) => {
+    const name = nameOf(args)
+    return await withPlainFailures(context, async ({ auth }) => {
+      await auth.removeUser(name, { signal: totalDeadline(context) })
+      context.io.stdout.write(`User ${name} removed\n`)
+      return exitCode.done
+    })
+  },
+})
 
 /** Gives roles to a user. */
-export const userGrant: Run = (context, invocation) => changeRoles(context, invocation, 'grantRoles')
+const userGrant = command({
+  usage: 'NAME',
+  flags: { roles: rolesFlag },
+  run: (context, invocation) => changeRoles(context, invocation, 'grantRoles'),
+})
 
 /** Takes roles from a user. */
-export const userRevoke: Run = (context, invocation) => changeRoles(context, invocation, 'revokeRoles')
+const userRevoke = command({
+  usage: 'NAME',
+  flags: { roles: rolesFlag },
+  run: (context, invocation) => changeRoles(context, invocation, 'revokeRoles'),
+})
 
 async function changeRoles(
   context: Context,
-  { flags, args }: Invocation,
+  { flags, args }: Invocation<{ roles: typeof rolesFlag }>,
   change: 'grantRoles' | 'revokeRoles',
 ): Promise<number> {
-  const roles = flags.list('roles')
+  const roles = flags.roles
   if (roles.length === 0) throw failed('No roles specified; please use `-roles`')
   const name = nameOf(args)
   return await withPlainFailures(context, async ({ auth }) => {
@@ -78,17 +102,20 @@ async function changeRoles(
 }
 
 /** Asks for another password. */
-export const userPasswd: Run = async (context, { args }) => {
-  const name = nameOf(args)
-  return await withPlainFailures(context, async ({ auth }) => {
-    // A PUT makes the user who is not there: that there is one is looked up first.
-    await auth.user(name, { signal: totalDeadline(context) })
-    const password = await context.readPassword('New password: ')
-    await auth.setPassword(name, password, { signal: totalDeadline(context) })
-    context.io.stdout.write('Password updated\n')
-    return exitCode.done
-  })
-}
+const userPasswd = command({
+  usage: 'NAME',
+  run: async (context, { args }) => {
+    const name = nameOf(args)
+    return await withPlainFailures(context, async ({ auth }) => {
+      // A PUT makes the user who is not there: that there is one is looked up first.
+      await auth.user(name, { signal: totalDeadline(context) })
+      const password = await context.readPassword('New password: ')
+      await auth.setPassword(name, password, { signal: totalDeadline(context) })
+      context.io.stdout.write('Password updated\n')
+      return exitCode.done
+    })
+  },
+})
 
 function nameOf(args: readonly string[]): string {
   const [name, ...others] = args
@@ -105,3 +132,16 @@ export const isThere = (asked: Promise<unknown>): Promise<boolean> =>
       throw error
     },
   )
+
+export const user: CommandGroup<Context> = {
+  defaultSubcommand: 'help',
+  subcommands: [
+    { name: 'add', summary: 'Add a user', ...userAdd },
+    { name: 'get', summary: 'Print the roles of a user', ...userGet },
+    { name: 'list', summary: 'List the users', ...userList },
+    { name: 'remove', summary: 'Remove a user', ...userRemove },
+    { name: 'grant', summary: 'Give roles to a user', ...userGrant },
+    { name: 'revoke', summary: 'Take roles from a user', ...userRevoke },
+    { name: 'passwd', summary: 'Change the password of a user', ...userPasswd },
+  ],
+}

@@ -1,28 +1,40 @@
 /** Prints changes as they come: the next one, or all until interrupted, or until nobody reads them. */
-import { untilReaderGone } from '@cluster/cli'
+import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import { keyOf } from '../arguments.ts'
-import { exitCode, type Run } from '../command.ts'
+import { exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
+import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
 /** An interrupt is the usual end: exit 0. Changes of directories are not printed. */
-export const watch: Run = async (context, { flags, args }) => {
-  const key = keyOf(args)
-  const isRecursive = flags.isOn('recursive')
-  const follow = async (signal: AbortSignal, { keys }: V2Api): Promise<number> => {
-    try {
-      const options = { isRecursive, afterIndex: flags.integer('after-index'), signal }
-      for await (const event of keys.watch(key, options)) {
-        if (event.node.isDirectory) continue
-        if (isRecursive) context.io.stdout.write(`[${event.action}] ${event.node.key}\n`)
-        printEvent(context, event)
-        if (!flags.isOn('forever')) break
+export const watch = command({
+  usage: 'KEY',
+  examples: [{ line: 'kvctl watch --forever --recursive /services', about: 'All changes below a key' }],
+  flags: {
+    forever: booleanFlag({ short: 'f', help: 'Continue with all further changes' }),
+    afterIndex: afterIndexFlag,
+    recursive: recursiveFlag,
+  },
+  argsMax: 1,
+  run: async (context, { flags, args }) => {
+    const key = keyOf(args)
+    const isRecursive = flags.recursive
+    const follow = async (signal: AbortSignal, { keys }: V2Api): Promise<number> => {
+      try {
+        const options = { isRecursive, afterIndex: flags.afterIndex, signal }
+        for await (const event of keys.watch(key, options)) {
+          if (event.node.isDirectory) continue
+          if (isRecursive) context.io.stdout.write(`[${event.action}] ${event.node.key}\n`)
+          printEvent(context, event)
+          if (!flags.forever) break
+        }
+      } catch (error) {
+        if (!signal.aborted) throw error
       }
-    } catch (error) {
-      if (!signal.aborted) throw error
+      return exitCode.done
     }
-    return exitCode.done
-  }
-  return await withApi(context, (api) => untilReaderGone(context.io, context.signal, (signal) => follow(signal, api)))
-}
+    return await withApi(context, (api) => untilReaderGone(context.io, context.signal, (signal) => follow(signal, api)))
+  },
+})

@@ -1,68 +1,119 @@
 /** set, mk, update and their directory forms. */
 
+import { booleanFlag, type Invocation, stringFlag } from '@cluster/cli'
 import { keyOf, valueFrom } from '../arguments.ts'
-import { type Context, exitCode, type Invocation, type Run } from '../command.ts'
+import { type Context, exitCode } from '../command.ts'
+import { command } from '../define-command.ts'
+import { goIntegerFlag } from '../flags.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
+const ttlFlag = goIntegerFlag({ placeholder: 'SECONDS', help: 'Remove the key after this time (0 = never)' })
+
 /** Writes a value, under conditions if they are given. */
-export const set: Run = async (context, { flags, args }) => {
-  const key = keyOf(args)
-  const value = await valueFrom(context, args)
-  return await withApi(context, async ({ keys }) => {
-    const event = await keys.set(key, value, {
-      ttlSeconds: flags.integer('ttl'),
-      prevValue: flags.text('swap-with-value'),
-      prevIndex: flags.integer('swap-with-index'),
-      signal: totalDeadline(context),
+export const set = command({
+  usage: 'KEY [VALUE]',
+  description:
+    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: set -- KEY --VALUE',
+  examples: [
+    { line: 'kvctl set /greeting hello', about: 'One value' },
+    { line: 'kvctl set --ttl 60 /lock me', about: 'For one minute' },
+    { line: 'kvctl set /config < config.json', about: 'A whole file' },
+  ],
+  flags: {
+    ttl: ttlFlag,
+    swapWithValue: stringFlag({ placeholder: 'VALUE', help: 'Only if the key has this value now' }),
+    swapWithIndex: goIntegerFlag({ help: 'Only if the key was last changed at this index' }),
+  },
+  argsMax: 2,
+  run: async (context, { flags, args }) => {
+    const key = keyOf(args)
+    const value = await valueFrom(context, args)
+    return await withApi(context, async ({ keys }) => {
+      const event = await keys.set(key, value, {
+        ttlSeconds: flags.ttl,
+        prevValue: flags.swapWithValue,
+        prevIndex: flags.swapWithIndex,
+        signal: totalDeadline(context),
+      })
+      printEvent(context, event)
+      return exitCode.done
     })
-    printEvent(context, event)
-    return exitCode.done
-  })
-}
+  },
+})
 
 /** Writes a key that is not there yet, or the next one of a queue. */
-export const mk: Run = async (context, { flags, args }) => {
-  const key = keyOf(args)
-  const value = await valueFrom(context, args)
-  return await withApi(context, async ({ keys }) => {
-    const options = { ttlSeconds: flags.integer('ttl'), signal: totalDeadline(context) }
-    const event = flags.isOn('in-order')
-      ? await keys.createInOrder(key, value, options)
-      : await keys.set(key, value, { ...options, prevExist: false })
-    printEvent(context, event)
-    return exitCode.done
-  })
-}
+export const mk = command({
+  usage: 'KEY [VALUE]',
+  description:
+    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: mk -- KEY --VALUE',
+  examples: [{ line: 'kvctl mk --ttl 60 /lock me', about: 'Take a lock that only one can have' }],
+  flags: { inOrder: booleanFlag({ help: 'Create a key with an ascending name in the directory KEY' }), ttl: ttlFlag },
+  argsMax: 2,
+  run: async (context, { flags, args }) => {
+    const key = keyOf(args)
+    const value = await valueFrom(context, args)
+    return await withApi(context, async ({ keys }) => {
+      const options = { ttlSeconds: flags.ttl, signal: totalDeadline(context) }
+      const event = flags.inOrder
+        ? await keys.createInOrder(key, value, options)
+        : await keys.set(key, value, { ...options, prevExist: false })
+      printEvent(context, event)
+      return exitCode.done
+    })
+  },
+})
 
 /** Writes a key that is there. */
-export const update: Run = async (context, { flags, args }) => {
-  const key = keyOf(args)
-  const value = await valueFrom(context, args)
-  return await withApi(context, async ({ keys }) => {
-    const options = { ttlSeconds: flags.integer('ttl'), signal: totalDeadline(context) }
-    printEvent(context, await keys.set(key, value, { ...options, prevExist: true }))
-    return exitCode.done
-  })
-}
+export const update = command({
+  usage: 'KEY [VALUE]',
+  description:
+    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: update -- KEY --VALUE',
+  flags: { ttl: ttlFlag },
+  argsMax: 2,
+  run: async (context, { flags, args }) => {
+    const key = keyOf(args)
+    const value = await valueFrom(context, args)
+    return await withApi(context, async ({ keys }) => {
+      const options = { ttlSeconds: flags.ttl, signal: totalDeadline(context) }
+      printEvent(context, await keys.set(key, value, { ...options, prevExist: true }))
+      return exitCode.done
+    })
+  },
+})
 
 /** Makes a directory that is not there yet. */
-export const mkdir: Run = (context, invocation) => writeDirectory(context, invocation, { prevExist: false })
+export const mkdir = command({
+  usage: 'KEY',
+  flags: { ttl: ttlFlag },
+  argsMax: 1,
+  run: (context, invocation) => writeDirectory(context, invocation, { prevExist: false }),
+})
 
 /** Makes a directory, or gives one another time to live. */
-export const setdir: Run = (context, invocation) => writeDirectory(context, invocation, {})
+export const setdir = command({
+  usage: 'KEY',
+  flags: { ttl: ttlFlag },
+  argsMax: 1,
+  run: (context, invocation) => writeDirectory(context, invocation, {}),
+})
 
 /** Gives a directory another time to live. */
-export const updatedir: Run = (context, invocation) => writeDirectory(context, invocation, { prevExist: true })
+export const updatedir = command({
+  usage: 'KEY',
+  flags: { ttl: ttlFlag },
+  argsMax: 1,
+  run: (context, invocation) => writeDirectory(context, invocation, { prevExist: true }),
+})
 
 async function writeDirectory(
   context: Context,
-  { flags, args }: Invocation,
+  { flags, args }: Invocation<{ ttl: typeof ttlFlag }>,
   existence: { readonly prevExist?: boolean },
 ): Promise<number> {
   const key = keyOf(args)
   return await withApi(context, async ({ keys }) => {
-    const options = { ...existence, ttlSeconds: flags.integer('ttl'), signal: totalDeadline(context) }
+    const options = { ...existence, ttlSeconds: flags.ttl, signal: totalDeadline(context) }
     await keys.set(key, '', { ...options, isDirectory: true })
     return exitCode.done
   })

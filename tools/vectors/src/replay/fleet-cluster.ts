@@ -102,25 +102,23 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   const open: AnyWorld['openFleet'] = async (context) => {
     const real = await openFleet(context)
     const { settings, clock } = context
-    const [endpoint = ''] = settings.text('endpoint').split(',')
+    const [endpoint = ''] = settings.endpoint.split(',')
     const machine = cluster.machines.find(
       (_, index) => endpoint.replace(/\/$/, '') === `http://10.0.0.${index + 1}:49153`,
     )
     const here = await context.host.machineId()
     const found =
       endpoint === `http://${storeAddress}`
-        ? settings.text('driver') === 'etcd' &&
-          clientOfStore(cluster.store, { prefix: settings.text('etcd-key-prefix'), clock, endpoint })
+        ? settings.driver === 'etcd' &&
+          clientOfStore(cluster.store, { prefix: settings.etcdKeyPrefix, clock, endpoint })
         : /^unix:\/\/\/(?:var\/)?run\/fleet.sock$|^file:/.test(endpoint)
-          ? settings.text('driver') === 'API' && clientOf(endpoint, here ?? '')
+          ? settings.driver === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)
     if (found) return { ...found, [Symbol.asyncDispose]: async () => {} }
     // Whoever else has these addresses is not asked.
     const nobody = `http://${storeAddress}`
     if (real.endpoint === 'http://127.0.0.1:2379') {
-      const text = (flag: string): string => (flag === 'endpoint' ? nobody : settings.text(flag))
-      const number = (flag: string): number => (flag === 'request-timeout' ? 60 : settings.number(flag))
-      return openFleet({ ...context, settings: { ...settings, text, number } })
+      return openFleet({ ...context, settings: { ...settings, endpoint: nobody, requestTimeout: 60 } })
     }
     return endpoint.startsWith('http:') ? connectFleet({ endpoint: nobody, shownAs: endpoint }) : real
   }

@@ -1,21 +1,19 @@
+import { gnuSyntax, parseFlags, repeatedFlag } from '@cluster/cli'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { type Flag, flagsFirst, parseFlags, parseFlagsAnywhere } from './go-flags.ts'
+import { etcdctlDialect, flagsFirst } from './as-etcdctl.ts'
+import { kvctl } from './commands.ts'
+import { globalFlags, goIntegerFlag } from './flags.ts'
 
-const flags: readonly Flag[] = [
-  { kind: 'boolean', names: ['debug'], summary: '' },
-  { kind: 'text', names: ['output', 'o'], summary: '', default: 'simple' },
-  { kind: 'integer', names: ['ttl'], summary: '', default: '0' },
-  { kind: 'duration', names: ['timeout'], summary: '', default: '1s' },
-  { kind: 'list', names: ['roles'], summary: '' },
-]
+const flags = { ...globalFlags, ttl: goIntegerFlag({ help: '' }), roles: repeatedFlag({ help: '' }) }
+
+const parseAsKvctl = (words: readonly string[]) => parseFlags(flags, words, kvctl.dialect ?? gnuSyntax)
 
 const read = (words: readonly string[]) => {
-  const parsed = parseFlags(flags, words)
+  const parsed = parseFlags(flags, words, etcdctlDialect)
   if (!parsed.ok) return parsed.error
-  const { values, rest } = parsed.value
-  const [ttl, timeoutMs] = [Number(values.integer('ttl')), values.durationMs('timeout')]
-  return [values.isOn('debug'), values.text('output'), ttl, timeoutMs, values.list('roles').join('+'), ...rest]
+  const { values, args } = parsed.value
+  return [values.debug, values.output, Number(values.ttl), values.timeout, values.roles.join('+'), ...args]
 }
 
 it.each([
@@ -65,13 +63,13 @@ it.each([
 ])('%j are read as Go reads them', (words, expected) => expect(read(words)).toEqual(expected))
 
 it.each([
-  [['--nope'], { kind: 'unknown', word: '--nope' }],
-  [['--nope=5'], { kind: 'unknown', word: '--nope' }],
+  [['--nope'], { kind: 'unknown', typed: '--nope' }],
+  [['--nope=5'], { kind: 'unknown', typed: '--nope' }],
   [['-output'], { kind: 'no-value', flag: 'output' }],
-  [['--ttl', 'x'], { kind: 'bad-value', flag: 'ttl', text: 'x' }],
-  [['--ttl', '9223372036854775808'], { kind: 'bad-value', flag: 'ttl' }],
-  [['--timeout', '5'], { kind: 'bad-value', flag: 'timeout', expected: 'a duration such as 5s or 1m30s' }],
-  [['--debug=maybe'], { kind: 'bad-value', flag: 'debug' }],
+  [['--ttl', 'x'], { kind: 'bad-value', place: '--ttl', text: 'x' }],
+  [['--ttl', '9223372036854775808'], { kind: 'bad-value', place: '--ttl' }],
+  [['--timeout', '5'], { kind: 'bad-value', place: '--timeout', reason: 'expected a duration such as 5s or 1m30s' }],
+  [['--debug=maybe'], { kind: 'bad-value', place: '--debug' }],
   [['---debug'], { kind: 'unknown' }],
   [['-=x'], { kind: 'unknown' }],
 ])('%j are wrong', (words, wrong) => expect(read(words)).toMatchObject(wrong))
@@ -87,14 +85,14 @@ it.each([
   ],
   [
     ['/k', '--debug', '--', 'sh', '-c'],
-    ['/k', '--', 'sh', '-c'],
+    ['/k', 'sh', '-c'],
   ],
 ])('read anywhere, %j leave %j', (words, rest) =>
-  expect(parseFlagsAnywhere(flags, words)).toMatchObject({ ok: true, value: { rest } }),
+  expect(parseAsKvctl(words)).toMatchObject({ ok: true, value: { args: rest } }),
 )
 
 it('refuses two spellings of one flag', () =>
-  expect(read(['-o', 'json', '--output', 'json'])).toEqual({ kind: 'two-forms', flag: 'output', other: 'o' }))
+  expect(read(['-o', 'json', '--output', 'json'])).toEqual({ kind: 'mixed-aliases', flag: 'output', other: 'o' }))
 
 it.each([
   [
@@ -133,8 +131,8 @@ it('no words throw', () =>
     fc.property(
       fc.array(fc.oneof(fc.string(), fc.constantFrom('--', '-o', '--ttl=', '--ttl', '-5', '--debug'))),
       (words) => {
-        for (const parsed of [parseFlags(flags, flagsFirst(words)), parseFlagsAnywhere(flags, words)]) {
-          if (parsed.ok) expect(parsed.value.rest.length).toBeLessThanOrEqual(words.length)
+        for (const parsed of [parseFlags(flags, flagsFirst(words), etcdctlDialect), parseAsKvctl(words)]) {
+          if (parsed.ok) expect(parsed.value.args.length).toBeLessThanOrEqual(words.length)
         }
       },
     ),

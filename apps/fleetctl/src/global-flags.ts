@@ -1,0 +1,61 @@
+/** The flags that every command of fleetctl accepts. */
+import { booleanFlag, type FlagValues, numberFlag, stringFlag } from '@cluster/cli'
+
+export const globalFlags = {
+  caFile: stringFlag({ placeholder: 'FILE', help: 'Trust a server certified by this authority' }),
+  certFile: stringFlag({ placeholder: 'FILE', help: 'Client certificate' }),
+  crlFile: stringFlag({ placeholder: 'FILE', help: 'Refuse servers on this revocation list of --ca-file' }),
+  debug: booleanFlag({ help: 'Has no effect', hidden: true }),
+  driver: stringFlag({
+    placeholder: 'API|etcd',
+    default: 'API',
+    help: 'Ask fleetd (API), or its store at --endpoint (etcd)',
+  }),
+  endpoint: stringFlag({
+    placeholder: 'URL',
+    default: 'unix:///var/run/fleet.sock',
+    help: 'Address of fleetd; or set FLEETCTL_ENDPOINT',
+  }),
+  etcdCafile: stringFlag({ placeholder: 'FILE', help: 'The same as --ca-file', hidden: true }),
+  etcdCertfile: stringFlag({ placeholder: 'FILE', help: 'The same as --cert-file', hidden: true }),
+  etcdKeyPrefix: stringFlag({
+    placeholder: 'PREFIX',
+    default: '/_coreos.com/fleet/',
+    help: 'With --driver=etcd: where the store has the cluster',
+  }),
+  etcdKeyfile: stringFlag({ placeholder: 'FILE', help: 'The same as --key-file', hidden: true }),
+  experimentalApi: booleanFlag({ default: true, help: 'Has no effect', hidden: true }),
+  keyFile: stringFlag({ placeholder: 'FILE', help: 'Private key for --cert-file' }),
+  knownHostsFile: stringFlag({
+    placeholder: 'FILE',
+    default: '~/.fleetctl/known_hosts',
+    help: 'Keep the SSH keys of machines here',
+  }),
+  noColor: booleanFlag({ help: 'Print no colours' }),
+  passwordFile: stringFlag({
+    placeholder: 'FILE',
+    help: 'Read the password of --user from this file, and do not ask for it',
+  }),
+  processDir: stringFlag({
+    placeholder: 'DIR,...',
+    default: '/run/fleet/process',
+    help: 'Read logs here if fleetd runs units without systemd',
+  }),
+  requestTimeout: numberFlag({
+    placeholder: 'SECONDS',
+    default: 3,
+    help: 'With --driver=etcd: give up a request to the store after this time',
+  }),
+  sshTimeout: numberFlag({ placeholder: 'SECONDS', default: 10, help: 'Give up an SSH connection after this time' }),
+  sshUsername: stringFlag({ placeholder: 'USER', default: 'core', help: 'Log in to machines as this user' }),
+  strictHostKeyChecking: booleanFlag({ default: true, help: 'Refuse machines with unknown SSH keys' }),
+  tokenFile: stringFlag({
+    placeholder: 'FILE',
+    help: 'Show the token in this file, as "auth token" gives it; for https:// without --cert-file',
+  }),
+  tunnel: stringFlag({ placeholder: '[USER@]HOST[:PORT]', help: 'Reach the cluster through this machine, by SSH' }),
+  user: stringFlag({ placeholder: 'NAME', help: 'Log in to fleetd with the password of this user; for https://' }),
+}
+
+/** The values of the global flags. */
+export type Settings = FlagValues<typeof globalFlags>

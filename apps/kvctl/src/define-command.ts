@@ -1,0 +1,21 @@
+/** The error handling that all commands share. */
+import { type Command, type CommandDeclaration, defineCommand, type Flags } from '@cluster/cli'
+import { type Context, exitCode } from './command.ts'
+
+/** Declares a command whose errors are printed as etcdctl prints them, with its exit codes. */
+export const command = <F extends Flags = Record<never, never>>(
+  declaration: CommandDeclaration<Context, F>,
+): Command<Context> =>
+  defineCommand<Context, F>({
+    ...declaration,
+    run: async (context, invocation) => {
+      try {
+        return await declaration.run(context, invocation)
+      } catch (error) {
+        // An expired deadline also aborts a request, but is not an interruption.
+        const isInterrupted = context.signal.aborted || (error instanceof Error && error.name === 'AbortError')
+        if (isInterrupted) return exitCode.interrupted
+        return (await import('./failure.ts')).printFailure(context, error)
+      }
+    },
+  })

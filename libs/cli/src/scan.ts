@@ -1,0 +1,79 @@
+/** The only tokenizer of command lines: it splits arguments into flags and operands, by the rules of a dialect. Pure. */
+import type { Flag } from './flags.ts'
+
+/** The points in which the flag syntaxes of our programs differ. In all of them, one dash is as good as two. */
+export type FlagSyntax = {
+  /** Flags may follow operands. If false, the first operand ends the flags, as in Go's flag package. */
+  readonly interspersed: boolean
+  /** One-letter flags can be bundled: `-fn100` is `-f -n 100`. */
+  readonly bundling: boolean
+  /** A negative number such as `-5` is an operand. */
+  readonly negativeOperands: boolean
+}
+
+/** The syntax of Go's flag package, which etcd, flannel and fleetd use. */
+export const goSyntax: FlagSyntax = { interspersed: false, bundling: false, negativeOperands: false }
+
+/** GNU-style syntax that also accepts Go's `-no-legend`, as every fleetctl up to 0.11 did. */
+export const gnuSyntax: FlagSyntax = { interspersed: true, bundling: true, negativeOperands: false }
+
+/** One step of a scan. `name` is a flag as it was spelled, without dashes; `typed` includes the dashes. */
+export type Token =
+  /** A switch without a value has the text `true`. */
+  | { readonly kind: 'flag'; readonly name: string; readonly text: string }
+  | { readonly kind: 'unknown' | 'no-value'; readonly name: string; readonly typed: string }
+  /** An argument that starts with a dash but cannot be a flag: `---x`, `-=x`. */
+  | { readonly kind: 'malformed'; readonly typed: string }
+  /** `index` is the position in `argv`. */
+  | { readonly kind: 'operand'; readonly text: string; readonly index: number }
+  /** `--`: all later arguments are operands. */
+  | { readonly kind: 'terminator'; readonly index: number }
+
+/** Finds a flag by the name with which it was spelled. */
+export type FlagLookup = (name: string) => Pick<Flag, 'isSwitch'> | undefined
+
+/** Yields the tokens lazily, so that a caller can stop at the first error or at `--help`, as Go does. */
+export function* scanArguments(argv: readonly string[], lookup: FlagLookup, syntax: FlagSyntax): Generator<Token> {
+  let hasFlagsEnded = false
+  for (let index = 0; index < argv.length; index += 1) {
+    const argument = argv[index] ?? ''
+    if (!hasFlagsEnded && argument === '--') {
+      hasFlagsEnded = true
+      yield { kind: 'terminator', index }
+    } else if (hasFlagsEnded || !looksLikeFlag(argument, syntax)) {
+      hasFlagsEnded ||= !syntax.interspersed
+      yield { kind: 'operand', text: argument, index }
+    } else yield* scanFlag(argument, () => argv[++index], lookup, syntax)
+  }
+}
+
+const looksLikeFlag = (argument: string, { negativeOperands }: FlagSyntax): boolean =>
+  argument.startsWith('-') && argument !== '-' && !(negativeOperands && /^-\.?\d/.test(argument))
+
+function scanFlag(
+  argument: string,
+  takeNext: () => string | undefined,
+  lookup: FlagLookup,
+  { bundling }: FlagSyntax,
+): readonly Token[] {
+  const [, dashes, name, attached] = /^(--?)([^-=][^=]*)(?:=(.*))?$/s.exec(argument) ?? []
+  if (name === undefined) return [{ kind: 'malformed', typed: argument }]
+  const typed = `${dashes}${name}`
+  const withValue = (flag: string, value: string | undefined): Token => {
+    const text = value ?? takeNext()
+    return text === undefined ? { kind: 'no-value', name: flag, typed } : { kind: 'flag', name: flag, text }
+  }
+  const flag = lookup(name)
+  if (flag !== undefined) return [withValue(name, attached ?? (flag.isSwitch ? 'true' : undefined))]
+  const unknown: readonly Token[] = [{ kind: 'unknown', name, typed }]
+  if (!bundling || dashes === '--') return unknown
+  const bundle: Token[] = []
+  for (let at = 1; at < argument.length; at += 1) {
+    const letter = argument.charAt(at)
+    const short = lookup(letter)
+    if (short === undefined) return unknown
+    if (!short.isSwitch) return [...bundle, withValue(letter, argument.slice(at + 1) || undefined)]
+    bundle.push(withValue(letter, 'true'))
+  }
+  return bundle
+}

@@ -1,0 +1,64 @@
+/** Types of flags that only daemons need. The common ones are in `@cluster/cli`. */
+import { defineFlag, type Flag, type FlagOptions } from '@cluster/cli'
+import { err, ok } from '@cluster/prelude'
+import { Secret } from './secret.ts'
+
+/** A path on this machine; the empty text means none. */
+export const pathFlag = (options: FlagOptions<string>): Flag<string> =>
+  defineFlag(
+    { default: '', ...options },
+    {
+      placeholder: 'PATH',
+      parse: (text) => (text.includes('\0') ? err('a path has no NUL') : ok(text)),
+      render: (value) => value,
+    },
+  )
+
+/** A text that is not shown anywhere. */
+export const secretFlag = (options: Omit<FlagOptions<Secret>, 'default'>): Flag<Secret> =>
+  defineFlag(
+    { ...options, default: new Secret('') },
+    {
+      placeholder: 'SECRET',
+      isSecret: true,
+      parse: (text) => ok(new Secret(text)),
+      render: (value) => (value.isEmpty ? '' : String(value)),
+    },
+  )
+
+/** Items between commas, each without the blanks, brackets and double quotes around it; empty ones are left out. */
+export const quotedListFlag = (options: FlagOptions<readonly string[]>): Flag<readonly string[]> =>
+  defineFlag<readonly string[]>(
+    { default: [], ...options },
+    {
+      placeholder: 'A,B,…',
+      parse: (text) =>
+        ok(
+          text
+            .split(',')
+            .map((item) => item.replace(/^[\s[\]"]+/, '').replace(/[\s[\]"]+$/, ''))
+            .filter((item) => item !== ''),
+        ),
+      render: (value) => value.join(','),
+    },
+  )
+
+/** `key=value` between commas, white space around each cut off; of equal keys the last one counts. */
+export const mapFlag = (options: FlagOptions<ReadonlyMap<string, string>>): Flag<ReadonlyMap<string, string>> =>
+  defineFlag<ReadonlyMap<string, string>>(
+    { default: new Map(), ...options },
+    {
+      placeholder: 'KEY=VALUE,…',
+      parse: (text) => {
+        const map = new Map<string, string>()
+        for (const item of text.split(',').map((one) => one.trim())) {
+          if (item === '') continue
+          const at = item.indexOf('=')
+          if (at <= 0) return err(`expected key=value, found ${JSON.stringify(item)}`)
+          map.set(item.slice(0, at).trim(), item.slice(at + 1).trim())
+        }
+        return ok(map)
+      },
+      render: (value) => [...value].map(([key, item]) => `${key}=${item}`).join(','),
+    },
+  )
