@@ -15,7 +15,7 @@ export type Asn1 = {
   value: string | Asn1[]
 }
 
-/** The identifier octets of the universal types that X.509 uses (X.690 §8.1.2). */
+/** The identifier octets of the universal types that X.509 uses (X.690). */
 export const tags = {
   boolean: 0x01,
   integer: 0x02,

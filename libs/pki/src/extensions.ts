@@ -1,4 +1,4 @@
-/** The X.509 extensions that decide what a certificate may be used for (RFC 5280 §4.2), and those of CRLs (§5.2, §5.3). */
+/** The X.509 extensions that decide what a certificate may be used for (RFC 5280 §4.2), and those of CRLs (RFC 5280 §5.2). */
 import { type AlternativeName, decodeAlternativeNames } from './alternative-names.ts'
 import {
   type Asn1,

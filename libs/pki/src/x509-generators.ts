@@ -115,7 +115,7 @@ export async function generateCrl(template: CrlTemplate, issuerKey: KeyObject): 
       serialNumber: serial,
       revocationDate: wholeSeconds(at),
       // For an entry without extensions the library writes an empty list, which RFC 5280 §5.1 forbids. The reason
-      // "unspecified" should not be written (§5.3.1), so such an entry carries an invalidity date.
+      // "unspecified" should not be written (RFC 5280 §5.3.1), so such an entry carries an invalidity date.
       ...(reasonCode === 0 ? { invalidity: wholeSeconds(at) } : { reason: reasonCode }),
     })),
     extensions: [
