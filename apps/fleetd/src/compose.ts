@@ -17,21 +17,11 @@ import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } 
 import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
-import {
-  advertisedClientUrls,
-  browserAccessOf,
-  chooseListeners,
-  chooseStoreListener,
-  listenerTls,
-  parseListener,
-  serveApi,
-  type Wiring,
-} from './listeners.ts'
+import { chooseListeners, serveApi, type Wiring } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
 import { createRecordFile } from './record-file.ts'
-import { choosePeer, type StorePeers } from './store-peers.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
@@ -40,21 +30,6 @@ export type ProcessInput = {
   readonly pid: number
   /** The directory that contains fleetd's bundled files. */
   readonly programFolder: string
-}
-
-/**
- * The peer listener of the embedded store. Access to it allows changing the cluster, so it must be secured like the
- * API.
- *
- * @throws HttpError `http/invalid-address`
- * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
- */
-async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
-  const chosen = choosePeer(config)
-  const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
-  // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
-  const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
-  return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
 
 /**
@@ -188,26 +163,15 @@ async function* readLog(
 async function openKv(
   config: FleetdConfig,
   machine: string,
-  { onClose, signal, audit, log }: Wiring,
+  wiring: Wiring,
   { programFolder }: ProcessInput,
   metrics: Metrics,
 ): Promise<OpenedKv> {
+  const { onClose, log } = wiring
   if (config.storeDir !== '') {
     // Imported lazily, because most machines do not embed the store.
     const { openEmbeddedStore } = await import('./embedded-store.ts')
-    const listen = chooseStoreListener(config)
-    // Users' certificates are refused, because the store does not enforce the API's roles.
-    const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
-    const access = browserAccessOf(config)
-    const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
-    const hostName = config.hostName === '' ? hostname() : config.hostName
-    // "fleetctl machine revoke" finds the store member of a machine by this name.
-    const name = config.trustDir === '' ? hostName : machine
-    const clientUrls = await advertisedClientUrls(listen, config)
-    const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
-    const whole = { directory, listen, clientUrls, tls, access, peers, name, isForcedNewCluster }
-    const settings = { ...whole, prefix: config.etcdKeyPrefix, audit, signal, programFolder, metrics, log, onClose }
-    return { ...(await openEmbeddedStore(settings)), addresses: () => [] }
+    return { ...(await openEmbeddedStore(config, { ...wiring, machine, programFolder, metrics })), addresses: () => [] }
   }
   const tls = await followTlsFiles({
     keyFile: unlessEmpty(config.etcdKeyfile),

@@ -1,41 +1,31 @@
 /** The store that runs inside fleetd (`store_dir`), optionally serving etcd's v2 API. */
+import { hostname } from 'node:os'
 import { join } from 'node:path'
-import type { DaemonContext, Metrics } from '@cluster/daemon'
-import { type AuditEntry, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
+import type { Metrics } from '@cluster/daemon'
+import { createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
-import { type BrowserAccess, createHttpClient, type ListenAddress, type ServerTls } from '@cluster/http'
+import { createHttpClient } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
-import type { Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createAgentGate } from '@cluster/trust'
-import { overlayPrefix } from './config.ts'
+import { type FleetdConfig, overlayPrefix } from './config.ts'
+import {
+  advertisedClientUrls,
+  browserAccessOf,
+  chooseStoreListener,
+  listenerTls,
+  parseListener,
+  type Wiring,
+} from './listeners.ts'
 import { createStoreMembers } from './store-members.ts'
-import { membershipOf, persistPeerUrls, type StorePeers, withFleetdHint } from './store-peers.ts'
+import { choosePeer, membershipOf, persistPeerUrls, type StorePeers, withFleetdHint } from './store-peers.ts'
 
-export type EmbeddedStoreSettings = {
-  readonly directory: string
-  readonly listen: ListenAddress | undefined
-  /** The advertised client URLs. By default they are derived from `listen`. */
-  readonly clientUrls: readonly string[] | undefined
-  readonly tls: ServerTls | undefined
-  readonly access: BrowserAccess
-  /** The key prefix of fleet's registry. */
-  readonly prefix: string
-  /** Receives the requests that agents are denied. */
-  readonly audit: ((entry: AuditEntry) => void) | undefined
-  /** Undefined for a store with a single member. */
-  readonly peers: StorePeers | undefined
-  /** The member name of this machine. */
-  readonly name: string
-  readonly isForcedNewCluster: boolean
-  /** Aborts the start-up. */
-  readonly signal: AbortSignal
+export type EmbeddedStoreOptions = Wiring & {
+  readonly machine: string
   /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
   readonly metrics: Metrics
-  readonly log: Logger
-  readonly onClose: DaemonContext['onClose']
 }
 
 export type OpenedStore = {
@@ -51,23 +41,17 @@ export type OpenedStore = {
  *
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
-export async function openEmbeddedStore({
-  directory,
-  listen,
-  clientUrls,
-  tls,
-  access,
-  prefix,
-  audit,
-  peers,
-  name,
-  isForcedNewCluster,
-  signal,
-  programFolder,
-  metrics,
-  log,
-  onClose,
-}: EmbeddedStoreSettings): Promise<OpenedStore> {
+export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions): Promise<OpenedStore> {
+  const { machine, programFolder, metrics, audit, log, signal, onClose } = options
+  const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
+  const listen = chooseStoreListener(config)
+  // Users' certificates are refused, because the store does not enforce the API's roles.
+  const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
+  const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
+  // "fleetctl machine revoke" finds the store member of a machine by this name.
+  const name = config.trustDir === '' ? config.hostName || hostname() : machine
+  const clientUrls = await advertisedClientUrls(listen, config)
+  const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
   try {
     ensureDirectory(directory, 0o700)
   } catch (cause) {
@@ -88,8 +72,8 @@ export async function openEmbeddedStore({
     dir: directory,
     serve: listen,
     tls,
-    access,
-    gate: createAgentGate({ fleetPrefix: createKeyspace(prefix).prefix, overlayPrefix, clock: systemClock, audit }),
+    access: browserAccessOf(config),
+    gate: createAgentGate({ fleetPrefix, overlayPrefix, clock: systemClock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,
@@ -108,4 +92,19 @@ export async function openEmbeddedStore({
   const client = createHttpClient({ tls: peers?.tls })
   onClose('questions to members', async () => await client[Symbol.asyncDispose]())
   return { kv: store, failed, members: peers && createStoreMembers(store.members, client) }
+}
+
+/**
+ * The peer listener of the embedded store. Access to it allows changing the cluster, so it must be secured like the
+ * API.
+ *
+ * @throws HttpError `http/invalid-address`
+ * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
+ */
+async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
+  const chosen = choosePeer(config)
+  const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
+  // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
+  const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
+  return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
