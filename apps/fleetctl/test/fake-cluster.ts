@@ -126,6 +126,10 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
     if (failure !== undefined) return Promise.reject(failure)
     return Promise.resolve().then(answer)
   }
+  const putUnit: FleetClient['putUnit'] = (name, change, signal) =>
+    request(`PUT ${name} ${change.options === undefined ? '-' : 'options'} ${change.targetState ?? '-'}`, signal, () =>
+      put(units, name, change),
+    )
   return {
     // Routes that this fake does not have answer as on an original fleetd.
     ...createFleetClient('fake', async () => ({ status: 404, body: '', warnings: [] })),
@@ -134,12 +138,8 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       request('LIST units', signal, () => [...units.keys()].sort().map((name) => shown(cluster, name, true))),
     getUnit: (name, signal) =>
       request(`GET ${name}`, signal, () => (units.has(name) ? shown(cluster, name, false) : undefined)),
-    putUnit: (name, change, signal) =>
-      request(
-        `PUT ${name} ${change.options === undefined ? '-' : 'options'} ${change.targetState ?? '-'}`,
-        signal,
-        () => put(units, name, change),
-      ),
+    putUnit,
+    setTargetState: async (name, targetState, signal) => void (await putUnit(name, { targetState }, signal)),
     deleteUnit: (name, signal) =>
       request(`DELETE ${name}`, signal, () => {
         const stored = units.get(name)
@@ -175,12 +175,12 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
     listCordons: (signal) =>
       request('LIST cordons', signal, () =>
         cluster.isOriginal
-          ? 'unsupported'
+          ? unsupported()
           : Array.from(cluster.cordons, ([machineId, drain]) => ({ machineId, drain })),
       ),
     cordon: ({ machineId, drain }, signal) =>
       request(`CORDON ${machineId} ${drain}`, signal, () => {
-        if (cluster.isOriginal) return 'unsupported'
+        if (cluster.isOriginal) return unsupported()
         cluster.cordons.set(machineId, drain)
         return 'done'
       }),
@@ -189,7 +189,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
         `ORDER ${name} ${order.kind}${order.machineId === undefined ? '' : ` ${order.machineId}`}`,
         signal,
         () => {
-          if (cluster.isOriginal) return 'unsupported'
+          if (cluster.isOriginal) return unsupported()
           const stored = units.get(name)
           if (stored === undefined) throw refusal(404, 'unit does not exist')
           if (stored.running.size === 0) throw refusal(409, `no machine has ${name}`)
@@ -200,13 +200,13 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       ),
     uncordon: (machineId, signal) =>
       request(`UNCORDON ${machineId}`, signal, () => {
-        if (cluster.isOriginal) return 'unsupported'
+        if (cluster.isOriginal) return unsupported()
         cluster.cordons.delete(machineId)
         return 'done'
       }),
     engine: (signal) =>
-      request('GET engine', signal, () => (cluster.isOriginal ? 'unsupported' : { machineId: cluster.engine })),
-    accessRules: (signal) => request('GET access', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.access)),
+      request('GET engine', signal, () => (cluster.isOriginal ? unsupported() : { machineId: cluster.engine })),
+    accessRules: (signal) => request('GET access', signal, () => (cluster.isOriginal ? unsupported() : cluster.access)),
     switchAccess: (isOn, signal) =>
       request(`PUT access ${isOn ? 'on' : 'off'}`, signal, () => {
         cluster.access = { ...cluster.access, isOn }
@@ -232,23 +232,23 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
         cluster.access = { ...cluster.access, users: [...others, { name, roles, hasToken: true, hasPassword: false }] }
         return { token: `${name}-0123456789` }
       }),
-    brake: (signal) => request('GET brake', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.brake)),
+    brake: (signal) => request('GET brake', signal, () => (cluster.isOriginal ? unsupported() : cluster.brake)),
     releaseBrake: (signal) =>
       request('DELETE brake', signal, () => {
-        if (cluster.isOriginal) return 'unsupported'
+        if (cluster.isOriginal) return unsupported()
         if (cluster.brake.kind === 'idle') return 'not-held'
         cluster.brake = { kind: 'idle', released: cluster.brake.lostMachines }
         return 'done'
       }),
     certificates: (signal) =>
-      request('GET certificates', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.certificates)),
-    store: (signal) => request('GET store', signal, () => (cluster.isOriginal ? 'unsupported' : cluster.store)),
+      request('GET certificates', signal, () => (cluster.isOriginal ? unsupported() : cluster.certificates)),
+    store: (signal) => request('GET store', signal, () => (cluster.isOriginal ? unsupported() : cluster.store)),
     addStoreMember: (url, signal) => request(`ADD ${url}`, signal, () => 'done'),
     removeStoreMember: (id, signal) => request(`REMOVE ${id}`, signal, () => 'done'),
     changeMetadata: async () => 'done',
     why: (name, signal) =>
       request(`WHY ${name}`, signal, () => {
-        if (cluster.isOriginal) return 'unsupported' as const
+        if (cluster.isOriginal) return unsupported()
         if (!units.has(name)) return 'no-such-unit' as const
         const stored = [...units].map(([each, unit]) => plannerUnit(each, unit))
         const told = explain({ machines, units: stored }, name)
@@ -256,7 +256,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       }),
     readLog: (name, { machineId = '' } = {}, signal) =>
       request(`LOG ${name} ${machineId}`.trim(), signal, () =>
-        cluster.log === undefined ? 'unsupported' : { machineId, lines: cluster.log },
+        cluster.log === undefined ? unsupported() : { machineId, lines: cluster.log },
       ),
     [Symbol.asyncDispose]: async () => undefined,
   }
@@ -456,4 +456,8 @@ function systemd(options: readonly UnitOption[], launched: boolean): OnMachine['
   if (program === '/bin/slow' || program === '/bin/migrate') return state('activating', 'start-pre')
   if (value('Type') !== 'oneshot') return state('active', 'running')
   return value('RemainAfterExit') === 'yes' ? state('active', 'exited') : state('inactive', 'dead')
+}
+
+function unsupported(): never {
+  throw new FleetApiError('fleet-api/unsupported', 'this daemon does not have the route')
 }

@@ -7,7 +7,7 @@ import { FleetApiError } from './errors.ts'
 import { decodeWarnings } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
-export { FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+export { FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
   FleetAccessRules,

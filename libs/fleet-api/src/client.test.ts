@@ -1,6 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createFleetClient } from './client.ts'
+import { orUnsupported } from './errors.ts'
 import type { Route } from './route.ts'
 import { type RouteName, routes } from './routes.ts'
 import type { FleetAnswer, FleetRequest } from './transport.ts'
@@ -96,7 +97,7 @@ describe('the client', () => {
       'GET /fleet/v1/units/a.service/why': [404, '{"error":{"code":404,"message":"unit does not exist"}}'],
     })
     expect(await client.why('a.service')).toBe('no-such-unit')
-    expect(await client.why('b.service')).toBe('unsupported')
+    await expect(client.why('b.service')).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
   })
 
   it.each([
@@ -159,11 +160,15 @@ describe('an extension of the API', () => {
 
   it('is unsupported by an original daemon, and a brake that does not hold is not released', async () => {
     const { client } = clientOf({})
-    expect(await client.listCordons()).toBe('unsupported')
-    expect(await client.cordon({ machineId: 'm', drain: false })).toBe('unsupported')
-    expect(await client.uncordon('m')).toBe('unsupported')
-    expect(await client.brake()).toBe('unsupported')
-    expect(await client.releaseBrake()).toBe('unsupported')
+    await expect(client.listCordons()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
+    await expect(client.cordon({ machineId: 'm', drain: false })).rejects.toMatchObject({
+      code: 'fleet-api/unsupported',
+    })
+    await expect(client.uncordon('m')).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
+    await expect(client.brake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
+    await expect(client.releaseBrake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
+    expect(await orUnsupported(client.engine())).toBe('unsupported')
+    await expect(orUnsupported(client.listUnits())).rejects.toMatchObject({ code: 'fleet-api/refused' })
     const idle = clientOf({ 'DELETE /fleet/v1/brake': [409, '{"error":{"code":409,"message":"it does not hold"}}'] })
     expect(await idle.client.releaseBrake()).toBe('not-held')
   })

@@ -4,12 +4,12 @@
  */
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
-import { isFleetApiError } from './errors.ts'
+import { FleetApiError } from './errors.ts'
 import { putUnit, setTargetState, type UnitChange } from './put-unit.ts'
 import type { InputOf, ReplyOf, Route } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
 import { type Routes, routes } from './routes.ts'
-import type { FleetCordon, FleetUnit, FleetUnitState, PutOutcome, WhatIfQuestion, WhatIfResult } from './schema.ts'
+import type { FleetCordon, FleetUnit, FleetUnitState, PutOutcome } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
 
@@ -34,13 +34,11 @@ type SuccessOf<Of> = Of extends { reply: string }
 
 type OutcomeOf<Of> = Of extends { outcomes: infer Outcomes } ? Outcomes[keyof Outcomes] : never
 
-type Unsupported<Of> = Of extends { isOriginal: true } ? never : 'unsupported'
-
 /** The arguments are `{name}` if the path has it, the query or body if the route has one, and a signal. */
 type RouteMethods = {
   readonly [Name in keyof Routes]: (
     ...args: [...NameArgument<Routes[Name]>, ...InputArgument<Routes[Name]>, signal?: AbortSignal]
-  ) => Promise<SuccessOf<Routes[Name]> | OutcomeOf<Routes[Name]> | Unsupported<Routes[Name]>>
+  ) => Promise<SuccessOf<Routes[Name]> | OutcomeOf<Routes[Name]>>
 }
 
 type CustomMethods = {
@@ -58,15 +56,13 @@ type CustomMethods = {
   /** The state of a unit, or `undefined` if none is published. For a global unit, the state on one of its machines. */
   readonly getState: (name: string, signal?: AbortSignal) => Promise<FleetUnitState | undefined>
   /** Keeps new scheduled units off a machine. With `drain`, its units move away as far as they fit elsewhere. */
-  readonly cordon: (cordon: FleetCordon, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
+  readonly cordon: (cordon: FleetCordon, signal?: AbortSignal) => Promise<'done'>
   /** Replaces a user's roles. An empty list removes the user, with token and password. */
-  readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done' | 'unsupported'>
+  readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done'>
   /** Replaces a user's password. */
-  readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done' | 'unsupported'>
+  readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done'>
   /** Issues a new token for a user and revokes the previous one. */
-  readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string } | 'unsupported'>
-  /** What the engine would do after a change, without making it. Throws `fleet-api/unsupported` on an original fleetd. */
-  readonly whatIf: (question: WhatIfQuestion, signal?: AbortSignal) => Promise<WhatIfResult>
+  readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
   /**
    * Follows the cluster: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a
    * cut and ends when the signal fires. It throws if the first connection fails (`fleet-api/unsupported` on an original
@@ -75,7 +71,7 @@ type CustomMethods = {
   readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
 
-/** All methods throw `FleetApiError`. A method returns `unsupported` if the daemon does not have its route. */
+/** All methods throw `FleetApiError`. Its code is `fleet-api/unsupported` if the daemon does not have the route. */
 export type FleetClient = Omit<RouteMethods, keyof CustomMethods> &
   CustomMethods & {
     /** The daemon's endpoint, as the caller gave it. */
@@ -111,15 +107,20 @@ export function createFleetClient(
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
     cordon: ({ machineId, drain }, signal) => methods.cordon(machineId, { drain }, signal),
     async setRoles(user, roles, signal) {
-      if (roles.length === 0) return methods.deleteUser(user, signal)
-      return (await methods.putUser(user, { roles }, signal)) === 'unsupported' ? 'unsupported' : 'done'
+      await (roles.length === 0 ? methods.deleteUser(user, signal) : methods.putUser(user, { roles }, signal))
+      return 'done'
     },
-    setPassword: async (user, password, signal) =>
-      (await methods.putUser(user, { password }, signal)) === 'unsupported' ? 'unsupported' : 'done',
+    async setPassword(user, password, signal) {
+      await methods.putUser(user, { password }, signal)
+      return 'done'
+    },
     async newToken(user, signal) {
-      return (await methods.putUser(user, { token: true }, signal)) ?? 'unsupported'
+      const issued = await methods.putUser(user, { token: true }, signal)
+      if (issued !== undefined) return issued
+      throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, {
+        hint: `check that ${endpoint} is a fleetd`,
+      })
     },
-    whatIf: (input, signal) => caller.call(routes.whatIf, { input, signal }) as Promise<WhatIfResult>,
     watch: ({ signal } = {}) =>
       watchEvents({
         endpoint,
@@ -133,15 +134,10 @@ export function createFleetClient(
 function routeMethods({ call }: RouteCaller): RouteMethods {
   const methodOf =
     (route: Route) =>
-    async (...args: unknown[]): Promise<unknown> => {
+    (...args: unknown[]): Promise<unknown> => {
       const name = route.path.includes('{name}') ? String(args.shift()) : undefined
       const input = (route.body ?? route.query) === undefined ? undefined : args.shift()
-      try {
-        return await call(route, { name, input, signal: args[0] as AbortSignal | undefined })
-      } catch (error) {
-        if (isFleetApiError(error) && error.code === 'fleet-api/unsupported') return 'unsupported'
-        throw error
-      }
+      return call(route, { name, input, signal: args[0] as AbortSignal | undefined })
     }
   const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
   // `methodOf` does at run time what `RouteMethods` does with the types.

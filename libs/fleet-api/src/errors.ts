@@ -51,3 +51,10 @@ export class FleetApiError extends ClusterError<FleetApiErrorCode> {
 /** Whether the error is a `FleetApiError`. It checks the code, so it also works across two copies of this package. */
 export const isFleetApiError = (error: unknown): error is FleetApiError =>
   isClusterError(error) && error.code.startsWith('fleet-api/')
+
+/** The result of a call, or `unsupported` if the daemon lacks the route. For programs that also serve an original fleetd. */
+export const orUnsupported = <Value>(call: Promise<Value>): Promise<Value | 'unsupported'> =>
+  call.catch((error: unknown) => {
+    if (isClusterError(error, 'fleet-api/unsupported')) return 'unsupported'
+    throw error
+  })

@@ -6,7 +6,7 @@
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
-export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
 export type { UnitChange } from './put-unit.ts'
 export {
   type FleetAccessRules,

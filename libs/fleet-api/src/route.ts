@@ -31,7 +31,7 @@ export type Route = {
   readonly outcomes?: Readonly<Record<number, string>>
   /**
    * The original fleetd has this route. Its handler decodes the body itself, to reproduce Go's rules and messages, and
-   * the client never reports it as unsupported.
+   * the client never throws `fleet-api/unsupported` for it.
    */
   readonly isOriginal?: true
 }

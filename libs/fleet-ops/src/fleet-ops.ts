@@ -1,5 +1,5 @@
 /** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
-import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import { type FleetClient, type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
 import { assert, type Clock } from '@cluster/prelude'
 import { createPlanner } from '@cluster/scheduler'
 import { defaultFleetSuffix, hashOptions } from '@cluster/unit-file'
@@ -108,7 +108,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
       if (unknown !== undefined)
         throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
-      if ((await fleet.listCordons(signal)) === 'unsupported')
+      if ((await orUnsupported(fleet.listCordons(signal))) === 'unsupported')
         throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
       if (result.isOver) return result

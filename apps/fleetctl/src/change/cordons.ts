@@ -1,6 +1,6 @@
 /** Cordons set and taken away, one machine after the other; what was done is told also when a later one fails. */
 import { exitCodes, type Invocation, type outputFlag, printJson } from '@cluster/cli'
-import type { FleetCordon } from '@cluster/fleet-api'
+import { type FleetCordon, orUnsupported } from '@cluster/fleet-api'
 import { findMachines, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/failure.ts'
@@ -11,7 +11,7 @@ export type CordonChange = {
   readonly done: string
   /** The same in the JSON answer. */
   readonly cordon: 'cordoned' | null
-  readonly change: (machineId: string) => Promise<'done' | 'unsupported'>
+  readonly change: (machineId: string) => Promise<'done'>
 }
 
 /** Runs the command on the machines that are named, up or cordoned. */
@@ -32,7 +32,10 @@ export async function changeCordons(
     return code
   }
   try {
-    const [machines, cordons] = await Promise.all([fleet.listMachines(signal), fleet.listCordons(signal)])
+    const [machines, cordons] = await Promise.all([
+      fleet.listMachines(signal),
+      orUnsupported(fleet.listCordons(signal)),
+    ])
     if (cordons === 'unsupported') return unsupported(context, verb)
     const known = withAway(machinesById(machines), cordons)
     const found = findMachines(args, known)

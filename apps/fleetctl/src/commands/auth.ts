@@ -2,7 +2,7 @@
 
 import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
 import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJson } from '@cluster/cli'
-import type { FleetAccessRules } from '@cluster/fleet-api'
+import { type FleetAccessRules, orUnsupported } from '@cluster/fleet-api'
 import { visibleText } from '@cluster/prelude'
 import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
 import { unsupported } from '../change/cordons.ts'
@@ -49,7 +49,7 @@ const subcommand = (
         return exitCodes.done
       }
       try {
-        const rules = await fleet.accessRules(signal)
+        const rules = await orUnsupported(fleet.accessRules(signal))
         if (rules === 'unsupported') return unsupported(context, 'show who may do what')
         return await run(context, { rules, args, isJson, say })
       } catch (error) {
@@ -137,7 +137,6 @@ async function revoke(context: FleetContext, { user, known, before, others, say 
 async function createToken(context: FleetContext, { user, isJson }: UserRequest): Promise<number> {
   const { io, fleet, signal } = context
   const made = await fleet.newToken(user, signal)
-  if (made === 'unsupported') return unsupported(context, 'make a token')
   if (isJson) printJson(io, { user, token: made.token })
   else io.stdout.write(`${made.token}\n`)
   return exitCodes.done

@@ -1,7 +1,7 @@
 /** `fleetctl brake`: what the engine holds back after a mass loss, and letting it go. Ours. */
 
 import { exitCodes, type Invocation, outputFlag, paintFor, printJson } from '@cluster/cli'
-import type { FleetBrake } from '@cluster/fleet-api'
+import { type FleetBrake, orUnsupported } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext } from '../context.ts'
@@ -34,7 +34,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof bra
   }
   const isJson = flags.output === 'json'
   try {
-    const brake = await fleet.brake(signal)
+    const brake = await orUnsupported(fleet.brake(signal))
     if (brake === 'unsupported') return unsupported(context, 'show the brake')
     if (word === 'status') {
       if (isJson) printJson(io, brakeJson(brake))
@@ -42,7 +42,6 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof bra
       return exitCodes.done
     }
     const outcome = await fleet.releaseBrake(signal)
-    if (outcome === 'unsupported') return unsupported(context, 'release a brake')
     const isReleased = outcome === 'done' && brake.kind === 'held'
     if (isJson) printJson(io, { released: isReleased ? brake.lostMachines : [] })
     else if (isReleased) {

@@ -1,5 +1,7 @@
 /** `fleetctl doctor`: what is wrong with this machine; `doctor tls HOST`: with a connection, from both sides. Ours. */
+
 import { defineCommand, exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
+import { orUnsupported } from '@cluster/fleet-api'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
 import {
   type Certificate,
@@ -86,7 +88,7 @@ async function examineComputer(context: Context, isJson: boolean): Promise<numbe
   const { io, signal } = context
   const peerUrls = async (): Promise<readonly string[] | undefined> => {
     await using fleet = await context.openFleet(context)
-    const store = await fleet.store(signal)
+    const store = await orUnsupported(fleet.store(signal))
     return store === 'unsupported' ? undefined : store.members.flatMap((member) => member.peerUrls)
   }
   const askFleetd = async (): Promise<number | Error> => {

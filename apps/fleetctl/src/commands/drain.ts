@@ -10,6 +10,7 @@ import {
   printJson,
   startProgress,
 } from '@cluster/cli'
+import { orUnsupported } from '@cluster/fleet-api'
 import {
   type Consequences,
   type DrainResult,
@@ -92,7 +93,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof dra
   }
   let drain: Drain
   try {
-    const [snapshot, cordons] = await Promise.all([readSnapshot(fleet, signal), fleet.listCordons(signal)])
+    const [snapshot, cordons] = await Promise.all([
+      readSnapshot(fleet, signal),
+      orUnsupported(fleet.listCordons(signal)),
+    ])
     if (cordons === 'unsupported') return unsupported(context, 'drain')
     const found = findMachines(args, snapshot.machines)
     if (!found.ok) {

@@ -1,5 +1,7 @@
 /** `fleetctl engine`: which machine places units now. Ours. */
+
 import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
+import { orUnsupported } from '@cluster/fleet-api'
 import { machineLabel, machinesById } from '@cluster/fleet-ops'
 import { unsupported } from '../change/cordons.ts'
 import type { FleetContext } from '../context.ts'
@@ -20,7 +22,7 @@ export const command = fleetCommand({
 async function run(context: FleetContext, { flags }: Invocation<typeof engineFlags>): Promise<number> {
   const { io, fleet, signal } = context
   try {
-    const [engine, machines] = await Promise.all([fleet.engine(signal), fleet.listMachines(signal)])
+    const [engine, machines] = await Promise.all([orUnsupported(fleet.engine(signal)), fleet.listMachines(signal)])
     if (engine === 'unsupported') return unsupported(context, 'show the engine')
     const { machineId } = engine
     if (flags.output === 'json') printJson(io, { machine: machineId ?? null })

@@ -4,7 +4,7 @@
  */
 
 import { choiceFlag, exitCodes, type Invocation } from '@cluster/cli'
-import type { FleetUnit } from '@cluster/fleet-api'
+import { type FleetUnit, orUnsupported } from '@cluster/fleet-api'
 import {
   didYouMean,
   machineLabel,
@@ -114,7 +114,7 @@ async function printStatus(
     }
     if (machines.length === 0) {
       io.stderr.write(`Unit ${name} does not appear to be loaded.\n`)
-      const said = unit.targetState === 'inactive' ? 'unsupported' : await fleet.why(name, signal)
+      const said = unit.targetState === 'inactive' ? 'unsupported' : await orUnsupported(fleet.why(name, signal))
       const [line] = typeof said === 'string' ? [] : said.lines
       if (unit.targetState === 'inactive') hint(context, `Nobody has started it: fleetctl start ${name}`)
       if (line !== undefined) {

@@ -1,7 +1,7 @@
 /** `fleetctl store`: which machines keep the store together, and changes of that. Ours. */
 
 import { type CommandGroup, exitCodes, isInterruption, type OutputForm, outputFlag, printTable } from '@cluster/cli'
-import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
+import { type FleetStore, type FleetStoreMember, isFleetApiError, orUnsupported } from '@cluster/fleet-api'
 import {
   emptyOnError,
   findStoreMembers,
@@ -83,7 +83,7 @@ async function withStore(
 ): Promise<number> {
   const { io, fleet, signal } = context
   try {
-    const store = await fleet.store(signal)
+    const store = await orUnsupported(fleet.store(signal))
     if (store === 'unsupported') return unsupported(context, 'show the store')
     return await use(store)
   } catch (error) {

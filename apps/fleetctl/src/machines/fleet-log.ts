@@ -49,7 +49,7 @@ export async function readFleetLog(
 ): Promise<readonly FleetLogLine[] | 'unsupported'> {
   try {
     const log = await fleet.readLog(unit, query, signal)
-    return log === 'unsupported' ? log : log.lines
+    return log.lines
   } catch (error) {
     if (isFleetApiError(error) && error.answer?.status === 403)
       io.stderr.write(`fleetd gives no log of ${unit}: ${error.answer.message}\n`)

@@ -1,5 +1,12 @@
 /** The health of a whole cluster: counts, and the problems that need an operator's attention. */
-import type { FleetCertificate, FleetMachine, FleetStore, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import {
+  type FleetCertificate,
+  type FleetMachine,
+  type FleetStore,
+  type FleetUnit,
+  type FleetUnitState,
+  orUnsupported,
+} from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
@@ -62,9 +69,9 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
     fleet.listMachines(signal),
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
-    fleet.engine(signal),
-    fleet.brake(signal),
-    fleet.certificates(signal),
+    orUnsupported(fleet.engine(signal)),
+    orUnsupported(fleet.brake(signal)),
+    orUnsupported(fleet.certificates(signal)),
   ])
   const machines = machinesById(listed)
   const certificates = allCertificates === 'unsupported' ? [] : allCertificates
@@ -95,7 +102,7 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
 
 async function readStore({ fleet, signal }: OpsContext): Promise<FleetStore | undefined> {
   try {
-    const store = await fleet.store(signal)
+    const store = await orUnsupported(fleet.store(signal))
     return store === 'unsupported' || store.members.length === 0 ? undefined : store
   } catch (error) {
     if (isClusterError(error, 'fleet-api/refused') || isClusterError(error, 'fleet-api/unavailable')) return undefined
@@ -181,7 +188,7 @@ function stateProblem(kind: 'failed' | 'waiting', state: FleetUnitState): Cluste
 }
 
 async function schedulingProblem({ fleet, signal }: OpsContext, name: string, index: number): Promise<ClusterProblem> {
-  const answer = index < explainedUnitsMax ? await fleet.why(name, signal) : undefined
+  const answer = index < explainedUnitsMax ? await orUnsupported(fleet.why(name, signal)) : undefined
   const { lines = [], machines = [] } = typeof answer === 'object' ? answer : {}
   const reasons = groupReasons(machines).flatMap(({ reasons: [first, ...others] }) =>
     first === undefined ? [] : [`${pluralize(others.length + 1, 'machine')}: ${first.text}`],

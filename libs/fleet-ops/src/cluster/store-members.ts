@@ -1,5 +1,5 @@
 /** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
-import type { FleetStore, FleetStoreMember } from '@cluster/fleet-api/browser'
+import { type FleetStore, type FleetStoreMember, orUnsupported } from '@cluster/fleet-api/browser'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
@@ -14,7 +14,7 @@ import type { MachinesById } from './machine-label.ts'
 export const pollStore = (context: OpsContext, { retries = true } = {}): AsyncIterable<FleetStore> =>
   poll<FleetStore>(context, {
     async *attempt() {
-      const store = await context.fleet.store(context.signal)
+      const store = await orUnsupported(context.fleet.store(context.signal))
       if (store !== 'unsupported') yield store
       return false
     },

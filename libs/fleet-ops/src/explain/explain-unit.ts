@@ -1,4 +1,5 @@
 /** Answers `why` for a unit name: of the stored unit, or else of its local file as if it were started. */
+import { orUnsupported } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
@@ -21,7 +22,7 @@ export async function explainUnit(
 ): Promise<Result<{ readonly answer: WhyAnswer; readonly snapshot: FleetSnapshot }, SubmissionError | 'not-found'>> {
   const { name } = argument
   const [explanation, snapshot, files] = await Promise.all([
-    fleet.why(name, signal),
+    orUnsupported(fleet.why(name, signal)),
     readSnapshot(fleet, signal),
     readUnitFiles(reader, [argument]),
   ])

@@ -2,7 +2,7 @@
  * Starts or restarts a unit whose target state is already `launched`. Our agents take a one-time order. Original agents
  * have no orders, so the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
  */
-import { isFleetApiError, type UnitOrder } from '@cluster/fleet-api/browser'
+import { isFleetApiError, orUnsupported, type UnitOrder } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { StartEvent } from '../events.ts'
 import { pollUnits } from '../wait/poll-units.ts'
@@ -20,14 +20,14 @@ export async function* relaunch(
   const { name, statesBefore } = unit
   const takesOrders = statesBefore.every(({ report }) => report !== undefined)
   try {
-    const id = takesOrders ? await fleet.order(name, order, signal) : 'unsupported'
+    const id = takesOrders ? await orUnsupported(fleet.order(name, order, signal)) : 'unsupported'
     if (id !== 'unsupported') return { ...unit, order: id }
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
     yield { kind: 'order-refused', unit: name, order: order.kind, message: error.answer.message }
     return undefined
   }
-  await fleet.putUnit(name, { targetState: 'loaded' }, signal)
+  await fleet.setTargetState(name, 'loaded', signal)
   const timedOut = yield* pollUnits(context, {
     names: [name],
     goal: 'stopped',
@@ -38,6 +38,6 @@ export async function* relaunch(
     yield { kind: 'restart-stop-timed-out', unit: name }
     return undefined
   }
-  await fleet.putUnit(name, { targetState: 'launched' }, signal)
+  await fleet.setTargetState(name, 'launched', signal)
   return unit
 }

@@ -47,7 +47,7 @@ export async function* restartUnits(
 
 async function* startLoaded(context: OpsContext, unit: StartingUnit, wait: StartWaitOptions): Operation<RestartEvent> {
   yield { kind: 'starting-loaded', unit: unit.name }
-  await context.fleet.putUnit(unit.name, { targetState: 'launched' }, context.signal)
+  await context.fleet.setTargetState(unit.name, 'launched', context.signal)
   yield { kind: 'restart-requested', unit: unit.name }
   return yield* waitForStart(context, [unit], wait)
 }

@@ -1,5 +1,5 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { Operation, StartEvent } from '../events.ts'
 import { isUp } from '../wait/unit-status.ts'
@@ -61,7 +61,7 @@ async function* ensureActive(
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
-      ? (await context.fleet.why(name, context.signal)) === 'unsupported'
+      ? (await orUnsupported(context.fleet.why(name, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
   // Without orders, restarting a global unit would also stop it on the machines where it is healthy.

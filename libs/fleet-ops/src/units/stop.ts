@@ -2,7 +2,7 @@
  * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other units
  * if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import { type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
 import { match } from 'ts-pattern'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'
@@ -95,12 +95,12 @@ async function* requestStop(
       else if (!isOptional) yield { kind: 'already-stopped', unit }
       return 'done'
     case 'retarget':
-      await fleet.putUnit(unit, { targetState }, signal)
+      await fleet.setTargetState(unit, targetState, signal)
       if (stopping.isGlobal) yield { kind: 'triggered', unit, isGlobal: true }
       yield { kind: 'stop-requested', unit, targetState }
       return stopping
     case 'order': {
-      const order = await fleet.order(unit, { kind: 'stop' }, signal)
+      const order = await orUnsupported(fleet.order(unit, { kind: 'stop' }, signal))
       if (order === 'unsupported') {
         yield { kind: 'stop-refused', unit, why: 'no-orders' }
         return 'failed'

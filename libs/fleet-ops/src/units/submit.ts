@@ -123,7 +123,7 @@ async function* send(
       if (step.kind === 'keep') {
         const { unit: kept, isRefused = false } = step
         const isRetargeted = needsRetarget(kept, verb)
-        if (isRetargeted) await fleet.putUnit(unit, { targetState }, signal)
+        if (isRetargeted) await fleet.setTargetState(unit, targetState, signal)
         submitted.push({ ...describe(unit, kept.options), isRetargeted, isRefused, kept })
         yield { kind: 'kept', unit, before: kept, targetState: isRetargeted ? targetState : undefined }
         continue

@@ -1,5 +1,5 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
-import type { UnitExplanation } from '@cluster/fleet-api/browser'
+import { orUnsupported, type UnitExplanation } from '@cluster/fleet-api/browser'
 import { backoffMs, isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
@@ -104,7 +104,7 @@ export function throttledWhy(
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
-    const explanation = await fleet.why(unit, signal)
+    const explanation = await orUnsupported(fleet.why(unit, signal))
     nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + backoffMs(whyBackoff, retry++)
     return explanation === 'no-such-unit' ? undefined : explanation
   }
