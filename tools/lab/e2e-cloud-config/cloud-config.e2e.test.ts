@@ -115,7 +115,7 @@ it('cloud-config: three members by a list', async () => {
   for (const name of members) await forget(name)
 })
 
-describe.skipIf(!existsSync(classic))("documents of CoreOS's users", () => {
+describe.skipIf(!existsSync(classic))('documents of CoreOS users (needs ../shared/classic, which is not in the repository)', () => {
   const addresses = (text: string): string => text.replaceAll(/172\.17\.8\.10(\d)/g, '172.30.0.1$1')
   let registry = ''
   const document = (file: string): string =>

@@ -15,7 +15,7 @@ import { addressOf, filesIn, pageAt, storedAt, theOnePlaceOf } from './container
 const folder = `${repositoryFolder}/../shared/classic/units`
 const files = existsSync(folder) ? filesIn(folder) : {}
 
-describe.skipIf(!existsSync(folder))('units of old start as they stand', () => {
+describe.skipIf(!existsSync(folder))('unit files of CoreOS users start unchanged (needs ../shared/classic, which is not in the repository)', () => {
   beforeEach(freshCluster)
 
   it('lint finds no error in any', async () => {
