@@ -197,7 +197,7 @@ module.exports = {
       name: 'tests-are-not-imported',
       severity: 'error',
       from: { path: sources(...layers), pathNot: tests },
-      to: { path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)' },
+      to: { path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)', pathNot: '/test/test-support\\.ts$' },
     },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {

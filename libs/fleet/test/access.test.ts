@@ -10,7 +10,7 @@ import {
   service,
   startCluster,
   type TestCluster,
-} from './test-cluster.ts'
+} from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 const grants = {

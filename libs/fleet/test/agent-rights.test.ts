@@ -4,7 +4,7 @@ import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { defaultPrefix as fleet } from '../src/index.ts'
-import { service, startCluster } from './test-cluster.ts'
+import { service, startCluster } from '@cluster/testing/support/api-cluster'
 
 /** A connection to the store that notes what the table refuses. */
 function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {

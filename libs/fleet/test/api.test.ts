@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { idOf, optionsOf, readAnswer, requestOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, optionsOf, readAnswer, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeAll(async () => {

@@ -2,7 +2,7 @@
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 const db = 'db.service'
 const only = service('AtMostOne=true')

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest'
-import { idOf, service, startCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts'
+import { idOf, service, startCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

@@ -7,7 +7,7 @@ import {
   startCluster,
   type TestCluster,
   type TestClusterOptions,
-} from './test-cluster.ts'
+} from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 const start = async (options?: TestClusterOptions): Promise<TestCluster> => {
@@ -407,7 +407,7 @@ describe('the store', () => {
 describe('two machines with one ID', () => {
   it('are refused and told so', async () => {
     const cluster = await start({ size: 1 })
-    const { createMachine } = await import('./test-cluster.ts')
+    const { createMachine } = await import('../../testing/support/api-cluster.ts')
     const twin = createMachine({
       clock: cluster.clock,
       kv: cluster.store.connect(),

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encodeMachine, encodeUnitState } from '../src/registry/codec.ts'
 import { createKeyspace } from '../src/registry/keyspace.ts'
 import { createViewReader } from '../src/registry/view-reader.ts'
-import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeEach(async () => {

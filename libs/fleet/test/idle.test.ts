@@ -1,7 +1,7 @@
 /** What machines hear of each other while nothing changes, and how one notices that it hears nothing any more. */
 import type { Kv } from '@cluster/kv'
 import { expect, it } from 'vitest'
-import { idOf, service, startCluster } from './test-cluster.ts'
+import { idOf, service, startCluster } from '@cluster/testing/support/api-cluster'
 
 const prefix = '/_coreos.com/fleet'
 

@@ -8,7 +8,7 @@ import {
   type TestCluster,
   type TestClusterOptions,
   type TestMachine,
-} from './test-cluster.ts'
+} from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

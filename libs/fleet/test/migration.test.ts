@@ -3,7 +3,7 @@ import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
 import { afterEach, expect, it } from 'vitest'
 import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster, type TestMachine } from './test-cluster.ts'
+import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {

@@ -1,6 +1,6 @@
 /** The published description of the API, held to what a cluster answers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { idOf, optionsOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, optionsOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 type Schema = {
   readonly $ref?: string

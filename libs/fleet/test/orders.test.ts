@@ -1,6 +1,6 @@
 import { hasTakenOrder, type UnitReport } from '@cluster/fleet-api'
 import { afterEach, describe, expect, it } from 'vitest'
-import { type Answer, idOf, service, startCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts'
+import { type Answer, idOf, service, startCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

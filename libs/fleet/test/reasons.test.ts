@@ -7,7 +7,7 @@ import {
   startCluster,
   type TestCluster,
   type TestClusterOptions,
-} from './test-cluster.ts'
+} from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import type { HttpPeer } from '@cluster/http'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
-import { idOf, optionsOf, requestOf, service, startCluster } from './test-cluster.ts'
+import { idOf, optionsOf, requestOf, service, startCluster } from '@cluster/testing/support/api-cluster'
 
 const cluster = await startCluster({ size: 1 })
 afterAll(() => cluster[Symbol.asyncDispose]())

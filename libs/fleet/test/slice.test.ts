@@ -2,7 +2,7 @@
 import { createModelKv } from '@cluster/testing'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 const keyspace = createKeyspace()
 

@@ -1,6 +1,6 @@
 /** Units that start others: they are where those are. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { service, startCluster, type TestCluster } from './test-cluster.ts'
+import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeEach(async () => {

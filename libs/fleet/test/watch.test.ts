@@ -2,7 +2,7 @@ import type { FleetEvent } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { idOf, requestOf, service, startCluster, type TestCluster } from './test-cluster.ts'
+import { idOf, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeEach(async () => {

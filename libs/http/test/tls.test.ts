@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { unusualChains } from '../../../test-support/openssl-chains.ts'
+import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import {
   createHttpClient,
   fetchServerCertificates,

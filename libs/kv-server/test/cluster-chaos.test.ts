@@ -3,7 +3,7 @@
  * What was acknowledged is there in the end, once, on all of them. A seed decides everything.
  */
 import { seededRandom } from '@cluster/prelude'
-import { allSurvives, nothingSurvives, type Survival } from '@cluster/wal'
+import { allSurvives, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'

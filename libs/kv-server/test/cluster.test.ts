@@ -1,6 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 import { openSocketPeers, type PeerMessage, type SocketPeers } from '@cluster/replica/parts'
-import { type MemoryDisk, nothingSurvives } from '@cluster/wal'
+import { type MemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'

@@ -1,6 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 import type { Command } from '@cluster/kv-store/v2'
-import { createMemoryDisk, type MemoryDisk } from '@cluster/wal'
+import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import type { Settled } from '../src/replica/replica.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'

@@ -13,7 +13,7 @@ import {
   signRequest,
 } from '@cluster/pki'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { der, extension, integer, objectId, sequence, signDer } from '../../../test-support/any-certificate.ts'
+import { der, extension, integer, objectId, sequence, signDer } from './any-certificate.ts'
 import { explicitTag, tags } from '../src/asn1.ts'
 import { encodeName } from '../src/distinguished-name.ts'
 import { publicKeyDer } from '../src/key.ts'

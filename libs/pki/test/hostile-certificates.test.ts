@@ -37,7 +37,7 @@ import {
   serverExtensions,
   sha1,
   signDer,
-} from '../../../test-support/any-certificate.ts'
+} from './any-certificate.ts'
 import { tags } from '../src/asn1.ts'
 import { dayMs } from '../src/profile.ts'
 

@@ -24,8 +24,8 @@ import {
   signRequest,
 } from '@cluster/pki'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { anyCertificate, anyNames } from '../../../test-support/any-certificate.ts'
-import { unusualChains } from '../../../test-support/openssl-chains.ts'
+import { anyCertificate, anyNames } from './any-certificate.ts'
+import { unusualChains } from '@cluster/testing/support/openssl-chains'
 
 let folder: string
 beforeAll(() => {

@@ -23,12 +23,3 @@ export { createNodeDisk } from './node-disk.ts'
 // For tests: a disk that forgets what was not flushed, fills up and fails.
 
 export { type AsyncDisk, type Disk, toAsyncDisk } from './disk.ts'
-export {
-  allSurvives,
-  createMemoryDisk,
-  type DiskFault,
-  type DiskOperation,
-  type MemoryDisk,
-  nothingSurvives,
-  type Survival,
-} from './memory-disk.ts'

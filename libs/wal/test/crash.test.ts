@@ -1,5 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { allSurvives, createMemoryDisk, type Log, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/wal'
+import { type Log } from '@cluster/wal'
+import { allSurvives, createMemoryDisk, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { contentOf, entries, Model, open, putSnapshot, reopen } from './history.ts'
 

@@ -1,6 +1,7 @@
 /** Files that version 1 wrote. Every later build reads them; they are never made anew. */
 import { readFileSync } from 'node:fs'
-import { createMemoryDisk, inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { createMemoryDisk } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { contentOf } from './history.ts'
 

@@ -1,5 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { createMemoryDisk, inspectLog, nothingSurvives, openLog } from '@cluster/wal'
+import { inspectLog, openLog } from '@cluster/wal'
+import { createMemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import {
   contentOf,

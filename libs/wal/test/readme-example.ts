@@ -1,4 +1,5 @@
-import { createMemoryDisk, inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { createMemoryDisk } from '@cluster/testing/memory-disk'
 
 // A disk in memory that can lose power. In a daemon: leave `disk` out, and give the log a thread of its own.
 const disk = createMemoryDisk()

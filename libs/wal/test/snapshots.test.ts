@@ -1,5 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { createMemoryDisk, type MemoryDisk, openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { openSnapshots, toAsyncDisk } from '@cluster/wal'
+import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { putSnapshot, snapshotsOf } from './history.ts'

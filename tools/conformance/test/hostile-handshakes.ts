@@ -29,7 +29,7 @@ import {
   md5,
   negativeKey,
   sha1,
-} from '../../../test-support/any-certificate.ts'
+} from '@cluster/pki/test-support'
 
 const now = new Date()
 const key = await createKey()

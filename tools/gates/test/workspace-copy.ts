@@ -18,7 +18,7 @@ const recordings = join(projectRoot, 'tools/vectors/sets')
 
 export function copyWorkspace(): WorkspaceCopy {
   const root = mkdtempSync(join(tmpdir(), 'cluster-gates-'))
-  for (const name of ['libs', 'apps', 'tools', 'test-support'])
+  for (const name of ['libs', 'apps', 'tools'])
     cpSync(join(projectRoot, name), join(root, name), {
       recursive: true,
       filter: (source) => !leftOut.has(basename(source)) && source !== recordings,

@@ -1,6 +1,6 @@
 /** A worker: lives the seeds that it is told, in order, and tells what became of them. */
 import { parentPort } from 'node:worker_threads'
-import { type SimOptions, type SimOutcome, simulate } from '@cluster/sim'
+import { type SimOptions, type SimOutcome, simulate } from '@cluster/testing/sim'
 import { simulateStore } from './store/simulate-store.ts'
 
 export type SeedRange = { readonly first: number; readonly count: number }

@@ -18,8 +18,8 @@ const raft = 'libs/raft/src/raft.ts'
 const leadership = 'libs/raft/src/leadership.ts'
 const log = 'libs/raft/src/raft-log.ts'
 const members = 'libs/raft/src/members.ts'
-const server = 'libs/sim/src/server.ts'
-const disk = 'libs/sim/src/disk.ts'
+const server = 'libs/testing/src/sim/server.ts'
+const disk = 'libs/testing/src/sim/disk.ts'
 const replica = 'libs/replica/src/apply/replica-loop.ts'
 
 export const plantedBugs: readonly PlantedBug[] = [

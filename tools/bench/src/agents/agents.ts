@@ -4,17 +4,16 @@
  * watch. `aloud`: their beats are writes that everybody is told of, as in the original. In the other parts
  * they refresh in silence: on kvd, and on etcd through each of its APIs.
  */
-import { setMaxListeners } from 'node:events'
+import { once, setMaxListeners } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { etcdCommand, kvdCommand, type ServerProcess, startServer } from '@cluster/conformance/server-process'
-import { createFleet, createKeyspace, createRegistry, type Registry } from '@cluster/fleet'
+import { createKeyspace, createRegistry, type Registry } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
-import { silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createFakeSystemd, type FakeSystemd } from '@cluster/testing'
+import { startTestDaemon, createFakeSystemd, type FakeSystemd } from '@cluster/testing'
 import { loadableUnit, type UnitManager } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
 import { processFigures } from '../process-figures.ts'
@@ -189,7 +188,7 @@ async function runDaemon(
 ): Promise<{ readonly machine: FakeSystemd; readonly ended: Promise<void> }> {
   const machine = createFakeSystemd()
   const units = machine.open()
-  const fleet = await createFleet({
+  const daemon = await startTestDaemon({
     kv: {
       ...kv,
       range: (...given) => {
@@ -208,14 +207,11 @@ async function runDaemon(
       },
     },
     units: listed(units, counts),
-    machine: { id, bootId: '1', publicIp: '', metadata: {} },
-    version: '1.0.0',
+    machine: { id },
     clock: systemClock,
     random: systemRandom,
-    log: silentLogger,
-    meter: silentMeter,
   })
-  return { machine, ended: fleet.run(signal) }
+  return { machine, ended: once(signal, 'abort').then(daemon.stop) }
 }
 
 const listed = (units: UnitManager, counts: Counts): UnitManager => ({

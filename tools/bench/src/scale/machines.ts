@@ -1,8 +1,8 @@
 /** Many whole fleetd in one process, each with its own connection to the store. Only their systemd is a fake. */
-import { createFleet, type Fleet } from '@cluster/fleet'
+import { once } from 'node:events'
 import type { Kv } from '@cluster/kv'
 import { type Clock, type Meter, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { createFakeSystemd } from '@cluster/testing'
+import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing'
 
 export type GroupPlan = {
   /** The machines have the numbers from `first` on. */
@@ -55,24 +55,24 @@ export function bootGroup(
   const machines = Array.from({ length: count }, (_, at) => {
     const power = new AbortController()
     const systemd = createFakeSystemd({ clock })
-    let fleet: Fleet | undefined
+    let daemon: TestDaemon | undefined
     const run = async (): Promise<void> => {
       await clock.sleep((withinMs * at) / count, power.signal)
       const id = (first + at).toString(16).padStart(8, '0').repeat(4)
-      fleet = await createFleet({
+      daemon = await startTestDaemon({
         kv: counted(connect(), work),
         units: systemd.open(),
-        machine: { id, bootId, publicIp: '', metadata: {} },
-        version: '1.0.0',
+        machine: { id, bootId },
         config: { agentView, agentTtlSeconds },
         clock,
         random: seededRandom(first + at + 1),
         log: { ...silentLogger, warn: complain, error: complain },
         meter,
       })
-      await fleet.run(power.signal)
+      if (!power.signal.aborted) await once(power.signal, 'abort')
+      await daemon.stop()
     }
-    return { power, systemd, isRegistered: () => fleet?.isServing() === true, ended: run() }
+    return { power, systemd, isRegistered: () => daemon?.fleet.isServing() === true, ended: run() }
   })
   return {
     census: async () => ({

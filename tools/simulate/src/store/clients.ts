@@ -3,9 +3,9 @@ import { type RunningReplica, submit } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
 import { timeOfEntry } from '@cluster/replica/formats'
 import type { PeerMessage } from '@cluster/replica/parts'
-import { broken, type World } from '@cluster/sim'
+import { broken, type World } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
-import type { StoreJudge } from './store-judge.ts'
+import type { StoreJudge } from './store-checker.ts'
 
 const keys = ['k1', 'k2', 'k3', 'k4']
 

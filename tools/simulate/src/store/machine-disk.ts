@@ -1,18 +1,8 @@
 /** The disk of a machine, under the real log: it is slow, fills up, fails, and tears what was not flushed. */
 import type { Part } from '@cluster/replica/parts'
-import type { World } from '@cluster/sim'
-import {
-  type AsyncDisk,
-  allSurvives,
-  createMemoryDisk,
-  type DiskFault,
-  type DiskOperation,
-  type MemoryDisk,
-  nothingSurvives,
-  openLog,
-  type Recovered,
-  type Survival,
-} from '@cluster/wal'
+import type { World } from '@cluster/testing/sim'
+import { type AsyncDisk, openLog, type Recovered } from '@cluster/wal'
+import { allSurvives, createMemoryDisk, type DiskFault, type DiskOperation, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
 
 export const directory = '/data/store'
 const sectorBytes = 512

@@ -15,9 +15,9 @@ import {
   type Pipeline,
   type Timers,
 } from '@cluster/replica/parts'
-import { broken, type World } from '@cluster/sim'
+import { broken, type World } from '@cluster/testing/sim'
 import { openSnapshots } from '@cluster/wal'
-import type { LogJudge } from './log-judge.ts'
+import type { LogJudge } from './log-checker.ts'
 import { directory, MachineDisk } from './machine-disk.ts'
 
 export type MachineOptions = {

@@ -4,11 +4,11 @@
  */
 
 import { decodePeerMessage, encodeFounders, type PeerMessage } from '@cluster/replica/parts'
-import { broken, promiseOf, recoveryMs, type SimOptions, type SimOutcome, stormMs, World } from '@cluster/sim'
+import { broken, promiseOf, recoveryMs, type SimOptions, type SimOutcome, stormMs, World } from '@cluster/testing/sim'
 import { Clients } from './clients.ts'
-import { LogJudge } from './log-judge.ts'
+import { LogJudge } from './log-checker.ts'
 import { Machine, peerUrlsOf } from './machine.ts'
-import { StoreJudge } from './store-judge.ts'
+import { StoreJudge } from './store-checker.ts'
 import { Watch } from './watch.ts'
 
 /** Founders first; the others may be added. */

@@ -1,8 +1,8 @@
 /** A client that watches everything, and goes on at another member when its own is gone. */
 import type { Store, StoreEvent, Watcher } from '@cluster/kv-store/v2'
-import { broken } from '@cluster/sim'
+import { broken } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
-import type { StoreJudge } from './store-judge.ts'
+import type { StoreJudge } from './store-checker.ts'
 
 export class Watch {
   readonly #who: string

@@ -9,13 +9,8 @@ import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { fetchFleet } from '@cluster/fleet-api/browser'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
 import type { ManualClock } from '@cluster/testing'
-import {
-  type AnyWorld,
-  clientOfStore,
-  openFleet,
-  startCluster,
-  type TestCluster,
-} from '../../../../test-support/fleet.ts'
+import { startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { type AnyWorld, clientOfStore, openFleet } from '@cluster/fleetctl/test-support'
 import { objectIn, type RecordedCase } from '../recorded-cases.ts'
 import { send } from './exchange.ts'
 

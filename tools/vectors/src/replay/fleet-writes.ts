@@ -4,7 +4,7 @@
  */
 import type { Precondition } from '@cluster/kv'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
-import { createMachine, idOf, optionsOf, readAnswer, requestOf, service } from '../../../../test-support/fleet.ts'
+import { createMachine, idOf, optionsOf, readAnswer, requestOf, service } from '@cluster/testing/support/api-cluster'
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { lifetimeDeviations } from '../sets/fleet-deviations.ts'
 import type { Difference } from '../vector-set.ts'

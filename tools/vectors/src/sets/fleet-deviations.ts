@@ -2,7 +2,7 @@
  * Steps in which fleetd does otherwise than fleet 1.0 on purpose, by case and step, or by phase. Traps:
  * docs/rules/fleet.md §12. What people notice is in docs/compatibility/fleet-v1.md.
  */
-import { idOf } from '../../../../test-support/fleet.ts'
+import { idOf } from '@cluster/testing/support/api-cluster'
 import type { StepDeviations } from '../replay/fleet-script.ts'
 
 const [m1, m2, m3] = [idOf(0), idOf(1), idOf(2)]

@@ -6,20 +6,20 @@ import {
   addressBytes,
   generalNameTags,
   parseAlternativeName,
-} from '../libs/pki/src/alternative-names.ts'
-import * as asn1 from '../libs/pki/src/asn1.ts'
-import { decodeCertificate } from '../libs/pki/src/certificate.ts'
-import { encodeName } from '../libs/pki/src/distinguished-name.ts'
+} from '../src/alternative-names.ts'
+import * as asn1 from '../src/asn1.ts'
+import { decodeCertificate } from '../src/certificate.ts'
+import { encodeName } from '../src/distinguished-name.ts'
 import {
   type CaConstraints,
   extensionOids,
   type KeyUsage,
   keyUsageBits,
   purposeOids,
-} from '../libs/pki/src/extensions.ts'
-import { publicKeyDer } from '../libs/pki/src/key.ts'
-import { encodeNameConstraints } from '../libs/pki/src/name-constraints.ts'
-import { dayMs } from '../libs/pki/src/profile.ts'
+} from '../src/extensions.ts'
+import { publicKeyDer } from '../src/key.ts'
+import { encodeNameConstraints } from '../src/name-constraints.ts'
+import { dayMs } from '../src/profile.ts'
 
 const { tags, explicitTag } = asn1
 

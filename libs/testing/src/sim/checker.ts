@@ -5,7 +5,7 @@
  * @see Raft dissertation §3, figure 3.2; docs/rules/raft.md §7, §15.2
  */
 import type { Configuration, Entry, Message, Raft } from '@cluster/raft'
-import { broken } from './broken.ts'
+import { broken } from './violation.ts'
 import type { Disk } from './disk.ts'
 
 type InForce = { readonly index: number; readonly configuration: Configuration; readonly text: string }

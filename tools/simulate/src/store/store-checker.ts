@@ -1,7 +1,7 @@
 /** What clients of a replicated store may rely on, whichever members they ask. Ends the life when something else happens. */
 import type { Replica } from '@cluster/kv-server/one-thread'
 import type { Command, Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
-import { broken } from '@cluster/sim'
+import { broken } from '@cluster/testing/sim'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { simulate } from '../src/simulate.ts'
+import { simulate } from '../src/sim/simulate.ts'
 
 it('forty lives keep every promise', () => {
   const broken = Array.from({ length: 40 }, (_, at) => at + 1).flatMap((seed) => {

@@ -5,7 +5,7 @@
  */
 import { type Entry, type Message, Raft, type Ready, type Snapshot } from '@cluster/raft'
 import { Disk } from './disk.ts'
-import type { Judge } from './judge.ts'
+import type { Judge } from './checker.ts'
 import type { World } from './world.ts'
 
 /** What a server finds around it. */

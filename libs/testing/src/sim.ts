@@ -3,9 +3,9 @@
  * forget what was not flushed, and crashes at any moment. One seed decides all of it, and shows it again.
  * @packageDocumentation
  */
-export { type SimOptions, type SimOutcome, simulate } from './simulate.ts'
+export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 
 // For simulations of other servers.
 
-export { broken, promiseOf } from './broken.ts'
-export { recoveryMs, stormMs, World } from './world.ts'
+export { broken, promiseOf } from './sim/violation.ts'
+export { recoveryMs, stormMs, World } from './sim/world.ts'

@@ -1,6 +1,6 @@
 /** What members promise each other in their messages, and whether their disks would keep it. */
 import type { PeerMessage } from '@cluster/replica/parts'
-import { broken } from '@cluster/sim'
+import { broken } from '@cluster/testing/sim'
 import type { LogEntry, Recovered } from '@cluster/wal'
 
 export class LogJudge {

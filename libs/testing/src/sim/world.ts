@@ -1,8 +1,8 @@
 /** What all machines of a simulated cluster share: time, chance, a network, and a transcript of what happened. */
 import { type Random, seededRandom } from '@cluster/prelude'
-import { broken } from './broken.ts'
+import { broken } from './violation.ts'
 import { Timeline } from './timeline.ts'
-import { calm, drawWeather, type Weather } from './weather.ts'
+import { calm, drawWeather, type Weather } from './faults.ts'
 
 /** In virtual time: first everything may happen, then nothing does and all must work again. */
 export const stormMs = 20_000

@@ -3,8 +3,8 @@
  * `crash` returns the disk after a power cut, with a chosen subset of the unflushed changes.
  */
 import { posix } from 'node:path'
-import type { Disk, DiskEntry, DiskFile, DiskLock } from './disk.ts'
-import { WalError } from './errors.ts'
+import type { Disk, DiskEntry, DiskFile, DiskLock } from '@cluster/wal'
+import { WalError } from '@cluster/wal'
 
 /** A mutating call, as passed to `onOperation` before it runs. */
 export type DiskOperation = {

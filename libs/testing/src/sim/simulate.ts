@@ -3,8 +3,8 @@
  * and all must work again. The seed decides everything.
  */
 import { type Configuration, firstSnapshot, type Message, type Raft } from '@cluster/raft'
-import { broken, promiseOf } from './broken.ts'
-import { Judge } from './judge.ts'
+import { broken, promiseOf } from './violation.ts'
+import { Judge } from './checker.ts'
 import { Server } from './server.ts'
 import { recoveryMs, stormMs, World } from './world.ts'
 
