@@ -3,5 +3,11 @@ import base from '../../tools/config/tsup.config.ts'
 
 export default defineConfig({
   ...base,
-  entry: ['src/index.ts', 'src/sim.ts', 'src/fakes/memory-disk.ts', 'src/contracts/kv.ts', 'src/contracts/unit-manager.ts'],
+  entry: [
+    'src/index.ts',
+    'src/sim.ts',
+    'src/fakes/memory-disk.ts',
+    'src/contracts/kv.ts',
+    'src/contracts/unit-manager.ts',
+  ],
 })

@@ -1,6 +1,5 @@
 /** Who somebody is, what a role for some units is worth, and what is written down. */
 import type { HttpPeer } from '@cluster/http'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   type Answer,
   idOf,
@@ -11,6 +10,7 @@ import {
   startCluster,
   type TestCluster,
 } from '@cluster/testing/support/api-cluster'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
 const grants = {

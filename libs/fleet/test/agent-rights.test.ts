@@ -2,9 +2,9 @@
 import { decideForAgent, type StoreRequest } from '@cluster/auth'
 import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
+import { service, startCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { defaultPrefix as fleet } from '../src/index.ts'
-import { service, startCluster } from '@cluster/testing/support/api-cluster'
 
 /** A connection to the store that notes what the table refuses. */
 function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {

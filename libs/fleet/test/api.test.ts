@@ -1,5 +1,13 @@
+import {
+  idOf,
+  optionsOf,
+  readAnswer,
+  requestOf,
+  service,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { idOf, optionsOf, readAnswer, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeAll(async () => {

@@ -1,8 +1,8 @@
 /** A unit with AtMostOne=true never runs twice, and runs again as soon as that is safe. */
 import { seededRandom } from '@cluster/prelude'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 const db = 'db.service'
 const only = service('AtMostOne=true')

@@ -1,5 +1,11 @@
+import {
+  idOf,
+  service,
+  startCluster,
+  type TestCluster,
+  type TestClusterOptions,
+} from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
-import { idOf, service, startCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

@@ -1,4 +1,3 @@
-import { afterEach, describe, expect, it, vi } from 'vitest'
 import {
   idOf,
   optionsOf,
@@ -8,6 +7,7 @@ import {
   type TestCluster,
   type TestClusterOptions,
 } from '@cluster/testing/support/api-cluster'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 
 const clusters: TestCluster[] = []
 const start = async (options?: TestClusterOptions): Promise<TestCluster> => {

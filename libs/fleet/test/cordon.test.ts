@@ -1,5 +1,5 @@
-import { afterEach, expect, it } from 'vitest'
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, expect, it } from 'vitest'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

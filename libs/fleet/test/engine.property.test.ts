@@ -1,9 +1,9 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { engineStateOf } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 const names = ['a@1.service', 'a@2.service', 'b.service', 'c.service', 'd.service', 'e.service']
 const texts = [[], ['Conflicts=a@*.service'], ['MachineOf=b.service'], ['MachineMetadata=disk=ssd'], ['Global=true']]

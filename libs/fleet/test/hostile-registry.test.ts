@@ -2,12 +2,12 @@
 import { setImmediate } from 'node:timers/promises'
 import { toRevision } from '@cluster/kv'
 import { visibleControls } from '@cluster/prelude'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encodeMachine, encodeUnitState } from '../src/registry/codec.ts'
 import { createKeyspace } from '../src/registry/keyspace.ts'
 import { createViewReader } from '../src/registry/view-reader.ts'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 let cluster: TestCluster
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 /** What machines hear of each other while nothing changes, and how one notices that it hears nothing any more. */
 import type { Kv } from '@cluster/kv'
-import { expect, it } from 'vitest'
 import { idOf, service, startCluster } from '@cluster/testing/support/api-cluster'
+import { expect, it } from 'vitest'
 
 const prefix = '/_coreos.com/fleet'
 

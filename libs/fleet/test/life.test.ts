@@ -1,5 +1,5 @@
 /** What start, stop, restart and a move mean for a unit, whatever becomes of the daemons meanwhile. */
-import { afterEach, describe, expect, it } from 'vitest'
+
 import {
   type Answer,
   idOf,
@@ -9,6 +9,7 @@ import {
   type TestClusterOptions,
   type TestMachine,
 } from '@cluster/testing/support/api-cluster'
+import { afterEach, describe, expect, it } from 'vitest'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

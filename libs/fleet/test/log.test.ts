@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
 beforeAll(async () => {

@@ -1,9 +1,9 @@
 /** A cluster that moves to another store: no unit stops for it, none runs twice, nothing is lost. */
 import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
+import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
 import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {

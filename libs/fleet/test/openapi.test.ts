@@ -1,6 +1,7 @@
 /** The published description of the API, held to what a cluster answers. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
 import { idOf, optionsOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 type Schema = {
   readonly $ref?: string

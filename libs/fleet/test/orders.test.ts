@@ -1,6 +1,13 @@
 import { hasTakenOrder, type UnitReport } from '@cluster/fleet-api'
+import {
+  type Answer,
+  idOf,
+  service,
+  startCluster,
+  type TestCluster,
+  type TestClusterOptions,
+} from '@cluster/testing/support/api-cluster'
 import { afterEach, describe, expect, it } from 'vitest'
-import { type Answer, idOf, service, startCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing/support/api-cluster'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

@@ -1,7 +1,7 @@
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
-import { afterAll, beforeAll, expect, it } from 'vitest'
 import { optionsOf, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 
 let cluster: TestCluster
 let client: FleetClient

@@ -1,5 +1,5 @@
 /** Whatever a machine could not do with a unit is known to everybody, soon and in words. */
-import { afterEach, describe, expect, it } from 'vitest'
+
 import {
   createMachine,
   idOf,
@@ -8,6 +8,7 @@ import {
   type TestCluster,
   type TestClusterOptions,
 } from '@cluster/testing/support/api-cluster'
+import { afterEach, describe, expect, it } from 'vitest'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {

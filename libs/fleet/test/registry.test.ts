@@ -1,6 +1,7 @@
 /** What stands in the store after each operation: fleet's own layout, nothing more and nothing less. */
-import { afterEach, beforeEach, expect, it } from 'vitest'
+
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, beforeEach, expect, it } from 'vitest'
 
 const hash = '8385c9176f09a5ee3bbb88d45c6fc3f0b69d1f52'
 const object =

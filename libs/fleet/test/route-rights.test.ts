@@ -1,9 +1,9 @@
 /** Every route with every role. The routes come from the server's table, the roles from the one in docs/operating.md. */
 import { readFileSync } from 'node:fs'
 import type { HttpPeer } from '@cluster/http'
+import { idOf, optionsOf, requestOf, service, startCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
-import { idOf, optionsOf, requestOf, service, startCluster } from '@cluster/testing/support/api-cluster'
 
 const cluster = await startCluster({ size: 1 })
 afterAll(() => cluster[Symbol.asyncDispose]())

@@ -1,8 +1,8 @@
 /** Machines that see only their slice do what the others do. The first machine leads, and gets no scheduled units. */
 import { createModelKv } from '@cluster/testing'
+import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 
 const keyspace = createKeyspace()
 

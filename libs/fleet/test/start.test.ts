@@ -1,7 +1,7 @@
 /** The agent reports whether the latest start of a unit has succeeded. */
 import type { UnitReport } from '@cluster/fleet-api'
-import { expect, it } from 'vitest'
 import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { expect, it } from 'vitest'
 
 async function reportAfter(cluster: TestCluster, ms: number): Promise<UnitReport> {
   await cluster.clock.advance(ms)

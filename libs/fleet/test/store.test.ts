@@ -1,7 +1,7 @@
 /** Which machines keep the store, and which changes of that are refused. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { afterEach, beforeEach, expect, it } from 'vitest'
 import { startCluster, storeMember, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, beforeEach, expect, it } from 'vitest'
 
 let cluster: TestCluster
 beforeEach(async () => {

@@ -1,6 +1,7 @@
 /** Units that start others: they are where those are. */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+
 import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
 beforeEach(async () => {

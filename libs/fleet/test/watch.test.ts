@@ -1,8 +1,8 @@
 import type { FleetEvent } from '@cluster/fleet-api'
 import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { idOf, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 let cluster: TestCluster
 beforeEach(async () => {

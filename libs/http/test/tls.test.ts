@@ -4,9 +4,9 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import {
   createHttpClient,
   fetchServerCertificates,

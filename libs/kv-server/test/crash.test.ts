@@ -1,6 +1,12 @@
 /** The machine stops at every single change of the disk that a scripted history makes. docs/rules/raft.md trap 1. */
 import type { Command } from '@cluster/kv-store/v2'
-import { allSurvives, createMemoryDisk, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
+import {
+  allSurvives,
+  createMemoryDisk,
+  type MemoryDisk,
+  nothingSurvives,
+  type Survival,
+} from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
 

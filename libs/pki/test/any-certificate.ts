@@ -1,22 +1,11 @@
 /** Certificates that no authority should issue: every field can be wrong. */
 import { type KeyObject, sign } from 'node:crypto'
 import type { Authority, Certificate, NameConstraints, Purpose } from '@cluster/pki'
-import {
-  type AlternativeName,
-  addressBytes,
-  generalNameTags,
-  parseAlternativeName,
-} from '../src/alternative-names.ts'
+import { type AlternativeName, addressBytes, generalNameTags, parseAlternativeName } from '../src/alternative-names.ts'
 import * as asn1 from '../src/asn1.ts'
 import { decodeCertificate } from '../src/certificate.ts'
 import { encodeName } from '../src/distinguished-name.ts'
-import {
-  type CaConstraints,
-  extensionOids,
-  type KeyUsage,
-  keyUsageBits,
-  purposeOids,
-} from '../src/extensions.ts'
+import { type CaConstraints, extensionOids, type KeyUsage, keyUsageBits, purposeOids } from '../src/extensions.ts'
 import { publicKeyDer } from '../src/key.ts'
 import { encodeNameConstraints } from '../src/name-constraints.ts'
 import { dayMs } from '../src/profile.ts'

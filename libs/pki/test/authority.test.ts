@@ -13,11 +13,11 @@ import {
   signRequest,
 } from '@cluster/pki'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { der, extension, integer, objectId, sequence, signDer } from './any-certificate.ts'
 import { explicitTag, tags } from '../src/asn1.ts'
 import { encodeName } from '../src/distinguished-name.ts'
 import { publicKeyDer } from '../src/key.ts'
 import { dayMs } from '../src/profile.ts'
+import { der, extension, integer, objectId, sequence, signDer } from './any-certificate.ts'
 
 const now = new Date('2026-01-01T00:00:00Z')
 const after = (days: number): Date => new Date(now.getTime() + days * dayMs)

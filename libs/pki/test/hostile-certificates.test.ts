@@ -22,6 +22,8 @@ import {
 } from '@cluster/pki'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { tags } from '../src/asn1.ts'
+import { dayMs } from '../src/profile.ts'
 import {
   type AnyCertificate,
   anyCertificate,
@@ -38,8 +40,6 @@ import {
   sha1,
   signDer,
 } from './any-certificate.ts'
-import { tags } from '../src/asn1.ts'
-import { dayMs } from '../src/profile.ts'
 
 const now = new Date(Math.floor(Date.now() / 1000) * 1000)
 let folder: string

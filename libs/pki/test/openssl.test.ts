@@ -23,9 +23,9 @@ import {
   renderKey,
   signRequest,
 } from '@cluster/pki'
+import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { anyCertificate, anyNames } from './any-certificate.ts'
-import { unusualChains } from '@cluster/testing/support/openssl-chains'
 
 let folder: string
 beforeAll(() => {

@@ -1,11 +1,11 @@
 /**
- * A deterministic world for replicated servers: virtual time, a network that loses, repeats, delays and cuts, disks that
- * forget what was not flushed, and crashes at any moment. One seed decides all of it, and shows it again.
+ * Deterministic simulation for replicated servers: virtual time, a network that drops, duplicates, delays and
+ * partitions, disks that lose unflushed writes, and crashes at any moment. The seed determines the whole run.
  * @packageDocumentation
  */
 export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 
 // For simulations of other servers.
 
-export { broken, promiseOf } from './sim/violation.ts'
-export { recoveryMs, stormMs, World } from './sim/world.ts'
+export { broken, violatedInvariant } from './sim/violation.ts'
+export { recoveryMs, faultPhaseMs, World } from './sim/world.ts'

@@ -1,8 +1,9 @@
 /** The cluster of `@cluster/testing`, with raw requests to the API and a view of the registry's keys. */
+
+import type { AuditEntry, FleetConfig } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
 import * as testing from '../src/index.ts'
-import type { AuditEntry, FleetConfig } from '@cluster/fleet'
 
 type Recorded = {
   readonly audited: AuditEntry[]

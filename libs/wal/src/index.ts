@@ -22,4 +22,4 @@ export { createNodeDisk } from './node-disk.ts'
 
 // For tests: a disk that forgets what was not flushed, fills up and fails.
 
-export { type AsyncDisk, type Disk, toAsyncDisk } from './disk.ts'
+export { type AsyncDisk, type Disk, type DiskEntry, type DiskFile, type DiskLock, toAsyncDisk } from './disk.ts'

@@ -1,6 +1,13 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { type Log } from '@cluster/wal'
-import { allSurvives, createMemoryDisk, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
+
+import {
+  allSurvives,
+  createMemoryDisk,
+  type MemoryDisk,
+  nothingSurvives,
+  type Survival,
+} from '@cluster/testing/memory-disk'
+import type { Log } from '@cluster/wal'
 import { expect, it } from 'vitest'
 import { contentOf, entries, Model, open, putSnapshot, reopen } from './history.ts'
 

@@ -1,8 +1,8 @@
 /** Damage to what was flushed: every outcome is "all acknowledged entries are there" or a refusal. Never a silent loss. */
 // The numbers in names of tests are those of docs/rules/raft.md.
 import { isClusterError } from '@cluster/prelude'
-import { inspectLog } from '@cluster/wal'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
+import { inspectLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import { contentOf, entries, type OpenOptions, open as openLog, putSnapshot, textOf } from './history.ts'
 

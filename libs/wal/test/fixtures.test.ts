@@ -1,7 +1,7 @@
 /** Files that version 1 wrote. Every later build reads them; they are never made anew. */
 import { readFileSync } from 'node:fs'
-import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
+import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import { expect, it } from 'vitest'
 import { contentOf } from './history.ts'
 

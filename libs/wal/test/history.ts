@@ -1,9 +1,9 @@
 /** What tests of the log share: a log on a disk in memory, a model of what it must hold, and reading it back. */
 
-import type { Disk, HardState, Log, LogEntry, LogIdentity, Recovered, Snapshots } from '@cluster/wal'
 import type { MemoryDisk } from '@cluster/testing/memory-disk'
-import { openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
+import type { Disk, HardState, Log, LogEntry, LogIdentity, Recovered, Snapshots } from '@cluster/wal'
+import { openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 
 export const identity: LogIdentity = { clusterId: 'cdf818194e3a8c32', memberId: '8e9e05c52164694d', extra: '{"v":1}' }
 export const directory = '/data'

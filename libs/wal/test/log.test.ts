@@ -1,6 +1,7 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { inspectLog, openLog } from '@cluster/wal'
+
 import { createMemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
+import { inspectLog, openLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import {
   contentOf,

@@ -1,5 +1,5 @@
-import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
+import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 
 // A disk in memory that can lose power. In a daemon: leave `disk` out, and give the log a thread of its own.
 const disk = createMemoryDisk()

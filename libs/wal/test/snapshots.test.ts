@@ -1,6 +1,7 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { openSnapshots, toAsyncDisk } from '@cluster/wal'
+
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
+import { openSnapshots, toAsyncDisk } from '@cluster/wal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { putSnapshot, snapshotsOf } from './history.ts'

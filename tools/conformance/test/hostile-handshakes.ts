@@ -15,7 +15,6 @@ import {
   type Purpose,
   renderKey,
 } from '@cluster/pki'
-import { onTestFinished } from 'vitest'
 import {
   type AnyCertificate,
   anyCertificate,
@@ -30,6 +29,7 @@ import {
   negativeKey,
   sha1,
 } from '@cluster/pki/test-support'
+import { onTestFinished } from 'vitest'
 
 const now = new Date()
 const key = await createKey()

@@ -115,85 +115,90 @@ it('cloud-config: three members by a list', async () => {
   for (const name of members) await forget(name)
 })
 
-describe.skipIf(!existsSync(classic))('documents of CoreOS users (needs ../shared/classic, which is not in the repository)', () => {
-  const addresses = (text: string): string => text.replaceAll(/172\.17\.8\.10(\d)/g, '172.30.0.1$1')
-  let registry = ''
-  const document = (file: string): string =>
-    addresses(readFileSync(`${classic}/${file}`, 'utf8')).replace(/https:\/\/discovery\.etcd\.io\/\w+/, registry)
+describe.skipIf(!existsSync(classic))(
+  'documents of CoreOS users (needs ../shared/classic, which is not in the repository)',
+  () => {
+    const addresses = (text: string): string => text.replaceAll(/172\.17\.8\.10(\d)/g, '172.30.0.1$1')
+    let registry = ''
+    const document = (file: string): string =>
+      addresses(readFileSync(`${classic}/${file}`, 'utf8')).replace(/https:\/\/discovery\.etcd\.io\/\w+/, registry)
 
-  it('cloud-config: three machines find each other, and run fleet, flannel and a container', async () => {
-    registry = await newRegistry()
-    const text = document('1-discovery-flannel-redis.yaml')
-    for (const name of members) await write(name, '/var/lib/coreos-install/user_data', text)
-    // As at the boot.
-    await Promise.all(members.map((name) => lab.run(name, ['systemctl', 'start', 'cloudinit'])))
-    for (const name of members) {
-      await eventually(`three members seen by ${name}`, () => membersSeenBy(name), 3)
-      await eventually(`three machines seen by ${name}`, () => machinesSeenBy(name), 3)
-      await until(() => lab.exec(name, ['docker', 'ps', '--format', '{{.Image}}']), {
-        what: `redis on ${name}`,
-        timeoutMs: 120_000,
-        is: ({ stdout }) => stdout.includes('redis'),
+    it('cloud-config: three machines find each other, and run fleet, flannel and a container', async () => {
+      registry = await newRegistry()
+      const text = document('1-discovery-flannel-redis.yaml')
+      for (const name of members) await write(name, '/var/lib/coreos-install/user_data', text)
+      // As at the boot.
+      await Promise.all(members.map((name) => lab.run(name, ['systemctl', 'start', 'cloudinit'])))
+      for (const name of members) {
+        await eventually(`three members seen by ${name}`, () => membersSeenBy(name), 3)
+        await eventually(`three machines seen by ${name}`, () => machinesSeenBy(name), 3)
+        await until(() => lab.exec(name, ['docker', 'ps', '--format', '{{.Image}}']), {
+          what: `redis on ${name}`,
+          timeoutMs: 120_000,
+          is: ({ stdout }) => stdout.includes('redis'),
+        })
+        const again = await cloudinit(name, '/var/lib/coreos-install/user_data')
+        expect(again).toMatchObject({ code: 0, stdout: 'nothing to change\n' })
+      }
+      expect(await lab.run('m1', ['cat', '/home/core/.ssh/authorized_keys'])).toContain('core@example.com')
+    })
+
+    it('cloud-config: a fourth member joins, and workers reach the store through a proxy', async () => {
+      await lab.run('m1', ['etcdctl', 'member', 'add', 'core-04', 'http://172.30.0.14:2380'])
+      await apply('m4', document('4-join-existing.yaml'))
+      await eventually('four members seen by m4', () => membersSeenBy('m4'), 4)
+      await apply('m5', document('2-worker-static-proxy.yaml'))
+      await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
+      expect(await lab.run('m1', ['fleetctl', 'list-machines'])).toContain('role=services')
+    })
+
+    it('cloud-config: who comes after the last member is a proxy', async () => {
+      await forget('m5')
+      await apply('m5', document('3-worker-discovery-proxy.yaml'))
+      await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
+    })
+
+    it('cloud-config: a member of its own, with a drop-in among the files', async () => {
+      await forget('m5')
+      await apply('m5', document('5-secure.yaml'))
+      await until(() => lab.exec('m5', ['curl', '--silent', 'http://172.30.0.15:2379/health']), {
+        what: 'a member that is well',
+        timeoutMs: 60_000,
+        is: ({ stdout }) => stdout.includes('true'),
       })
-      const again = await cloudinit(name, '/var/lib/coreos-install/user_data')
-      expect(again).toMatchObject({ code: 0, stdout: 'nothing to change\n' })
-    }
-    expect(await lab.run('m1', ['cat', '/home/core/.ssh/authorized_keys'])).toContain('core@example.com')
-  })
-
-  it('cloud-config: a fourth member joins, and workers reach the store through a proxy', async () => {
-    await lab.run('m1', ['etcdctl', 'member', 'add', 'core-04', 'http://172.30.0.14:2380'])
-    await apply('m4', document('4-join-existing.yaml'))
-    await eventually('four members seen by m4', () => membersSeenBy('m4'), 4)
-    await apply('m5', document('2-worker-static-proxy.yaml'))
-    await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
-    expect(await lab.run('m1', ['fleetctl', 'list-machines'])).toContain('role=services')
-  })
-
-  it('cloud-config: who comes after the last member is a proxy', async () => {
-    await forget('m5')
-    await apply('m5', document('3-worker-discovery-proxy.yaml'))
-    await eventually('five machines seen by m5', () => machinesSeenBy('m5'), 5)
-  })
-
-  it('cloud-config: a member of its own, with a drop-in among the files', async () => {
-    await forget('m5')
-    await apply('m5', document('5-secure.yaml'))
-    await until(() => lab.exec('m5', ['curl', '--silent', 'http://172.30.0.15:2379/health']), {
-      what: 'a member that is well',
-      timeoutMs: 60_000,
-      is: ({ stdout }) => stdout.includes('true'),
+      expect(await lab.run('m5', ['systemctl', 'show', '--property=Environment', 'etcd2'])).toContain(
+        'ETCD_NAME=core-01',
+      )
     })
-    expect(await lab.run('m5', ['systemctl', 'show', '--property=Environment', 'etcd2'])).toContain('ETCD_NAME=core-01')
-  })
 
-  it('cloud-config: the same with real certificates and https lets in only clients that have one', async () => {
-    await forget('m5')
-    const make = `cd /root; export CACTL_PASSPHRASE=lab; cactl init; cactl new-cert --ip 172.30.0.15 m5; cactl sign m5
+    it('cloud-config: the same with real certificates and https lets in only clients that have one', async () => {
+      await forget('m5')
+      const make = `cd /root; export CACTL_PASSPHRASE=lab; cactl init; cactl new-cert --ip 172.30.0.15 m5; cactl sign m5
       cactl export --insecure m5 | tar xf -; cactl chain > ca.crt`
-    await lab.run('m5', ['sh', '-ec', make])
-    let text = document('5-secure.yaml').replaceAll('client-urls: http:', 'client-urls: https:')
-    for (const file of ['ca.crt', 'm5.crt', 'm5.key.insecure']) {
-      const pem = await lab.run('m5', ['cat', `/root/${file}`])
-      text = text.replace(/-----BEGIN.*\n +-----END.*/, pem.trim().replaceAll('\n', '\n      '))
-    }
-    await apply('m5', text)
-    const ask = (...more: readonly string[]) =>
-      lab.exec('m5', ['curl', '--fail', '--cacert', '/root/ca.crt', ...more, 'https://172.30.0.15:2379/v2/keys'])
-    await until(() => ask('--cert', '/root/m5.crt', '--key', '/root/m5.key.insecure'), {
-      what: 'an answer over TLS',
-      is: ({ code }) => code === 0,
+      await lab.run('m5', ['sh', '-ec', make])
+      let text = document('5-secure.yaml').replaceAll('client-urls: http:', 'client-urls: https:')
+      for (const file of ['ca.crt', 'm5.crt', 'm5.key.insecure']) {
+        const pem = await lab.run('m5', ['cat', `/root/${file}`])
+        text = text.replace(/-----BEGIN.*\n +-----END.*/, pem.trim().replaceAll('\n', '\n      '))
+      }
+      await apply('m5', text)
+      const ask = (...more: readonly string[]) =>
+        lab.exec('m5', ['curl', '--fail', '--cacert', '/root/ca.crt', ...more, 'https://172.30.0.15:2379/v2/keys'])
+      await until(() => ask('--cert', '/root/m5.crt', '--key', '/root/m5.key.insecure'), {
+        what: 'an answer over TLS',
+        is: ({ code }) => code === 0,
+      })
+      expect((await ask()).code).not.toBe(0)
     })
-    expect((await ask()).code).not.toBe(0)
-  })
 
-  it('cloud-config: a drop-in for docker restarts it once', async () => {
-    await write('m5', '/root/docker.yaml', document('6-docker-proxy-dropin.yaml'))
-    expect(await cloudinit('m5', '/root/docker.yaml')).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('restart docker.service\n'),
+    it('cloud-config: a drop-in for docker restarts it once', async () => {
+      await write('m5', '/root/docker.yaml', document('6-docker-proxy-dropin.yaml'))
+      expect(await cloudinit('m5', '/root/docker.yaml')).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining('restart docker.service\n'),
+      })
+      expect(await lab.run('m5', ['systemctl', 'show', '--property=Environment', 'docker'])).toContain('HTTP_PROXY=')
+      expect((await cloudinit('m5', '/root/docker.yaml')).stdout).toBe('nothing to change\n')
     })
-    expect(await lab.run('m5', ['systemctl', 'show', '--property=Environment', 'docker'])).toContain('HTTP_PROXY=')
-    expect((await cloudinit('m5', '/root/docker.yaml')).stdout).toBe('nothing to change\n')
-  })
-})
+  },
+)

@@ -1,28 +1,26 @@
 /**
- * Knows everything that ever happened in a world, every disk included, and ends the run at the first broken promise. It
- * does not wait until data is lost: what makes a loss possible is noticed when it happens.
- *
- * @see Raft dissertation §3, figure 3.2; docs/rules/raft.md §7, §15.2
+ * The invariant checker. It sees every event and every disk of a run, independently of Raft's own state, and ends the
+ * run at the first violation.
  */
 import type { Configuration, Entry, Message, Raft } from '@cluster/raft'
-import { broken } from './violation.ts'
 import type { Disk } from './disk.ts'
+import { broken } from './violation.ts'
 
 type InForce = { readonly index: number; readonly configuration: Configuration; readonly text: string }
 
-export class Judge {
+export class Checker {
   readonly #disks = new Map<string, Disk>()
-  /** Who got the vote of `voter term`. */
+  /** The candidate that received each vote, keyed by `voter term`. */
   readonly #votes = new Map<string, string>()
   readonly #leaders = new Map<number, string>()
   /** The term of each committed entry. */
   readonly #committed: (number | undefined)[] = []
-  /** The term of the leader that committed it. */
+  /** For each committed entry, the term of the leader that committed it. */
   readonly #committedIn: (number | undefined)[] = []
-  /** Content of each entry that anybody applied. */
+  /** The content of each entry that any member has applied. */
   readonly #applied: string[] = []
   readonly #configurations: InForce[] = []
-  /** How many commands had certainly taken effect: no later operation may miss one of them. */
+  /** The number of commands known to have taken effect. Every later operation must see at least these. */
   #doneThrough = 0
 
   get entries(): number {
@@ -38,12 +36,12 @@ export class Judge {
     return this.#committed.length - 1
   }
 
-  /** Whoever starts an operation now has to see at least so many commands. */
+  /** The number of commands that an operation starting now must see. */
   get doneThrough(): number {
     return this.#doneThrough
   }
 
-  /** The latest configuration that is in force anywhere. */
+  /** The latest configuration that any member has applied. */
   get configuration(): Configuration | undefined {
     return this.#configurations.at(-1)?.configuration
   }
@@ -52,7 +50,7 @@ export class Judge {
     this.#disks.set(id, disk)
   }
 
-  // What must be durable before which message
+  // Durability: state that must be on disk before a message is sent.
 
   sent(message: Message): void {
     const { type, from, to } = message
@@ -60,7 +58,7 @@ export class Judge {
     else if (type === 'vote' && message.isGranted) this.#voted(from, to, message.term)
     else if (type === 'append-accepted') {
       const disk = this.#disks.get(from)
-      // A member that has gone on to a later term may have replaced it since.
+      // A member that has moved to a later term may have overwritten the entry since.
       const isCurrent = (disk?.hardState?.term ?? 0) <= message.term
       if (isCurrent && (disk?.lastIndex ?? 0) < message.index) {
         broken('what is acknowledged is on the disk', `${from} acknowledges entry ${message.index} to ${to}`)
@@ -95,14 +93,17 @@ export class Judge {
     const supports = (voter: string): boolean => voter === id || this.#votes.get(`${voter} ${term}`) === id
     if (!hasMajority(members, supports)) broken('a majority elects a leader', `${id} leads in term ${term} without one`)
     for (let index = firstIndex; index < this.#committed.length; index += 1) {
-      // Late votes can elect a leader of a term that is over. It cannot know what later terms committed.
+      // Delayed votes can elect a leader for an old term. That leader need not have the entries that later terms
+      // committed.
       if ((this.#committedIn[index] ?? 0) > term) continue
       if (raft.termAt(index) === this.#committed[index]) continue
       broken('a leader has all that is committed', `${id} leads in term ${term} without entry ${index}`)
     }
   }
 
-  /** @param after what must be in force first: the latest change before this one, and the beginning of the term */
+  /**
+   * @param after the index that must be applied first: the previous membership change, or the first entry of the term
+   */
   changeProposed(id: string, index: number, { after, applied }: { readonly after: number; readonly applied: number }) {
     if (after <= applied) return
     broken('one membership change at a time', `${id} begins one at ${index}, and entry ${after} is not in force`)
@@ -110,7 +111,7 @@ export class Judge {
 
   // Entries
 
-  /** A member says how far it knows the log to be committed. */
+  /** Records the commit index that a member reports. */
   committed(id: string, raft: Raft): void {
     const { role, commit, applied } = raft.status
     const term = raft.termAt(commit)
@@ -141,7 +142,7 @@ export class Judge {
     else if (known !== text) broken('all apply the same', `entry ${index} is ${text} at ${id}, and was ${known}`)
   }
 
-  /** A membership change, or a snapshot, came into force. */
+  /** Records that a member has applied a membership change or a snapshot. */
   inForce(id: string, index: number, configuration: Configuration): void {
     const text = JSON.stringify(configuration)
     const known = this.#inForceAt(index)
@@ -170,7 +171,7 @@ export class Judge {
 
   // Clients
 
-  /** @param asked what `committedIndex` was when the read began */
+  /** @param asked the value of `committedIndex` when the read began */
   readConfirmed(id: string, asked: number, index: number): void {
     if (index < asked) broken('a read waits for all that was committed', `${id} reads at ${index}, not at ${asked}`)
   }
@@ -195,7 +196,7 @@ function hasMajority(members: Configuration | undefined, has: (voter: string) =>
   return isIn(voters) && (outgoing.length === 0 || isIn(outgoing))
 }
 
-/** Whether one half of both is the same but for one voter. */
+/** Whether the two configurations have a half that differs by at most one voter. */
 function sharesMajorities(before: Configuration, after: Configuration): boolean {
   const differ = (one: readonly string[], other: readonly string[]): number =>
     one.filter((voter) => !other.includes(voter)).length + other.filter((voter) => !one.includes(voter)).length

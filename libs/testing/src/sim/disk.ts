@@ -1,13 +1,13 @@
-/** A disk that keeps what was flushed. Of what was only written, a crash leaves the beginning, or nothing. */
+/** A simulated disk. Flushed writes survive a crash; of unflushed writes, only a prefix may survive. */
 import type { Random } from '@cluster/prelude'
 import type { Entry, HardState, Persist, Snapshot } from '@cluster/raft'
 
 export class Disk {
   snapshot: Snapshot | undefined
   hardState: HardState | undefined
-  /** Without a gap. They may begin before the snapshot's end. */
+  /** Contiguous log entries. The first ones may be covered by the snapshot. */
   readonly entries: Entry[] = []
-  /** Written, in order, and not flushed. */
+  /** Writes that have not been flushed, in order. */
   #written: Persist[] = []
 
   constructor(snapshot: Snapshot | undefined) {
@@ -18,7 +18,7 @@ export class Disk {
     return this.entries.at(-1)?.index ?? this.snapshot?.index ?? 0
   }
 
-  /** Whether it would be there after a crash, as an entry or in the snapshot. */
+  /** Whether the entry would survive a crash, in the log or in the snapshot. */
   holds(index: number, term: number | undefined): boolean {
     const entry = this.entries[index - (this.entries[0]?.index ?? 0)]
     return entry === undefined ? index <= (this.snapshot?.index ?? 0) : entry.term === term
@@ -28,7 +28,7 @@ export class Disk {
     this.#written.push(persist)
   }
 
-  /** This write, and all before it, are safe now. */
+  /** Marks this write and all earlier ones as flushed. */
   flushed(persist: Persist): void {
     this.#keep(this.#written.indexOf(persist) + 1)
   }
@@ -56,7 +56,9 @@ export class Disk {
     if (hardState !== undefined) this.hardState = hardState
   }
 
-  /** Stores a snapshot of the member's own, and forgets the log before `upTo`, whose term is still needed. */
+  /**
+   * Stores a local snapshot and compacts the log before `upTo`. The entry at `upTo` stays, because its term is needed.
+   */
   compact(snapshot: Snapshot, upTo: number): void {
     if (snapshot.index < (this.snapshot?.index ?? 0)) return
     this.snapshot = snapshot

@@ -1,33 +1,33 @@
-/** What goes wrong in one run. Each seed draws its own mixture, so that rare ones meet. */
+/** The fault rates of one run. Each seed draws its own mix, so that rare faults coincide in some runs. */
 import type { Random } from '@cluster/prelude'
 import type { RaftSettings } from '@cluster/raft'
 
-export type Weather = {
-  /** How many members found the cluster. */
+export type Faults = {
+  /** The initial number of members. */
   readonly founders: number
-  /** Parts of all messages. */
+  /** Fractions of all messages. */
   readonly lost: number
   readonly repeated: number
   /** Most messages take about this long; some ten and a hundred times as long. */
   readonly delayMs: number
-  /** What a flush takes; now and then a disk hangs for seconds. */
+  /** Typical duration of a flush. Occasionally a disk stalls for seconds. */
   readonly flushMs: number
   readonly hangs: number
-  /** What the state machine takes for what is committed. */
+  /** Time that the state machine takes to apply committed entries. */
   readonly applyMs: number
-  /** Of everything below, the mean time between two. */
+  /** The fields below are mean times between two events of the kind. */
   readonly crashEveryMs: number
-  /** How many processes lose their power in the middle of a write. */
+  /** The fraction of processes that lose power in the middle of a write. */
   readonly tornWrites: number
-  /** How many leaders crash or are cut off just after they were elected, or began a membership change. */
+  /** The fraction of leaders that crash or are partitioned right after their election or a membership change. */
   readonly leadersFail: number
   readonly pauseEveryMs: number
   readonly cutEveryMs: number
   readonly changeEveryMs: number
   readonly transferEveryMs: number
-  /** Clocks run up to this much too fast or too slow. */
+  /** The maximum clock drift, in either direction. */
   readonly skew: number
-  /** Entries between two snapshots, and how many stay in the log behind one. */
+  /** The number of entries between snapshots, and the number that stay in the log after one. */
   readonly snapshotEvery: number
   readonly entriesKept: number
   readonly settings: Partial<RaftSettings>
@@ -35,7 +35,7 @@ export type Weather = {
 
 const never = Number.POSITIVE_INFINITY
 
-export function drawWeather(random: Random): Weather {
+export function drawFaults(random: Random): Faults {
   const chance = (part: number): boolean => random.next() < part
   const between = (least: number, most: number): number => least + random.next() * (most - least)
   return {
@@ -60,16 +60,16 @@ export function drawWeather(random: Random): Weather {
       preVote: chance(0.7),
       checkQuorum: chance(0.7),
       stepDownOnRemoval: chance(0.8),
-      // One entry after the other: followers are half way for long, which is when most can go wrong.
+      // With one entry per message, followers stay partly caught up for long, which exposes the most bugs.
       ...(chance(0.35) ? { inflightAppendsMax: 1, appendBytesMax: 0 } : {}),
       ...(chance(0.2) ? { uncommittedBytesMax: 40 } : {}),
     },
   }
 }
 
-/** Nothing goes wrong, and nobody changes anything. */
-export const calm = (weather: Weather): Weather => ({
-  ...weather,
+/** No faults and no membership changes. */
+export const noFaults = (faults: Faults): Faults => ({
+  ...faults,
   lost: 0,
   repeated: 0,
   delayMs: 1,

@@ -4,14 +4,14 @@
  * the state machine has a thread of its own.
  */
 import { type Entry, type Message, Raft, type Ready, type Snapshot } from '@cluster/raft'
+import type { Checker } from './checker.ts'
 import { Disk } from './disk.ts'
-import type { Judge } from './checker.ts'
 import type { World } from './world.ts'
 
-/** What a server finds around it. */
-export type Surroundings = {
+/** The environment that the simulation gives a server. */
+export type ServerEnvironment = {
   readonly world: World
-  readonly judge: Judge
+  readonly checker: Checker
   readonly send: (message: Message) => void
   readonly elected: (leader: Server, raft: Raft) => void
 }
@@ -23,12 +23,12 @@ type WaitingRead = { readonly index: number; readonly answer: (saw: number) => v
 
 export class Server {
   readonly id: string
-  readonly #around: Surroundings
+  readonly #around: ServerEnvironment
   readonly #disk: Disk
   #raft: Raft | undefined
-  /** Plans of an earlier process find another number, and do nothing. */
+  /** Incremented at each start, so that callbacks scheduled by an earlier process do nothing. */
   #boots = 0
-  /** What came in while the process was stopped. */
+  /** Events that arrived while the process was paused. */
   #missed: (() => void)[] | undefined
   #isTurnPlanned = false
   #unflushed: Ready[] = []
@@ -42,36 +42,36 @@ export class Server {
   #questions = new Map<number, Question>()
   #reads: WaitingRead[] = []
   #term = 0
-  /** The latest entry that must be in force before a membership change begins. */
+  /** The index that must be applied before a membership change may begin. */
   #changesFrom = 0
   #lastTerm = 0
 
-  constructor(id: string, snapshot: Snapshot | undefined, around: Surroundings) {
+  constructor(id: string, snapshot: Snapshot | undefined, around: ServerEnvironment) {
     this.id = id
     this.#around = around
     this.#disk = new Disk(snapshot)
-    around.judge.watch(id, this.#disk)
+    around.checker.watch(id, this.#disk)
     this.start()
   }
 
-  /** Undefined: it is down. */
+  /** Undefined while the server is down. */
   get raft(): Raft | undefined {
     return this.#raft
   }
 
   start(): void {
-    const { world, judge } = this.#around
+    const { world, checker } = this.#around
     const { snapshot, hardState, entries } = this.#disk
     this.#boots += 1
     this.commands = snapshot === undefined ? [] : numbersIn(snapshot.data)
-    if (snapshot !== undefined) judge.inForce(this.id, snapshot.index, snapshot.configuration)
+    if (snapshot !== undefined) checker.inForce(this.id, snapshot.index, snapshot.configuration)
     this.#raft = new Raft({
       id: this.id,
       random: world.random,
       snapshot,
       hardState,
       entries,
-      ...world.weather.settings,
+      ...world.faults.settings,
     })
     this.#planTick()
   }
@@ -95,7 +95,7 @@ export class Server {
     this.#changesFrom = 0
   }
 
-  /** The process stands still, and does not know it. */
+  /** Pauses the process, as SIGSTOP does. */
   pause(durationMs: number): void {
     if (this.#raft === undefined || this.#missed !== undefined) return
     this.#around.world.say(`${this.id} stands still for ${durationMs.toFixed(0)} ms`)
@@ -104,12 +104,13 @@ export class Server {
       const missed = this.#missed ?? []
       this.#missed = undefined
       this.#around.world.say(`${this.id} goes on`)
-      // Clients, members and disk are different sockets and threads: nobody knows which one it looks at first.
+      // Clients, peers and the disk use different sockets and threads, so a resumed process handles them in random
+      // order.
       while (missed.length > 0) missed.splice(Math.floor(this.#around.world.random.next() * missed.length), 1)[0]?.()
     })
   }
 
-  /** Something for this process; it waits while that stands still, and is forgotten when it crashes. */
+  /** Delivers an event to this process. The event waits during a pause and is dropped by a crash. */
   #plan(delayMs: number, run: () => void): void {
     const boot = this.#boots
     this.#around.world.timeline.after(delayMs, () => {
@@ -131,9 +132,9 @@ export class Server {
   }
 
   #planTick(): void {
-    const { random, weather } = this.#around.world
-    this.#plan(tickMs * (1 + (random.next() * 2 - 1) * weather.skew), () => {
-      // One that was missed is not made up for.
+    const { random, faults } = this.#around.world
+    this.#plan(tickMs * (1 + (random.next() * 2 - 1) * faults.skew), () => {
+      // A missed tick is not repeated.
       if (this.#missed === undefined) this.#input((raft) => raft.tick())
       this.#planTick()
     })
@@ -143,22 +144,22 @@ export class Server {
     this.#input((raft) => raft.step(message))
   }
 
-  /** Whatever else a raft is told. */
+  /** Passes any other input to Raft. */
   tell(run: (raft: Raft) => void): void {
     this.#input(run)
   }
 
-  /** @param done the command took effect, as the `position`th */
+  /** @param done called when the command has been applied, with its position among all commands */
   write(value: number, done: (position: number) => void): void {
     this.#input((raft) => {
       if (raft.propose(bytesOf([value])).kind !== 'refused') this.#writes.set(value, done)
     })
   }
 
-  /** @param answer how many commands the reader saw */
+  /** @param answer called with the number of commands that the read saw */
   read(answer: (saw: number) => void): void {
     this.#input((raft) => {
-      const askedAt = this.#around.judge.committedIndex
+      const askedAt = this.#around.checker.committedIndex
       this.#questions.set(raft.readIndex(), { askedAt, answer })
     })
   }
@@ -185,13 +186,13 @@ export class Server {
       const question = this.#questions.get(read.read)
       this.#questions.delete(read.read)
       if (read.kind === 'failed' || question === undefined) continue
-      this.#around.judge.readConfirmed(this.id, question.askedAt, read.index)
+      this.#around.checker.readConfirmed(this.id, question.askedAt, read.index)
       this.#reads.push({ index: read.index, answer: question.answer })
     }
   }
 
   #judgeReady(raft: Raft, { role, persist }: Ready): void {
-    const { judge } = this.#around
+    const { checker } = this.#around
     const { applied } = raft.status
     if (role.kind === 'leader' && role.term !== this.#term) {
       this.#term = role.term
@@ -199,24 +200,24 @@ export class Server {
     }
     for (const { index, term, kind } of persist.entries) {
       if (kind === 'configuration' && role.kind === 'leader' && term === role.term) {
-        judge.changeProposed(this.id, index, { after: this.#changesFrom, applied })
+        checker.changeProposed(this.id, index, { after: this.#changesFrom, applied })
       }
       if (kind === 'configuration' || term !== this.#lastTerm) this.#changesFrom = index
       this.#lastTerm = term
     }
-    if (persist.hardState !== undefined) judge.committed(this.id, raft)
+    if (persist.hardState !== undefined) checker.committed(this.id, raft)
   }
 
   #send(message: Message): void {
-    this.#around.judge.sent(message)
+    this.#around.checker.sent(message)
     this.#around.send(message)
   }
 
-  /** The state machine takes what is committed, in its own time. */
+  /** The state machine applies committed entries asynchronously. */
   #apply(raft: Raft): void {
     if (this.#isApplying || this.#unapplied.length === 0) return
-    const { random, weather } = this.#around.world
-    const { applyMs } = weather
+    const { random, faults } = this.#around.world
+    const { applyMs } = faults
     if (applyMs === 0) {
       this.#applyNow(raft)
       return
@@ -231,18 +232,18 @@ export class Server {
   }
 
   #applyNow(raft: Raft): void {
-    const { judge, world } = this.#around
+    const { checker, world } = this.#around
     const entries = this.#unapplied
     this.#unapplied = []
     for (const entry of entries) {
-      judge.applied(this.id, entry)
+      checker.applied(this.id, entry)
       if (entry.kind === 'configuration') {
         world.say(`${this.id} applies ${new TextDecoder().decode(entry.data)}`)
-        // What it has committed until now was decided by those who belonged to the cluster before.
-        judge.committed(this.id, raft)
+        // Entries committed so far were decided under the previous configuration.
+        checker.committed(this.id, raft)
         raft.applied(entry.index)
-        // A snapshot that is not installed yet brings other members with it.
-        if (entry.index >= raft.status.firstIndex - 1) judge.inForce(this.id, entry.index, raft.status.configuration)
+        // A snapshot that is not installed yet carries a different configuration.
+        if (entry.index >= raft.status.firstIndex - 1) checker.inForce(this.id, entry.index, raft.status.configuration)
       }
       if (entry.kind !== 'command') continue
       const [value = 0] = numbersIn(entry.data)
@@ -253,16 +254,16 @@ export class Server {
     const last = entries.at(-1)
     if (last === undefined) return
     raft.applied(last.index)
-    if (last.index - (this.#disk.snapshot?.index ?? 0) >= this.#around.world.weather.snapshotEvery)
+    if (last.index - (this.#disk.snapshot?.index ?? 0) >= this.#around.world.faults.snapshotEvery)
       this.#compact(raft, last)
   }
 
   #compact(raft: Raft, { index }: Entry): void {
-    // Perhaps a leader's snapshot has already taken the place of this entry.
+    // A snapshot from the leader may already have replaced this entry.
     if (this.#isSnapshotting || index < raft.status.firstIndex - 1) return
-    const { weather, random } = this.#around.world
+    const { faults, random } = this.#around.world
     const snapshot = raft.snapshotAt(index, bytesOf(this.commands))
-    const { flushMs, entriesKept } = weather
+    const { flushMs, entriesKept } = faults
     this.#isSnapshotting = true
     this.#plan(flushMs * 4 * random.next(), () =>
       this.#input(() => {
@@ -281,11 +282,11 @@ export class Server {
     for (const { answer } of served) answer(this.commands.length)
   }
 
-  /** One flush at a time, for everything that was written until it began. */
+  /** One flush runs at a time, and covers all writes made before it began. */
   #flush(raft: Raft): void {
     if (this.#isFlushing || this.#unflushed.length === 0) return
-    const { random, weather } = this.#around.world
-    const { flushMs, hangs } = weather
+    const { random, faults } = this.#around.world
+    const { flushMs, hangs } = faults
     const batch = this.#unflushed
     this.#unflushed = []
     this.#isFlushing = true
@@ -306,9 +307,9 @@ export class Server {
 
   #install({ index, data, configuration }: Snapshot): void {
     this.#around.world.say(`${this.id} installs a snapshot of entry ${index}`)
-    this.#around.judge.inForce(this.id, index, configuration)
+    this.#around.checker.inForce(this.id, index, configuration)
     this.commands = numbersIn(data)
-    // All of it is in the snapshot.
+    // The snapshot covers all these entries.
     this.#unapplied = []
   }
 }

@@ -3,23 +3,23 @@
  * and all must work again. The seed decides everything.
  */
 import { type Configuration, firstSnapshot, type Message, type Raft } from '@cluster/raft'
-import { broken, promiseOf } from './violation.ts'
-import { Judge } from './checker.ts'
+import { Checker } from './checker.ts'
 import { Server } from './server.ts'
-import { recoveryMs, stormMs, World } from './world.ts'
+import { broken, violatedInvariant } from './violation.ts'
+import { recoveryMs, faultPhaseMs, World } from './world.ts'
 
 export type SimOutcome = {
-  /** Undefined: every promise was kept. */
+  /** The invariant violation; undefined if there was none. */
   readonly broken: string | undefined
   readonly atMs: number
   readonly entries: number
   readonly terms: number
-  /** What happened, one line each, for people. */
+  /** A readable transcript, one line per event. */
   readonly transcript: readonly string[]
 }
 
 export type SimOptions = {
-  /** Write down each message, too. */
+  /** Also record every message in the transcript. */
   readonly isDetailed?: boolean | undefined
 }
 
@@ -35,16 +35,16 @@ export function simulate(seed: number, options: SimOptions = {}): SimOutcome {
     life.storm()
     life.recover()
   } catch (error) {
-    promise = promiseOf(error)
+    promise = violatedInvariant(error)
   }
-  const { judge, world } = life
+  const { checker, world } = life
   const { timeline, transcript } = world
-  return { broken: promise, atMs: timeline.nowMs, entries: judge.entries, terms: judge.terms, transcript }
+  return { broken: promise, atMs: timeline.nowMs, entries: checker.entries, terms: checker.terms, transcript }
 }
 
 class Life {
   readonly world: World
-  readonly judge = new Judge()
+  readonly checker = new Checker()
   readonly #isDetailed: boolean
   readonly #servers: ReadonlyMap<string, Server>
   #nextValue = 1
@@ -54,28 +54,28 @@ class Life {
     this.#isDetailed = isDetailed
     const around = {
       world: this.world,
-      judge: this.judge,
+      checker: this.checker,
       send: (message: Message) => this.#send(message),
       elected: (leader: Server, raft: Raft) => this.#elected(leader, raft),
     }
-    const founders = everybody.slice(0, this.world.weather.founders)
+    const founders = everybody.slice(0, this.world.faults.founders)
     const snapshotOf = (id: string) => (founders.includes(id) ? firstSnapshot(founders) : undefined)
     this.#servers = new Map(everybody.map((id) => [id, new Server(id, snapshotOf(id), around)]))
   }
 
   #elected(leader: Server, raft: Raft): void {
     this.world.say(`${leader.id} leads in term ${raft.status.role.term}`)
-    this.judge.elected(leader.id, raft)
+    this.checker.elected(leader.id, raft)
     this.#failSoon(leader)
   }
 
-  /** A leader that has just begun something, and fails before it is done. */
+  /** Makes a leader fail in the middle of an election or a membership change. */
   #failSoon(leader: Server): void {
-    const { random, timeline, weather } = this.world
-    if (random.next() >= weather.leadersFail) return
-    // The delicate moments: before anybody has its first entry, or when some have a part of what they lacked.
-    const afterMs = weather.delayMs * 8 * random.next() * random.next()
-    // Long enough for another one to be elected.
+    const { random, timeline, faults } = this.world
+    if (random.next() >= faults.leadersFail) return
+    // The critical moments: before any follower has the leader's first entry, and while followers are partly caught up.
+    const afterMs = faults.delayMs * 8 * random.next() * random.next()
+    // Long enough for another leader to be elected.
     const downMs = 1_500 + random.next() * 2_500
     if (random.next() < 0.3) timeline.after(afterMs, () => this.#crash(leader, downMs))
     else timeline.after(random.next() < 0.6 ? 0 : afterMs, () => this.world.cutOff(leader.id, everybody, downMs))
@@ -83,16 +83,16 @@ class Life {
 
   storm(): void {
     const { world } = this
-    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.weather
+    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.faults
     const anyServer = (): Server => world.pick([...this.#servers.values()])
     world.often(40, () => this.#operate(anyServer()))
-    world.often(500, () => this.judge.compareLogs([...this.#servers.values()].flatMap(({ raft }) => raft ?? [])))
+    world.often(500, () => this.checker.compareLogs([...this.#servers.values()].flatMap(({ raft }) => raft ?? [])))
     world.often(crashEveryMs, () => this.#crash(anyServer(), world.downMs()))
     world.often(pauseEveryMs, () => anyServer().pause(world.random.next() * 3_000))
     world.often(cutEveryMs, () => world.cut(everybody))
     world.often(changeEveryMs, () => this.#changeMembers())
     world.often(transferEveryMs, () => this.#tellLeaders((raft) => raft.transferLeadership(world.pick(everybody))))
-    world.timeline.runUntil(stormMs)
+    world.timeline.runUntil(faultPhaseMs)
   }
 
   #send(message: Message): void {
@@ -100,12 +100,12 @@ class Life {
     const sender = this.#servers.get(message.from)
     const process = sender?.raft
     const isSent = world.carry(message, (isFirst) => {
-      // A crash takes with it most of what had not left the machine.
+      // A crash drops most messages that have not left the machine yet.
       if (sender?.raft !== process && world.random.next() < 0.8) return
       this.#servers.get(message.to)?.receive(isFirst ? message : this.#shortened(message))
     })
     if (this.#isDetailed) world.sayMessage(message, isSent)
-    // A transport notices when a snapshot is through or stuck, and most broken connections.
+    // A real transport reports finished or stalled snapshot transfers, and most broken connections.
     if (message.type === 'install-snapshot') {
       world.timeline.after(100, () => sender?.tell((raft) => raft.snapshotEnded(message.to)))
     } else if (!isSent && world.random.next() < 0.5) {
@@ -113,7 +113,7 @@ class Life {
     }
   }
 
-  /** Another leader might send fewer entries at once: whoever gets them must cope with that, too. */
+  /** Truncates an append: another leader might send smaller batches, and followers must handle that. */
   #shortened(message: Message): Message {
     if (message.type !== 'append-entries') return message
     const count = Math.floor(this.world.random.next() * (message.entries.length + 1))
@@ -122,12 +122,12 @@ class Life {
 
   /** A client writes or reads. */
   #operate(server: Server): void {
-    const began = this.judge.doneThrough
+    const began = this.checker.doneThrough
     if (this.world.random.next() < 0.6) {
       const value = this.#nextValue++
-      server.write(value, (position) => this.judge.finished(`write ${value}`, began, position - 1, position))
+      server.write(value, (position) => this.checker.finished(`write ${value}`, began, position - 1, position))
     } else {
-      server.read((saw) => this.judge.finished(`a read at ${server.id}`, began, saw, saw))
+      server.read((saw) => this.checker.finished(`a read at ${server.id}`, began, saw, saw))
     }
   }
 
@@ -158,7 +158,7 @@ class Life {
       kind: world.pick(['add-voter', 'add-voter', 'add-learner', 'remove'] as const),
       member: world.pick(everybody),
     }))
-    // Now and then two at once, as operators do who do not know of each other.
+    // Occasionally two changes at once, as from two operators.
     const times = random.next() < 0.3 ? 2 : 1
     const isLeaving = random.next() < 0.2
     this.#tellLeaders((raft) => {
@@ -170,7 +170,7 @@ class Life {
     if (this.#leader !== undefined) this.#failSoon(this.#leader)
   }
 
-  /** The leader removes itself. Perhaps it alone hears that this is committed, and has the longest log. */
+  /** The leader removes itself. It may be the only member that learns of the commit, and have the longest log. */
   #removeLeader(): void {
     const { world } = this
     const leader = this.#leader
@@ -183,7 +183,7 @@ class Life {
     })
   }
 
-  /** Everything is repaired: commands must take effect again, and all voters must come to the same state. */
+  /** Liveness: after all faults are healed, commands must commit again and all voters must converge. */
   recover(): void {
     const { timeline } = this.world
     this.world.endStorm()
@@ -194,13 +194,13 @@ class Life {
     for (let left = recoveryMs; left > 0; left -= 500) {
       const leader = this.#leader
       const [voter] = this.#votersOf(leader)
-      // Where removed leaders stay, an operator has to make them hand over.
+      // If removed leaders do not step down by themselves, an operator has to transfer leadership.
       if (voter !== undefined && !this.#votersOf(leader).includes(leader?.id ?? '')) {
         leader?.tell((raft) => raft.transferLeadership(voter))
       }
       this.#startMembers()
       this.#stopRemoved(leader)
-      if (left <= recoveryMs / 2 && leader !== undefined) terms ??= this.judge.terms
+      if (left <= recoveryMs / 2 && leader !== undefined) terms ??= this.checker.terms
       if (left > 1_000) {
         leader?.write(this.#nextValue++, () => {
           hasWritten = true
@@ -214,21 +214,23 @@ class Life {
     if (!hasWritten || !hasRead) {
       broken('a cluster that is whole works', `no ${hasWritten ? 'read' : 'command'} was answered in ten seconds`)
     }
-    if (this.judge.terms > (terms ?? 0)) broken('nobody disturbs a leader that works', 'another one was elected')
+    if (this.checker.terms > (terms ?? 0)) broken('nobody disturbs a leader that works', 'another one was elected')
     const states = this.#votersOf(this.#leader).map((id) => this.#servers.get(id)?.commands.join() ?? '')
     if (new Set(states).size !== 1) broken('all voters come to the same state', `there are ${new Set(states).size}`)
   }
 
-  /** A change from the storm can come into force late, and add a server that was stopped. An election may need it. */
+  /**
+   * A change proposed during the fault phase can be applied late and add a stopped server, which an election may need.
+   */
   #startMembers(): void {
-    const members = membersOf(this.judge.configuration)
+    const members = membersOf(this.checker.configuration)
     for (const server of this.#servers.values()) if (members.includes(server.id)) this.#start(server)
   }
 
-  /** Who missed its own removal would stand for election for ever; a real service tells it to stop. */
+  /** A member that missed its own removal would campaign forever; a real service tells it to stop. */
   #stopRemoved(leader: Server | undefined): void {
     const status = leader?.raft?.status
-    if (status === undefined || status.applied < this.judge.entries - 1) return
+    if (status === undefined || status.applied < this.checker.entries - 1) return
     const members = membersOf(status.configuration)
     for (const server of this.#servers.values()) {
       if (!members.includes(server.id) && server !== leader && server.raft !== undefined) server.crash()

@@ -1,8 +1,8 @@
-/** Virtual time: what is planned for the earliest moment happens next, and between two moments no time passes. */
+/** A discrete-event scheduler: the earliest scheduled event runs next, and time jumps between events. */
 
 type Plan = { readonly atMs: number; readonly number: number; readonly run: () => void }
 
-/** Of two plans for one moment, the one that was made first comes first: the order never depends on anything else. */
+/** Events at the same time run in the order in which they were scheduled, which keeps runs deterministic. */
 const isBefore = (one: Plan, other: Plan): boolean =>
   one.atMs < other.atMs || (one.atMs === other.atMs && one.number < other.number)
 
@@ -29,12 +29,12 @@ export class Timeline {
     this.#plans[at] = plan
   }
 
-  /** Lives until this moment. */
+  /** Runs all events up to this time. */
   runUntil(endMs: number): void {
     for (let run = this.next(endMs); run !== undefined; run = this.next(endMs)) run()
   }
 
-  /** Goes to the next moment for which something is planned, and gives that; undefined: nothing is, up to `endMs`. */
+  /** Advances to the next event and returns it; undefined if there is none up to `endMs`. */
   next(endMs: number): (() => void) | undefined {
     const [next] = this.#plans
     if (next === undefined || next.atMs > endMs) {

@@ -1,20 +1,20 @@
 import { ClusterError, isClusterError } from '@cluster/prelude'
 
 export type SimErrorCode =
-  /** A promise was broken; the message says which. */
+  /** An invariant was violated; the message names it. */
   'sim/broken-promise'
 
 export class SimError extends ClusterError<SimErrorCode> {
   override readonly name = 'SimError'
 }
 
-/** Ends the life: `what` breaks this promise. */
+/** Ends the run with a violation of the invariant; `what` describes the evidence. */
 export function broken(promise: string, what: string): never {
   throw new SimError('sim/broken-promise', `${promise}: ${what}`, { hint: 'run the seed again to see the same' })
 }
 
-/** A broken promise, or an invariant of the code itself. */
-export function promiseOf(error: unknown): string {
+/** The invariant that an error violates: one of the checker's, or an assertion in the code under test. */
+export function violatedInvariant(error: unknown): string {
   if (!(error instanceof Error)) throw error
   return isClusterError(error) ? error.message : `${error.name}: ${error.message}`
 }

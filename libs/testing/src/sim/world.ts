@@ -1,32 +1,32 @@
-/** What all machines of a simulated cluster share: time, chance, a network, and a transcript of what happened. */
+/** The state that all machines of a simulated cluster share: time, randomness, the network and the transcript. */
 import { type Random, seededRandom } from '@cluster/prelude'
-import { broken } from './violation.ts'
+import { noFaults, drawFaults, type Faults } from './faults.ts'
 import { Timeline } from './timeline.ts'
-import { calm, drawWeather, type Weather } from './faults.ts'
+import { broken } from './violation.ts'
 
-/** In virtual time: first everything may happen, then nothing does and all must work again. */
-export const stormMs = 20_000
+/** A run has two phases, in virtual time: faults, then recovery, in which the cluster must work again. */
+export const faultPhaseMs = 20_000
 export const recoveryMs = 10_000
 
 export class World {
   readonly timeline = new Timeline()
   readonly random: Random
-  /** What happened, one line each, for people. */
+  /** A readable transcript, one line per event. */
   readonly transcript: string[] = []
-  weather: Weather
-  /** Pairs that lose everything, in one direction. */
+  faults: Faults
+  /** Directed links that drop every message. */
   readonly #cuts = new Set<string>()
 
   constructor(seed: number) {
     this.random = seededRandom(seed)
-    this.weather = drawWeather(this.random)
+    this.faults = drawFaults(this.random)
   }
 
   say(text: string): void {
     this.transcript.push(`${(this.timeline.nowMs / 1000).toFixed(3)} ${text}`)
   }
 
-  /** Writes a message down, without its data. */
+  /** Records a message in the transcript, without its payload. */
   sayMessage({ type, from, to, ...fields }: Readonly<Record<'type' | 'from' | 'to', string>>, isSent: boolean): void {
     const shown = Object.entries<unknown>(fields).flatMap(([name, value]) => {
       if (Array.isArray(value)) return [`${value.length} ${name}`]
@@ -44,17 +44,17 @@ export class World {
     return items[Math.floor(this.random.next() * items.length)] ?? broken('the simulation is sound', 'an empty choice')
   }
 
-  /** Again and again, about so often, as long as the storm lasts. */
+  /** Repeats an action with this mean interval until the fault phase ends. */
   often(meanMs: number, run: () => void): void {
     if (meanMs === Number.POSITIVE_INFINITY) return
     this.timeline.after(meanMs * 2 * this.random.next(), () => {
-      if (this.timeline.nowMs >= stormMs) return
+      if (this.timeline.nowMs >= faultPhaseMs) return
       run()
       this.often(meanMs, run)
     })
   }
 
-  /** Mostly short: a process that is back at once meets what was sent to the one before. */
+  /** Downtime is mostly short, so that a restarted process receives messages that were sent to its predecessor. */
   downMs(): number {
     return 3_000 * this.random.next() ** 3
   }
@@ -66,24 +66,24 @@ export class World {
    * @returns false: it is lost
    */
   carry({ from, to }: { readonly from: string; readonly to: string }, arrive: (isFirst: boolean) => void): boolean {
-    const { lost, repeated } = this.weather
+    const { lost, repeated } = this.faults
     if (this.random.next() < lost || this.#cuts.has(`${from} ${to}`)) return false
     this.timeline.after(this.#delayMs(), () => arrive(true))
     if (this.random.next() >= repeated) return true
-    // What comes twice may come after seconds: a broken connection was repaired, or somebody recorded it.
+    // A duplicate may arrive seconds later, as after a reconnect or a replay.
     const lateMs = this.random.next() < 0.3 ? 3_000 * this.random.next() : 0
     this.timeline.after(this.#delayMs() + lateMs, () => arrive(false))
     return true
   }
 
   #delayMs(): number {
-    const { delayMs } = this.weather
+    const { delayMs } = this.faults
     const luck = this.random.next()
     const times = luck < 0.002 ? 100 : luck < 0.02 ? 10 : 1
     return delayMs * times * 2 * this.random.next()
   }
 
-  /** Cuts a link in one direction, or a machine off, or repairs everything. */
+  /** Partitions one direction of a link, isolates a machine, or heals all partitions. */
   cut(machines: readonly string[]): void {
     const [from, to] = [this.pick(machines), this.pick(machines)]
     if (this.random.next() < 0.3) {
@@ -103,7 +103,7 @@ export class World {
     this.#cutFor(id, pairs, durationMs)
   }
 
-  /** It hears everybody, and nobody hears it. */
+  /** Asymmetric partition: the machine receives messages, but its own are dropped. */
   mute(id: string, machines: readonly string[], durationMs: number): void {
     this.say(`nothing gets from ${id} to anybody`)
     const pairs = machines.map((other) => `${id} ${other}`)
@@ -120,7 +120,7 @@ export class World {
 
   endStorm(): void {
     this.say('the storm is over')
-    this.weather = calm(this.weather)
+    this.faults = noFaults(this.faults)
     this.#cuts.clear()
   }
 }

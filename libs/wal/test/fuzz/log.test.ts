@@ -1,7 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
+import type { MemoryDisk } from '@cluster/testing/memory-disk'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { inspectLog } from '@cluster/wal'
-import { type MemoryDisk } from '@cluster/testing/memory-disk'
 import { expect } from 'vitest'
 import { crc32 } from '../../src/crc32.ts'
 import { viewOf } from '../../src/payload.ts'

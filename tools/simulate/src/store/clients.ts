@@ -5,13 +5,13 @@ import { timeOfEntry } from '@cluster/replica/formats'
 import type { PeerMessage } from '@cluster/replica/parts'
 import { broken, type World } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
-import type { StoreJudge } from './store-checker.ts'
+import type { StoreChecker } from './store-checker.ts'
 
 const keys = ['k1', 'k2', 'k3', 'k4']
 
 export class Clients {
   readonly #world: World
-  readonly #judge: StoreJudge
+  readonly #checker: StoreChecker
   readonly #check: (run: () => void) => void
   readonly #waiting = new Set<{ readonly what: string; readonly machine: Machine; readonly replica: RunningReplica }>()
   /** The calls that have timed out, by member and the time in their proposal. */
@@ -19,9 +19,9 @@ export class Clients {
   #nextValue = 1
 
   /** @param check as in `MachineOptions` */
-  constructor(world: World, judge: StoreJudge, check: (run: () => void) => void) {
+  constructor(world: World, checker: StoreChecker, check: (run: () => void) => void) {
     this.#world = world
-    this.#judge = judge
+    this.#checker = checker
     this.#check = check
   }
 
@@ -29,23 +29,23 @@ export class Clients {
   operate(machine: Machine, ttlMsMax: number | undefined, onWritten: () => void = () => undefined): void {
     const { id, replica } = machine
     if (replica === undefined) return
-    const judge = this.#judge
+    const checker = this.#checker
     const ttlMs = ttlMsMax === undefined ? undefined : ttlMsMax * this.#world.random.next()
     const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
     // Clocks drift, and the member that writes and the one that ends the key may each be up to 0.75 s off.
-    if (ttlMs !== undefined && 'value' in command) judge.promised(command.value, ttlMs - 1_500)
-    const began = judge.endedAt
+    if (ttlMs !== undefined && 'value' in command) checker.promised(command.value, ttlMs - 1_500)
+    const began = checker.endedAt
     const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
     this.#waiting.add(call)
     const proposal = `${id} ${replica.nowMs()}`
     submit(replica, command, (settled) =>
       this.#check(() => {
         if (!this.#waiting.delete(call)) broken('every call gets one answer', `${call.what} got two`)
-        if (settled.kind === 'applied') judge.ended(call.what, command, began, settled.outcome)
+        if (settled.kind === 'applied') checker.ended(call.what, command, began, settled.outcome)
         else if (settled.failure === 'timeout' && command.kind !== 'get') this.#timedOut.set(proposal, call.what)
         if (!('value' in command)) return
         if (settled.kind === 'applied') onWritten()
-        else if (settled.failure === 'no-space') judge.refused(command.value)
+        else if (settled.failure === 'no-space') checker.refused(command.value)
       }),
     )
   }

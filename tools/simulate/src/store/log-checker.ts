@@ -3,7 +3,7 @@ import type { PeerMessage } from '@cluster/replica/parts'
 import { broken } from '@cluster/testing/sim'
 import type { LogEntry, Recovered } from '@cluster/wal'
 
-export class LogJudge {
+export class LogChecker {
   readonly #leaders = new Map<number, string>()
   /** Every entry that any log was given, by index and term. */
   readonly #entries = new Map<string, LogEntry>()

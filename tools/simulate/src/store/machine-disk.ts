@@ -1,8 +1,16 @@
 /** The disk of a machine, under the real log: it is slow, fills up, fails, and tears what was not flushed. */
 import type { Part } from '@cluster/replica/parts'
+import {
+  allSurvives,
+  createMemoryDisk,
+  type DiskFault,
+  type DiskOperation,
+  type MemoryDisk,
+  nothingSurvives,
+  type Survival,
+} from '@cluster/testing/memory-disk'
 import type { World } from '@cluster/testing/sim'
 import { type AsyncDisk, openLog, type Recovered } from '@cluster/wal'
-import { allSurvives, createMemoryDisk, type DiskFault, type DiskOperation, type MemoryDisk, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
 
 export const directory = '/data/store'
 const sectorBytes = 512
@@ -75,7 +83,7 @@ export class MachineDisk {
     // Names change seldom, and most can go wrong there.
     const weight = kind === 'write' ? 0.2 : kind === 'sync' ? 1 : 3
     if (world.chance(0.006 * weight)) audit()
-    if (!world.chance(0.005 * weight * world.weather.tornWrites)) return undefined
+    if (!world.chance(0.005 * weight * world.faults.tornWrites)) return undefined
     if (world.chance(0.7)) {
       crash(` before the ${kind} of ${path}`)
       return { kind: 'power-cut' }
@@ -103,7 +111,7 @@ export class MachineDisk {
     const { world } = this.#options
     const disk = this.#disk
     const later = async <Result>(change: () => Result): Promise<Result> => {
-      await new Promise<void>((resolve) => after(world.weather.flushMs * world.random.next(), resolve))
+      await new Promise<void>((resolve) => after(world.faults.flushMs * world.random.next(), resolve))
       return change()
     }
     return {
@@ -132,7 +140,7 @@ export class MachineDisk {
     return {
       step: () => {
         if (log.hasWork()) {
-          const { flushMs, hangs } = this.#options.world.weather
+          const { flushMs, hangs } = this.#options.world.faults
           readyAtMs ??= timeline.nowMs + (random.next() < hangs ? 3_000 : flushMs * 2 * random.next())
           if (timeline.nowMs < readyAtMs) return false
         }

@@ -17,13 +17,13 @@ import {
 } from '@cluster/replica/parts'
 import { broken, type World } from '@cluster/testing/sim'
 import { openSnapshots } from '@cluster/wal'
-import type { LogJudge } from './log-checker.ts'
+import type { LogChecker } from './log-checker.ts'
 import { directory, MachineDisk } from './machine-disk.ts'
 
 export type MachineOptions = {
   readonly id: string
   readonly world: World
-  readonly logJudge: LogJudge
+  readonly logJudge: LogChecker
   /** The data of entry 1; null: it joins a cluster that runs. */
   readonly founding: Uint8Array | null
   readonly send: (message: PeerMessage, bytes: Uint8Array) => void
@@ -79,9 +79,9 @@ export class Machine {
   constructor(options: MachineOptions) {
     this.id = options.id
     this.#options = options
-    const { random, weather } = options.world
-    this.#rate = 1 + (random.next() * 2 - 1) * Math.min(weather.skew, 0.005)
-    this.#hasSlowStore = weather.applyMs > 0
+    const { random, faults } = options.world
+    this.#rate = 1 + (random.next() * 2 - 1) * Math.min(faults.skew, 0.005)
+    this.#hasSlowStore = faults.applyMs > 0
     const crash = (when: string): void => this.crash(options.world.downMs(), when)
     this.disk = new MachineDisk({ ...options, crash, audit: () => this.#audit() })
     this.#start()
@@ -126,7 +126,7 @@ export class Machine {
 
   async #serve(life: number, onFatal: (error: Error) => void): Promise<void> {
     const { id, world, onServing } = this.#options
-    const { random, timeline, weather } = world
+    const { random, timeline, faults } = world
     const monotonicMs = (): number => 1_000 + timeline.nowMs * this.#rate
     // Machines set their clocks when they start. What happens to them later must not matter.
     this.wallAheadMs = random.next() * 100 + timeline.nowMs - monotonicMs()
@@ -139,7 +139,7 @@ export class Machine {
       log: this.#log,
       meter: silentMeter,
       directory,
-      snapshotLimits: fullSnapshotLimits({ entryCount: weather.snapshotEvery, entriesKept: weather.entriesKept }),
+      snapshotLimits: fullSnapshotLimits({ entryCount: faults.snapshotEvery, entriesKept: faults.entriesKept }),
       storeOptions: { partBytesMax: 16_384 },
       entryBytesMax: 8192,
       proposalTimeoutMs: 7000,
@@ -180,7 +180,7 @@ export class Machine {
       peers: this.#joinNetwork(life),
       founding,
       random: seededRandom(origin),
-      recentMax: world.weather.snapshotEvery,
+      recentMax: world.faults.snapshotEvery,
       schedule: (callback, afterMs) => this.#after(life, afterMs, callback),
       sizes: { proposalsBytes: 65_536, appendsBytes: 65_536, committedBytes: 16_384 },
       atDisk: (log) => this.disk.slow(log),
@@ -188,7 +188,7 @@ export class Machine {
     if (!this.#hasSlowStore) return pipeline
     const { whenWork } = pipeline
     const late = (work: () => void): void =>
-      whenWork(() => this.#after(life, world.weather.applyMs * world.random.next(), work))
+      whenWork(() => this.#after(life, world.faults.applyMs * world.random.next(), work))
     return Object.assign(pipeline, { whenWork: late })
   }
 

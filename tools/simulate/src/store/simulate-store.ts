@@ -4,11 +4,11 @@
  */
 
 import { decodePeerMessage, encodeFounders, type PeerMessage } from '@cluster/replica/parts'
-import { broken, promiseOf, recoveryMs, type SimOptions, type SimOutcome, stormMs, World } from '@cluster/testing/sim'
+import { broken, violatedInvariant, recoveryMs, type SimOptions, type SimOutcome, faultPhaseMs, World } from '@cluster/testing/sim'
 import { Clients } from './clients.ts'
-import { LogJudge } from './log-checker.ts'
+import { LogChecker } from './log-checker.ts'
 import { Machine, peerUrlsOf } from './machine.ts'
-import { StoreJudge } from './store-checker.ts'
+import { StoreChecker } from './store-checker.ts'
 import { Watch } from './watch.ts'
 
 /** Founders first; the others may be added. */
@@ -24,14 +24,14 @@ export async function simulateStore(seed: number, options: SimOptions = {}): Pro
     await life.recover()
   } catch (error) {
     // Long values are filled with dots.
-    promise = promiseOf(error).replaceAll(/\.{4,}/g, '…')
+    promise = violatedInvariant(error).replaceAll(/\.{4,}/g, '…')
   }
-  const { world, judge, logJudge } = life
+  const { world, checker, logJudge } = life
   const { timeline, transcript } = world
   return {
     broken: promise,
     atMs: timeline.nowMs,
-    entries: judge.changes,
+    entries: checker.changes,
     terms: logJudge.terms,
     transcript: [...transcript],
   }
@@ -39,8 +39,8 @@ export async function simulateStore(seed: number, options: SimOptions = {}): Pro
 
 class StoreLife {
   readonly world: World
-  readonly judge: StoreJudge
-  readonly logJudge = new LogJudge()
+  readonly checker: StoreChecker
+  readonly logJudge = new LogChecker()
   readonly #isDetailed: boolean
   readonly #machines = new Map<string, Machine>()
   readonly #clients: Clients
@@ -51,10 +51,10 @@ class StoreLife {
 
   constructor(seed: number, { isDetailed = false }: SimOptions) {
     this.world = new World(seed)
-    this.judge = new StoreJudge(() => this.world.timeline.nowMs)
-    this.#clients = new Clients(this.world, this.judge, this.#check)
+    this.checker = new StoreChecker(() => this.world.timeline.nowMs)
+    this.#clients = new Clients(this.world, this.checker, this.#check)
     this.#isDetailed = isDetailed
-    const founders = ids.slice(0, this.world.weather.founders)
+    const founders = ids.slice(0, this.world.faults.founders)
     const founding = encodeFounders(founders.map((id) => ({ id, peerUrls: peerUrlsOf(id) })))
     for (const id of founders) this.#install(id, founding)
   }
@@ -66,7 +66,7 @@ class StoreLife {
       world: this.world,
       logJudge: this.logJudge,
       send: (message, bytes) => this.#send(message, bytes),
-      answeredAt: () => this.judge.endedAt,
+      answeredAt: () => this.checker.endedAt,
       onServing: (serving) => this.#serve(serving),
       onFailure: (error) => {
         this.#failure ??= error
@@ -115,7 +115,7 @@ class StoreLife {
   #elected(id: string): void {
     const { world } = this
     world.say(`${id} leads`)
-    if (!world.chance(world.weather.leadersFail / 2)) return
+    if (!world.chance(world.faults.leadersFail / 2)) return
     world.timeline.after(500 * world.random.next() ** 3, () => {
       if (world.chance(0.5)) this.#machines.get(id)?.crash(world.downMs())
       else world.mute(id, ids, 2_500)
@@ -124,9 +124,9 @@ class StoreLife {
 
   #serve(machine: Machine): void {
     this.world.say(`${machine.id} serves clients`)
-    this.judge.serves(machine.id, machine.replica?.store.index ?? 0, machine.answeredBefore)
+    this.checker.serves(machine.id, machine.replica?.store.index ?? 0, machine.answeredBefore)
     // One client reads the history from its beginning, another one goes on where it was.
-    const reader = new Watch(machine.id, this.judge, (run) => this.world.timeline.after(1, run))
+    const reader = new Watch(machine.id, this.checker, (run) => this.world.timeline.after(1, run))
     reader.resume(machine)
     this.#watches.push(reader)
     this.world.pick(this.#watches).resume(machine)
@@ -134,7 +134,7 @@ class StoreLife {
 
   async storm(): Promise<void> {
     const { world } = this
-    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.weather
+    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.faults
     const anyMachine = (): Machine => world.pick([...this.#machines.values()])
     // In some lives the store is often idle: then no later write makes up for a lost message.
     world.often(world.pick([60, 60, 600]), () => {
@@ -152,14 +152,14 @@ class StoreLife {
     world.often(5_000, () => {
       anyMachine().wallAheadMs += (world.random.next() * 2 - 1) * 3_600_000
     })
-    await this.#runUntil(stormMs)
+    await this.#runUntil(faultPhaseMs)
   }
 
   #compare(): void {
     const incarnations = new Set([...this.#machines.values()].flatMap(({ known }) => known?.incarnation ?? []))
     if (incarnations.size > 1) broken('a cluster has one incarnation', [...incarnations].join(', '))
     for (const { id, replica } of this.#machines.values()) {
-      if (replica !== undefined) this.judge.compare(id, replica)
+      if (replica !== undefined) this.checker.compare(id, replica)
     }
   }
 
@@ -167,7 +167,7 @@ class StoreLife {
     const { world } = this
     world.say(`the disk of ${id} is full`)
     disk.isFull = true
-    world.timeline.after(Math.min(6_000 * world.random.next(), stormMs - world.timeline.nowMs), () => {
+    world.timeline.after(Math.min(6_000 * world.random.next(), faultPhaseMs - world.timeline.nowMs), () => {
       world.say(`the disk of ${id} has room again`)
       disk.isFull = false
     })
@@ -211,7 +211,7 @@ class StoreLife {
     const written = new Set<Machine>()
     const lacking = (): Machine[] => this.#members.filter((machine) => !written.has(machine))
     // A restart, split votes and a snapshot may follow each other: then it takes longer.
-    const endMs = (): number => stormMs + (lacking().length > 0 ? 2 * recoveryMs : recoveryMs - settleMs)
+    const endMs = (): number => faultPhaseMs + (lacking().length > 0 ? 2 * recoveryMs : recoveryMs - settleMs)
     while (timeline.nowMs < endMs()) {
       for (const machine of lacking()) this.#clients.operate(machine, undefined, () => written.add(machine))
       await this.#runUntil(timeline.nowMs + 250)
@@ -231,6 +231,6 @@ class StoreLife {
     // All watchers may have been at members that are gone. Only they tell the judge of keys that expired.
     for (const machine of this.#members) for (const watch of this.#watches) watch.resume(machine)
     for (const watch of this.#watches) watch.end()
-    this.judge.checkHistory()
+    this.checker.checkHistory()
   }
 }

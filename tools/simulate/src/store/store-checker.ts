@@ -14,7 +14,7 @@ const nodeText = (node: StoreNode | undefined): string =>
     ? 'nothing'
     : `${node.value ?? 'directory'} (${node.createdIndex}, ${node.modifiedIndex}, ${node.deadlineMs?.toFixed(0) ?? ''})`
 
-export class StoreJudge {
+export class StoreChecker {
   /** Every change that anybody heard of, by the store's index. */
   readonly #events = new Map<number, { readonly event: StoreEvent; readonly text: string }>()
   readonly #written = new Map<string, number>()

@@ -2,11 +2,11 @@
 import type { Store, StoreEvent, Watcher } from '@cluster/kv-store/v2'
 import { broken } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
-import type { StoreJudge } from './store-checker.ts'
+import type { StoreChecker } from './store-checker.ts'
 
 export class Watch {
   readonly #who: string
-  readonly #judge: StoreJudge
+  readonly #checker: StoreChecker
   readonly #soon: (run: () => void) => void
   #watcher: Watcher | undefined
   /** It has heard everything from here on. */
@@ -14,9 +14,9 @@ export class Watch {
   #heard: number[] = []
 
   /** @param soon runs something in another turn */
-  constructor(id: string, judge: StoreJudge, soon: (run: () => void) => void) {
+  constructor(id: string, checker: StoreChecker, soon: (run: () => void) => void) {
     this.#who = `a watcher that began at ${id}`
-    this.#judge = judge
+    this.#checker = checker
     this.#soon = soon
   }
 
@@ -60,13 +60,13 @@ export class Watch {
       const last = this.#heard.at(-1) ?? 0
       if (event.index <= last)
         broken('watchers hear everything once', `${this.#who} heard ${event.index} after ${last}`)
-      this.#judge.heard(this.#who, event)
+      this.#checker.heard(this.#who, event)
       this.#heard.push(event.index)
     }
   }
 
   /** Whether it missed something. */
   end(): void {
-    this.#judge.watched(this.#who, this.#heard, this.#fromIndex)
+    this.#checker.watched(this.#who, this.#heard, this.#fromIndex)
   }
 }

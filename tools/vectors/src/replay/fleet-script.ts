@@ -1,6 +1,7 @@
 /** Plays a recorded dialogue with a cluster: requests to the API, changes in the store, and what the store holds then. */
-import type { KvEntry } from '@cluster/kv'
+
 import { type AnyWorld, createWorld, fleetctlWith } from '@cluster/fleetctl/test-support'
+import type { KvEntry } from '@cluster/kv'
 import { differences } from '../differences.ts'
 import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
