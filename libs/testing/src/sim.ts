@@ -8,4 +8,4 @@ export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 // For simulations of other servers.
 
 export { broken, violatedInvariant } from './sim/violation.ts'
-export { recoveryMs, faultPhaseMs, World } from './sim/world.ts'
+export { faultPhaseMs, recoveryMs, World } from './sim/world.ts'

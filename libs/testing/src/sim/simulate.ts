@@ -6,7 +6,7 @@ import { type Configuration, firstSnapshot, type Message, type Raft } from '@clu
 import { Checker } from './checker.ts'
 import { Server } from './server.ts'
 import { broken, violatedInvariant } from './violation.ts'
-import { recoveryMs, faultPhaseMs, World } from './world.ts'
+import { faultPhaseMs, recoveryMs, World } from './world.ts'
 
 export type SimOutcome = {
   /** The invariant violation; undefined if there was none. */

@@ -1,6 +1,6 @@
 /** The state that all machines of a simulated cluster share: time, randomness, the network and the transcript. */
 import { type Random, seededRandom } from '@cluster/prelude'
-import { noFaults, drawFaults, type Faults } from './faults.ts'
+import { drawFaults, type Faults, noFaults } from './faults.ts'
 import { Timeline } from './timeline.ts'
 import { broken } from './violation.ts'
 

@@ -4,7 +4,15 @@
  */
 
 import { decodePeerMessage, encodeFounders, type PeerMessage } from '@cluster/replica/parts'
-import { broken, violatedInvariant, recoveryMs, type SimOptions, type SimOutcome, faultPhaseMs, World } from '@cluster/testing/sim'
+import {
+  broken,
+  faultPhaseMs,
+  recoveryMs,
+  type SimOptions,
+  type SimOutcome,
+  violatedInvariant,
+  World,
+} from '@cluster/testing/sim'
 import { Clients } from './clients.ts'
 import { LogChecker } from './log-checker.ts'
 import { Machine, peerUrlsOf } from './machine.ts'
