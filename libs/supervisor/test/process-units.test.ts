@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { lockPathOf, readLockHolder } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { diagnosedUnits } from '@cluster/testing/contracts/unit-manager'
@@ -112,8 +113,11 @@ async function refusal(attempt: Promise<unknown>): Promise<string> {
 }
 
 /** The PID of the supervisor, from its lock. */
-const supervisorOf = async ({ directory }: Machine): Promise<number> =>
-  Number((await readFile(join(directory, 'supervisor.lock'), 'utf8')).split(' ')[0])
+async function supervisorOf({ directory }: Machine): Promise<number> {
+  const holder = readLockHolder(directory)
+  if (holder === undefined) throw new Error(`no supervisor holds ${directory}`)
+  return holder.pid
+}
 
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n'
 
@@ -239,8 +243,8 @@ it('an upgrade replaces the supervisor, and leaves the processes', async () => {
   const supervisor = await supervisorOf(machine)
   await machine.units[Symbol.asyncDispose]()
   // Pretend that the running supervisor has an older protocol version.
-  const lock = join(machine.directory, 'supervisor.lock')
-  await writeFile(lock, (await readFile(lock, 'utf8')).replace(/ \d+\n$/, ' 1\n'))
+  const lock = join(lockPathOf(machine.directory), '0000000000000001')
+  await writeFile(lock, JSON.stringify({ ...JSON.parse(await readFile(lock, 'utf8')), label: '1' }))
   const units = await world.open(machine.directory)
   expect((await look(units, 'a.service')).mainPid).toBe(before.mainPid)
   expect(await supervisorOf(machine)).not.toBe(supervisor)
@@ -558,7 +562,7 @@ it('ending the supervisor stops every unit', async () => {
   ]
   await machine.units[Symbol.asyncDispose]()
   await endProcessSupervisor({ directory: machine.directory, clock: systemClock })
-  await expect(readFile(join(machine.directory, 'supervisor.lock'))).rejects.toThrow('ENOENT')
+  expect(readLockHolder(machine.directory)).toBeUndefined()
   expect(listProcesses().filter(({ pid }) => pids.slice(0, 2).includes(pid))).toEqual([])
 })
 
