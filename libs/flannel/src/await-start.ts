@@ -1,4 +1,4 @@
-/** Waits for what must be known first: the network's configuration, and the link to the other machines. */
+/** Waits for the two prerequisites of a start: the network configuration and the external interface. */
 import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4, parseNetworkConfig } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
@@ -7,12 +7,12 @@ import type { ExternalInterface, FindExternal } from './external.ts'
 import type { Keyspace } from './leases/keyspace.ts'
 import type { NetworkView } from './leases/network-view.ts'
 
-/** The configuration in a text, or what is wrong with it. */
+/** A parsed network configuration, or the reason why it is unusable. */
 export type ConfigFinding =
   | { readonly kind: 'config'; readonly config: NetworkConfig; readonly warnings: readonly string[] }
   | { readonly kind: 'problem'; readonly problem: string }
 
-/** Reads the configuration key's value; only what this program can carry is a configuration. */
+/** Parses the value of the `config` key. A configuration that enables IPv6 is reported as a problem. */
 export function readConfig(text: string | undefined): ConfigFinding {
   if (text === undefined) return { kind: 'problem', problem: 'the key does not exist' }
   const parsed = parseNetworkConfig(text)
@@ -24,7 +24,7 @@ export function readConfig(text: string | undefined): ConfigFinding {
   return { kind: 'config', config, warnings }
 }
 
-/** The first usable configuration, however long it takes; `undefined` when the signal fired. Each problem is logged once. */
+/** Waits without a timeout for a usable configuration; `undefined` on abort. Each problem is logged once. */
 export async function awaitConfig(
   view: NetworkView,
   keyspace: Keyspace,
@@ -50,9 +50,8 @@ export async function awaitConfig(
 const backoff = { initialMs: 200, maxMs: 5000 }
 
 /**
- * The external interface, as soon as there is one: after a boot the default route may come later than we do.
- *
- * @returns `undefined` when the signal fired
+ * Waits for the external interface, because after a boot the default route may appear later than flanneld starts.
+ * @returns `undefined` on abort
  * @throws FlannelError `flannel/no-external-interface` after the deadline
  */
 export async function awaitExternal(
@@ -92,7 +91,7 @@ export async function awaitExternal(
   return undefined
 }
 
-/** @throws FlannelError `flannel/no-external-interface` when an address is none */
+/** @throws FlannelError `flannel/no-external-interface` if an address is not valid IPv4 */
 export function checkExternal(external: ExternalInterface): ExternalInterface {
   for (const [name, text] of [
     ['interface address', external.interfaceAddress],

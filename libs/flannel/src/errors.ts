@@ -1,34 +1,34 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** Why the overlay of this machine cannot go on. Each ends `run`: the caller reports it and exits with status 1. */
+/** Fatal errors of the overlay. Each one ends `run`; the caller reports it and exits with status 1. */
 export type FlannelErrorCode =
-  /** An option of the caller that no network could work with. */
+  /** An option is invalid. */
   | 'flannel/bad-option'
-  /** `Backend.Type` is none that exists, or one that this program does not have. */
+  /** `Backend.Type` is unknown or not supported by this program. */
   | 'flannel/unknown-backend'
   /** The backend does not work with this configuration or on this machine: host-gw behind NAT, udp without TUN. */
   | 'flannel/unusable-backend'
   /** No interface towards the other machines was found in time. */
   | 'flannel/no-external-interface'
-  /** Network lies over what this machine reaches otherwise: a link of its own, or the store. */
+  /** `Network` overlaps a local link or contains the address of the store. */
   | 'flannel/network-overlaps'
-  /** A device of our name is there and is not ours. */
+  /** A device with the overlay's name exists, but flanneld did not create it. */
   | 'flannel/foreign-device'
   /** All subnets from SubnetMin to SubnetMax are taken. */
   | 'flannel/out-of-subnets'
-  /** The one subnet that was asked for belongs, or overlaps one that belongs, to another machine. */
+  /** The requested subnet overlaps the lease of another machine. */
   | 'flannel/lease-taken'
-  /** Other machines were faster each time, until the deadline. */
+  /** Other machines won every race for a free subnet until the deadline. */
   | 'flannel/no-lease'
-  /** The kernel did not take what must be there before anything else: no rights, no module. */
+  /** The kernel rejected the initial setup, for lack of a capability or a module. */
   | 'flannel/kernel-refused'
-  /** The subnet file can be neither read nor written. */
+  /** The subnet file cannot be read or written. */
   | 'flannel/subnet-file'
-  /** Nobody tells which network is meant. */
+  /** Neither the store nor the subnet file names the network. */
   | 'flannel/unknown-network'
-  /** Something was asked that only a machine with a lease can answer. */
+  /** The operation needs a lease, and this machine has none. */
   | 'flannel/not-running'
-  /** Somebody asked for a machine of the network that has no lease. */
+  /** No lease matches the requested peer. */
   | 'flannel/unknown-peer'
 
 /** A failure of the overlay service. Recognise it by its code. */

@@ -45,11 +45,11 @@ export type FlannelEvents = {
   readonly leasesLost: (fields: { readonly count: number; readonly keptSeconds: number }) => void
   readonly peerRefused: (cause: string, fields: LeaseFields) => void
   readonly peerIgnored: (cause: string, fields: LeaseFields) => void
-  /** Tells what was said of keys and leases since the last time: of each kind one line, with the number of all others. */
+  /** Logs the queued warnings about keys and leases: one line for each kind, with a count of the others. */
   readonly tellOfLeases: () => void
-  /** A route of ours led to where the store is. */
+  /** A stale overlay route covered the store's address and was removed. */
   readonly storeFreed: (fields: { readonly route: string }) => void
-  /** A route of the original daemon is taken for ours from now on. */
+  /** A route that the original flanneld created is managed by this one from now on. */
   readonly routeAdopted: (fields: { readonly route: string }) => void
   readonly peers: (fields: { readonly usable: number; readonly known: number }) => void
   readonly programmed: (fields: {
@@ -87,12 +87,12 @@ const errorFields = (error: unknown) => ({
 })
 
 /**
- * Lines of a kind within ten minutes about what we do because the store was changed: enough for somebody who sets it up, and
- * for one who does nothing but change it.
+ * Log limit, for each kind and ten minutes, for reactions to changes in the store. It allows for manual setup, and
+ * bounds what a hostile writer can cause.
  */
 const changesToldMax = 20
 
-/** @param network the name in multi-network mode, `''` for the only one: a label of every figure */
+/** @param network the name in multi-network mode, otherwise `''`; it labels every metric */
 export function createEvents(
   log: Logger,
   meter: Meter,
@@ -156,7 +156,7 @@ export function createEvents(
     leaseAcquired: (fields) => tellChange('lease', (all) => log.info('lease acquired', all), fields),
     leaseRenewed(fields) {
       renewals.add(labels)
-      // Whoever cuts the lease short makes us renew it.
+      // Rate-limited, because any writer to the store can force a renewal by shortening the TTL.
       tellChange('renewal', (all) => log.info('lease renewed', all), fields)
     },
     leaseRenews: (fields) => tellChange('renewal to come', (all) => log.debug('lease will be renewed', all), fields),
@@ -218,7 +218,7 @@ export function createEvents(
     },
     kernelRefused(fields) {
       refusals.add(labels)
-      // A lease can ask for what no kernel does.
+      // Rate-limited, because a bad lease can cause a command that the kernel always rejects.
       tellChange('refusal', (all) => log.warn('the kernel refused a command; trying again', all), fields)
     },
     lookFailed: (error) => log.warn('cannot read the state of the kernel; trying again', errorFields(error)),

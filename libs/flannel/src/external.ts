@@ -1,4 +1,4 @@
-/** The link to the other machines, as the service needs it. The caller finds it, and is asked again when it changes. */
+/** The external interface, which connects this machine to the others. The caller supplies a function that finds it. */
 
 /** Addresses as `ip` prints them: `10.78.0.11`. */
 export type ExternalInterface = {
@@ -6,15 +6,17 @@ export type ExternalInterface = {
   readonly device: string
   /** MTU of the link in bytes. */
   readonly mtu: number
-  /** Where packets to other machines come from: the source of vxlan packets, what udp binds. */
+  /** The local address: the source of vxlan packets, and the address that udp binds. */
   readonly interfaceAddress: string
-  /** What other machines reach us at: `PublicIP` of the lease. The interface address unless there is NAT. */
+  /**
+   * The address at which peers reach this machine (`PublicIP` in the lease). It differs from the interface address
+   * behind NAT.
+   */
   readonly publicIp: string
 }
 
 /**
- * Finds the link; called at the start (again and again until the deadline) and when the link or its addresses changed.
- *
- * @throws ClusterError when there is none now
+ * Finds the external interface. Called repeatedly at the start until it succeeds, and whenever the interface changes.
+ * @throws ClusterError if there is none
  */
 export type FindExternal = (signal: AbortSignal) => Promise<ExternalInterface>

@@ -23,9 +23,8 @@ import { createService, type Service } from './serve-lease.ts'
 import { withDefaults } from './settings.ts'
 
 /**
- * The overlay of this machine in one network. Nothing happens before `run`.
- *
- * @throws FlannelError `flannel/bad-option`; KvError `kv/invalid-key` for a prefix or name that is none
+ * Creates the overlay service for one network. It does nothing until `run` is called.
+ * @throws FlannelError `flannel/bad-option`; KvError `kv/invalid-key` for an invalid prefix or name
  */
 export function createFlannel(given: FlannelOptions): Flannel {
   const options = withPorts(given)
@@ -57,7 +56,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
     return serve(joined.membership, joined.external, joined.previous, signal)
   }
 
-  /** Acquire and serve; once more with another subnet when the lease is lost and the operator wants that. */
+  /** Acquires a lease and runs the service. With `onLeaseTaken: 'reallocate'`, a lost lease starts this again. */
   async function serve(
     member: Membership,
     firstExternal: ExternalInterface,
@@ -94,7 +93,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
     return 'stopped'
   }
 
-  /** Whether another configuration stands in the store than the one in use. It takes a restart: subnets would move. */
+  /** Detects a changed configuration in the store. It applies only after a restart, because subnets could move. */
   function noticeConfig(): void {
     if (configTextInUse === undefined || membership === undefined) return
     const text = view.configText()

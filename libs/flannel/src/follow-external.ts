@@ -1,7 +1,4 @@
-/**
- * Watches the link to the other machines while the service runs, and looks for it again when the kernel reports a
- * change.
- */
+/** Tracks the external interface while the service runs, and finds it again when its MTU or address changes. */
 import type { NetworkState } from '@cluster/linux-net/state'
 import { type Clock, createTrigger } from '@cluster/prelude'
 import { checkExternal } from './await-start.ts'
@@ -10,18 +7,18 @@ import type { ExternalInterface, FindExternal } from './external.ts'
 
 export type ExternalFollower = {
   readonly external: () => ExternalInterface
-  /** Compares the link with what the machine has now, and looks for it again when it is not the same. */
+  /** Compares the interface with the observed kernel state, and schedules a new search if they differ. */
   readonly look: (state: NetworkState) => void
-  /** Until the signal fires. */
+  /** Runs the scheduled searches until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 export type ExternalFollowerOptions = {
   readonly first: ExternalInterface
   readonly findExternal: FindExternal
-  /** Whether the network can go over this link; throws where it cannot, and the former link stays. */
+  /** Throws if the overlay cannot use the new interface; the previous one then stays in use. */
   readonly check: (found: ExternalInterface, signal: AbortSignal) => Promise<void>
-  /** The link is another one from now on. */
+  /** Called after the switch to the new interface. */
   readonly onChange: (found: ExternalInterface, before: ExternalInterface, signal: AbortSignal) => Promise<void>
   readonly intervalMs: number
   readonly clock: Clock

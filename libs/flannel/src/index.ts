@@ -12,7 +12,7 @@ export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
 export type { Flannel, FlannelConfig, FlannelEnd, FlannelOptions } from './options.ts'
 export { createVolatileSubnetFile, type SubnetFile } from './subnet-file.ts'
 
-// For programs with commands: what they ask while no service runs; and several networks on one machine.
+// For command lines that inspect the overlay without a running service, and for multi-network mode.
 
 export { checkPackets, checkPeer } from './inspect/check.ts'
 export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'

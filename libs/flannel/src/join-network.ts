@@ -1,6 +1,6 @@
 /**
- * What a machine needs before it can ask for a subnet: the network's configuration, the link to the others, no
- * overlapping routes, and the device whose address is part of the lease.
+ * The steps before a machine requests a subnet: read the configuration, find the external interface, check for
+ * overlapping routes, and create the device whose MAC address goes into the lease.
  */
 import { adoptedRoutes, type Kernel, type NetworkState, routeProtocol } from '@cluster/linux-net/state'
 import type { Clock } from '@cluster/prelude'
@@ -24,11 +24,11 @@ export type Joined = {
   readonly external: ExternalInterface
   /** The subnet of the last run. */
   readonly previous: Subnet | undefined
-  /** The configuration as it stood in the store. */
+  /** The raw configuration from the store. */
   readonly configText: string | undefined
 }
 
-/** A look at the kernel is used that long; whoever waited longer for a configuration looks again. */
+/** The maximum age of the observed kernel state. After a longer wait for the configuration it is observed again. */
 const freshMs = 1000
 
 /**
@@ -50,7 +50,7 @@ export async function joinNetwork(
     onPhase('waiting-for-config')
     forgetFirst()
   })
-  // Link, kernel and packet filter are looked at while the store is read: none needs the other.
+  // Inspect the interface, the kernel and the packet filter while the store is read; they are independent.
   const looking = lookAround(kernel, keyspace, clock, signal)
   looking.catch(() => undefined)
   kernel.filter.mode(signal).catch(() => undefined)
@@ -102,7 +102,7 @@ export async function joinNetwork(
   return { membership, external, previous: previous.subnet, configText }
 }
 
-/** Links, addresses and routes of the machine. What our device has in its tables is looked at later. */
+/** Observes links, addresses and routes. The overlay device's neighbours and FDB entries are read later. */
 async function lookAround(
   kernel: Kernel,
   keyspace: Keyspace,

@@ -1,4 +1,6 @@
-/** A network that this machine is in: what the machine owns there, and what it publishes. Pure. */
+/**
+ * This machine's membership in a network: the kernel objects that it owns, and the attributes that it publishes. Pure.
+ */
 import { type NetworkState, type OwnedDevice, type Ownership, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4, toIp4 } from '@cluster/subnet'
 import type { Backend } from './backends/backend.ts'
@@ -9,7 +11,7 @@ import type { NetworkView } from './leases/network-view.ts'
 import type { FlannelPorts } from './options.ts'
 import type { Settings } from './settings.ts'
 
-/** What stays the same while the service runs. */
+/** The parts that do not change while the service runs. */
 export type Membership = {
   readonly options: FlannelPorts
   readonly settings: Settings
@@ -20,15 +22,15 @@ export type Membership = {
   readonly backend: Backend
   /** The tunnel device's hardware address, where it has one. */
   readonly mac?: string | undefined
-  /** Networks of earlier runs whose remains are to go. */
+  /** Networks of earlier runs, whose routes and rules must be removed. */
   readonly formerNetworks: readonly string[]
-  /** Devices of earlier runs, of another backend or VNI, that are to go. */
+  /** Devices of earlier runs with another backend or VNI, which must be removed. */
   readonly formerDevices: readonly string[]
-  /** Routes of the original daemon are there, and to be taken over. */
+  /** The original flanneld ran here last, so its routes must be adopted. */
   readonly takesOver: boolean
 }
 
-/** What a machine of this network owns in its kernel. */
+/** The kernel objects that this network may change or delete. */
 export function ownershipOf(
   {
     config,
@@ -55,13 +57,13 @@ export function ownershipOf(
   }
 }
 
-/** Our devices that the backend has no use for: left by another backend, or by another VNI. */
+/** This network's vxlan devices that are left over from another backend or VNI. */
 export const formerDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, backend: Backend): readonly string[] =>
   links
     .filter(({ name, kind, alias }) => kind === 'vxlan' && alias === markOf(keyspace) && name !== backend.device)
     .map(({ name }) => name)
 
-/** What other machines must know of this one. */
+/** The attributes that this machine publishes in its lease. */
 export const attributesOf = (
   backend: Backend,
   external: ExternalInterface,

@@ -9,7 +9,7 @@ import type { Plan } from './inspect/plan.ts'
 import type { FlannelStatus } from './inspect/status.ts'
 import { createVolatileSubnetFile, type SubnetFile } from './subnet-file.ts'
 
-/** What an operator may choose; the original's flag and default in brackets. */
+/** Operator settings. Brackets give the original flanneld's flag and default. */
 export type FlannelConfig = {
   /** Hide overlay addresses behind the machine's when packets leave the overlay [`--ip-masq`, false]. */
   readonly masquerade?: boolean
@@ -17,9 +17,9 @@ export type FlannelConfig = {
   readonly forward?: boolean
   /** How long before its end the lease is renewed, 1 to 1439 [`--subnet-lease-renew-margin`, 60]. */
   readonly renewMarginMinutes?: number
-  /** How often the kernel is looked at even if it reports no change. Default 10 s. */
+  /** How often to observe the kernel in full, even without a change notification. Default 10 s. */
   readonly lookIntervalMs?: number
-  /** How often the filter rules are looked at [`--iptables-resync`, 5 s]. */
+  /** How often to check the filter rules [`--iptables-resync`, 5 s]. */
   readonly filterIntervalMs?: number
   /** When another machine has taken the subnet of this machine: end, so that the machine starts anew, or take another subnet. Default `stop`. */
   readonly onLeaseTaken?: 'stop' | 'reallocate'
@@ -33,25 +33,25 @@ export type FlannelConfig = {
 
 export type FlannelOptions = {
   readonly kv: Kv
-  /** Where the network stands in the store [`--etcd-prefix`, `/coreos.com/network`]; with `name`, the parent. */
+  /** The network's prefix in the store [`--etcd-prefix`, `/coreos.com/network`]; with `name`, its parent. */
   readonly prefix?: Key
-  /** The network's name in multi-network mode: its keys stand below `prefix/name`. */
+  /** The network's name in multi-network mode; its keys are below `prefix/name`. */
   readonly name?: string | undefined
   readonly kernel: Kernel
   /** The data plane of udp. Absent: a network with that backend is refused. */
   readonly openUdpTunnel?: OpenUdpTunnel
-  /** The file that tells others the subnet. Default: only in memory. */
+  /** The file from which container runtimes read the subnet. Default: kept in memory. */
   readonly subnetFile?: SubnetFile | undefined
   readonly findExternal: FindExternal
   /**
-   * Where the store is now, also when it was given by name: a network, or a lease, that would swallow it is refused. Asked
-   * at the start and at each look. Absent: in this process.
+   * The store's current IP addresses. A network or lease that contains one is rejected. Called at the start and at each
+   * observation of the kernel; omit it for an embedded store.
    */
   readonly storeAddresses?: () => readonly string[]
   /** The API of etcd that the store has, so that hints show the right command. Default: v2. */
   readonly storeApi?: () => 'v2' | 'v3'
   readonly config?: FlannelConfig
-  /** Default for clock and random: those of this computer. */
+  /** Default: the system's clock and random source. */
   readonly clock?: Clock | undefined
   readonly random?: Random | undefined
   /** Default for log and meter: silent. */
@@ -80,24 +80,21 @@ export type FlannelEnd = 'stopped' | 'lease-lost'
 
 export type Flannel = {
   /**
-   * Runs until the signal fires or the lease is lost to another machine. What was made in the kernel stays, so that
-   * a restart loses no packet; only the udp tunnel ends with the process.
-   *
-   * @throws FlannelError when the overlay cannot work here; also then nothing is left half-configured
+   * Runs until the signal aborts or another machine takes the lease. Kernel objects stay in place, so a restart loses
+   * no packets; only the udp tunnel ends with the process.
+   * @throws FlannelError if the overlay cannot work on this machine; nothing is left half-configured
    */
   readonly run: (signal: AbortSignal) => Promise<FlannelEnd>
   /** Resolves once `status().ready` is true for the first time; with `false` when the signal fires or `run` ends before. */
   readonly ready: (signal: AbortSignal) => Promise<boolean>
   readonly status: () => FlannelStatus
   /**
-   * What is different in the kernel from what it should be. Looks, changes nothing.
-   *
+   * The difference between the desired and the observed kernel state. Changes nothing.
    * @throws FlannelError `flannel/not-running` without a lease
    */
   readonly plan: (signal?: AbortSignal) => Promise<Plan>
   /**
-   * The way to another machine, hop by hop.
-   *
+   * Checks the path to a peer, hop by hop.
    * @param peer its subnet, an address in it, or its public address
    * @throws FlannelError `flannel/unknown-peer`, `flannel/not-running`
    */

@@ -1,4 +1,4 @@
-/** What does the subnet file say about the last run? */
+/** Reads the previous run's subnet and network from the subnet file. */
 import { type Kernel, type NetworkState, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type Net4, parseNet4, parseVariables, previousSubnet, type Subnet } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
@@ -25,8 +25,8 @@ export async function readPreviousRun(file: SubnetFile, signal: AbortSignal): Pr
 }
 
 /**
- * Whether it was the original daemon that ran here last, so that its routes are to be taken over. Only a subnet file and no
- * trace of ours say so: no route, no device, no filter rule. A route of an administrator looks like one of the original's.
+ * Whether the original flanneld ran here last, so that its routes must be adopted. True only if a subnet file exists
+ * and none of our routes, devices or filter rules do, because its routes look like an administrator's.
  */
 export async function followsOriginal(
   {
@@ -52,7 +52,7 @@ export async function followsOriginal(
     for (const one of networks) if ((await kernel.filter.observe(one, signal)).lines.length > 0) return false
     return true
   } catch {
-    // Without a look at the rules nobody knows.
+    // If the rules cannot be read, be safe and adopt nothing.
     return false
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What runs while the machine has a lease: the kernel follows all leases, the lease is renewed, and the filter rules
- * and the external link are checked. Ends with the signal or with the lease.
+ * The loops that run while the machine has a lease: kernel reconciliation, lease renewal, filter rules and the external
+ * interface. They end on abort or when the lease is lost.
  */
 import type { NetworkState, ObservedFilter, OverlayFilter, Ownership } from '@cluster/linux-net/state'
 import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
@@ -24,22 +24,24 @@ export type Service = AsyncDisposable & {
   readonly tunnel: UdpTunnelKeeper | undefined
   readonly external: () => ExternalInterface
   readonly judgements: () => readonly Judgement[]
-  /** Everything but single peers is in the kernel. */
+  /** Whether the overlay is programmed. Failures of single peers do not count. */
   readonly isReady: () => boolean
-  /** Why the filter rules are not what they should be. */
+  /** The error of the last filter sync, if it failed. */
   readonly filterProblem: () => string | undefined
   readonly mtu: () => number
   /** The backend's device, where it has one. */
   readonly device: () => string | undefined
   readonly ownership: () => Ownership
   readonly filter: OverlayFilter
-  /** The overlay with a look at the kernel just taken. */
+  /** Builds an `Overlay` from freshly observed kernel state. */
   readonly overlay: (observed: NetworkState, filter: ObservedFilter) => Overlay
-  /** Until the signal fires, or another machine has the lease; then the external interface as it is known. */
+  /** Runs until the signal aborts or another machine takes the lease. */
   readonly run: (onReady: () => void, signal: AbortSignal) => Promise<'stopped' | 'taken'>
 }
 
-/** What is held together by one lease. Opens the udp tunnel, if the backend has one; all else happens in `run`. */
+/**
+ * Creates the service for one lease. It opens the udp tunnel if the backend has one; everything else starts in `run`.
+ */
 export async function createService(
   membership: Membership,
   lease: HeldLease,
@@ -161,7 +163,7 @@ export async function createService(
       if (!signal.aborted) events.subnetFileFailed(error)
     })
 
-  /** Filter rules every few seconds; and what else waits for another try. */
+  /** Periodically syncs the filter rules, updates the tunnel's metrics, and retries the subnet file. */
   async function keepHouse(first: Promise<void>, signal: AbortSignal): Promise<void> {
     await first
     await rules.removeFormer(membership.formerNetworks, signal)
@@ -200,10 +202,10 @@ export async function createService(
       const forget = view.onChange(({ leasesChanged }) => {
         if (leasesChanged) keeper.ring()
       })
-      // One part that ends ends all: a machine without its lease or without its kernel is no machine of the network.
+      // When one loop ends, stop all: the overlay needs each of them.
       const part = <T>(work: Promise<T>): Promise<T> => work.finally(() => stop.abort())
       try {
-        // As in release 0.9 the file does not wait for the rules; whoever waits for readiness has both.
+        // As in flannel 0.9, the subnet file is written before the filter rules. Readiness waits for both.
         try {
           await tellSubnet(mtu(), both)
         } catch (cause) {

@@ -8,7 +8,7 @@ export type SubnetFile = {
   readonly remove: () => Promise<void>
 }
 
-/** A subnet file in memory: for tests, and for an overlay whose subnet nobody else reads. */
+/** A subnet file in memory, for tests and for an overlay whose subnet no other program reads. */
 export function createVolatileSubnetFile(text?: string): SubnetFile & { readonly text: () => string | undefined } {
   let current = text
   return {

@@ -3,7 +3,7 @@ import { formatNet4, type Net4, renderSubnetEnv } from '@cluster/subnet'
 import type { FlannelEvents } from './events.ts'
 import type { SubnetFile } from './subnet-file.ts'
 
-/** IPv4 asks every link to carry this much. */
+/** The datagram size that every IPv4 host must accept (RFC 791). */
 const mtuSmall = 576
 
 /** Writes the file for this MTU. Throws what the file throws. */

@@ -1,61 +1,61 @@
-/** What the four backends have in common: how packets reach other machines, as values. Pure. */
+/** The interface of the four backends. A backend computes the kernel state that carries packets to its peers. Pure. */
 import type { JsonValue } from '@cluster/go-text'
 import type { Link, NetworkState } from '@cluster/linux-net/state'
 import type { Ip4, LeaseAttributes, Net4 } from '@cluster/subnet'
 import type { ExternalInterface } from '../external.ts'
 
-/** Another machine that this one can send to. The texts are those that the kernel takes. */
+/** Another machine that this one can send packets to. Addresses are in the notation of `ip`. */
 export type Peer = {
   /** `10.5.34.0/24` */
   readonly subnet: string
-  /** The subnet's first address, which is the other tunnel device's: `10.5.34.0`. */
+  /** The first address of the subnet, which the peer's tunnel device has: `10.5.34.0`. */
   readonly gateway: string
   readonly publicIp: string
-  /** vxlan: the other device's hardware address. */
+  /** vxlan only: the MAC address of the peer's VTEP. */
   readonly mac?: string | undefined
-  /** The device over which the machine is reached without the tunnel; absent: through the tunnel. */
+  /** The device that reaches the peer without a tunnel; absent if packets use the tunnel. */
   readonly direct?: string | undefined
 }
 
-/** What a backend makes of another machine's lease. */
+/** The backend data from a peer's lease, or the reason why this backend cannot use it. */
 export type PeerData =
   | { readonly kind: 'usable'; readonly mac?: string }
   | { readonly kind: 'unusable'; readonly cause: 'backend' | 'data' | 'vni'; readonly reason: string }
 
-/** What surrounds the peers: this machine. */
+/** The local machine's part of the overlay. */
 export type Surroundings = {
   readonly external: ExternalInterface
   readonly network: Net4
   readonly own: Net4
   /** Name of the tunnel device, where there is one. */
   readonly device?: string | undefined
-  /** Its hardware address, where it has one. */
+  /** The MAC address of the tunnel device, if it has one. */
   readonly mac?: string | undefined
 }
 
 export type Backend = {
   readonly type: 'vxlan' | 'host-gw' | 'udp' | 'alloc'
-  /** What leases say; empty for udp and alloc. */
+  /** The `BackendType` written into leases; empty for udp and alloc. */
   readonly leaseType: string
-  /** A device that is made before the lease, because the lease carries its hardware address. */
+  /** The name of a device that must exist before the lease is acquired, because the lease contains its MAC address. */
   readonly device?: string
-  /** Whether packets go through a process of ours (a TUN device), and the port it uses. */
+  /** The UDP port, if packets pass through a TUN device and this process. */
   readonly udpPort?: number
-  /** What is left for containers when the link carries packets of this size, in bytes. */
+  /** The MTU for containers, given the MTU of the external interface. */
   readonly mtu: (linkMtu: number) => number
-  /** Why the backend cannot work with this link. */
+  /** The reason why the backend cannot use this external interface, if any. */
   readonly problemWith: (external: ExternalInterface) => { readonly message: string; readonly hint: string } | undefined
-  /** What other machines must know. */
+  /** The `BackendData` to publish in this machine's lease. */
   readonly data: (mac: string | undefined) => JsonValue | undefined
-  /** The device made before the lease, as it should be. */
+  /** The desired state of `device`. */
   readonly link: (external: ExternalInterface, mac: string | undefined) => Link | undefined
   readonly read: (attributes: LeaseAttributes) => PeerData
-  /** The device over which a machine is reached without the tunnel, given on which link of ours it is, if on any. */
+  /** The device that reaches a peer without a tunnel, if any. `linkTo` finds the device on whose link an address is. */
   readonly direct: (
     publicIp: Ip4,
     external: ExternalInterface,
     linkTo: (ip: Ip4) => string | undefined,
   ) => string | undefined
-  /** Everything of ours that should be in the kernel. */
+  /** The desired kernel state: links, addresses, routes, neighbours and FDB entries. */
   readonly desired: (surroundings: Surroundings, peers: readonly Peer[]) => NetworkState
 }

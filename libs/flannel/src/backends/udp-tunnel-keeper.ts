@@ -1,4 +1,4 @@
-/** Keeps the udp tunnel open: if it ends, opens it again with the same table. */
+/** Supervises the udp tunnel: if it fails, reopens it with the same peers. */
 import type { OpenUdpTunnel, UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
 import { backoffMs, type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
@@ -6,13 +6,13 @@ import type { FlannelEvents } from '../events.ts'
 import type { Peer } from './backend.ts'
 
 export type UdpTunnelKeeper = AsyncDisposable & {
-  /** The device now; `undefined` while there is none. */
+  /** The name of the TUN device; `undefined` while the tunnel is closed. */
   readonly device: () => string | undefined
   readonly setPeers: (peers: readonly Peer[]) => void
   readonly counters: () => UdpTunnelCounters | undefined
-  /** Another address to listen on: the tunnel is closed and opened there. */
+  /** Reopens the tunnel on another local address. */
   readonly rebind: (address: string) => void
-  /** Until the signal fires. */
+  /** Reopens the tunnel after each failure, until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
@@ -22,7 +22,7 @@ export type UdpTunnelKeeperOptions = {
   readonly address: string
   readonly bind: { readonly address: string; readonly port: number }
   readonly isSenderChecked: boolean
-  /** The device is there, or another one. */
+  /** Called after each reopen, because the device name may have changed. */
   readonly onChange: () => void
   readonly clock: Clock
   readonly random: Random
@@ -32,9 +32,8 @@ export type UdpTunnelKeeperOptions = {
 const backoff = { initialMs: 200, maxMs: 10_000 }
 
 /**
- * An open tunnel and what keeps it open.
- *
- * @throws FlannelError `flannel/unusable-backend` when it cannot be opened the first time
+ * Opens the tunnel, and returns its supervisor.
+ * @throws FlannelError `flannel/unusable-backend` if the first open fails
  */
 export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Promise<UdpTunnelKeeper> {
   const { open, address, isSenderChecked, onChange, clock, random, events } = options

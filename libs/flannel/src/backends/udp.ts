@@ -6,7 +6,7 @@ import type { Backend } from './backend.ts'
 /** The outer IPv4 and UDP headers. */
 const overheadBytes = 28
 
-/** The udp backend. Its table of machines is the tunnel's; the kernel has one route for the whole network. */
+/** The udp backend. The tunnel holds the peer table; the kernel has one route for the whole network. */
 export function createUdp({ port }: UdpOptions): Backend {
   const mtu = (linkMtu: number): number => linkMtu - overheadBytes
   return {
@@ -17,7 +17,7 @@ export function createUdp({ port }: UdpOptions): Backend {
     problemWith: () => undefined,
     data: () => undefined,
     link: () => undefined,
-    // Machines of every backend are in a udp machine's table: udp writes no type, so that it cannot tell them apart.
+    // Accept every lease: udp leases have no `BackendType`, so there is nothing to compare.
     read: () => ({ kind: 'usable' }),
     direct: () => undefined,
     desired({ external, network, own, device }) {

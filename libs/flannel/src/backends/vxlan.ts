@@ -1,6 +1,6 @@
 /**
- * vxlan: sends packets through a device of the kernel, which finds the other machine by its neighbour and forwarding
- * entry. docs/rules/flannel.md §7.2
+ * The vxlan backend: the kernel's VXLAN device reaches each peer through a route, a neighbour entry and an FDB entry.
+ * docs/rules/flannel.md §7.2
  */
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { emptyState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
@@ -10,10 +10,10 @@ import type { Backend, Peer, PeerData } from './backend.ts'
 
 /** The outer IPv4, UDP and VXLAN headers and the inner Ethernet header. */
 const overheadBytes = 50
-/** Linux's own port; IANA's 4789 would break networks with other releases. */
+/** Linux's default VXLAN port. IANA's 4789 would not interoperate with other flannel releases. */
 const kernelPort = 8472
 
-/** The vxlan backend, with plain routes to machines on our own link if DirectRouting says so. */
+/** The vxlan backend. With `DirectRouting`, peers on the same link get plain routes. */
 export function createVxlan(options: VxlanOptions): Backend {
   const { vni, port, gbp, learning, directRouting } = options
   const device = `flannel.${vni}`
@@ -64,7 +64,7 @@ function peerState(device: string, peers: readonly Peer[]): NetworkState {
       state.routes.push({ destination: subnet, gateway: publicIp, device: direct })
     } else if (mac !== undefined) {
       state.neighbours.push({ device, ip: gateway, mac })
-      // One device has one way to a hardware address; a machine may hold two leases for a while.
+      // Only one FDB entry for each MAC address, although a peer may hold two leases for a while.
       if (!forwarding.has(mac)) forwarding.set(mac, { device, mac, remote: publicIp })
       state.routes.push({ destination: subnet, gateway, device, onlink: true })
     }

@@ -1,4 +1,4 @@
-/** Checks the way of a packet to another machine, hop by hop, and finds the first broken one. Pure. */
+/** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 import type { Kernel, Route } from '@cluster/linux-net/state'
 import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
@@ -12,7 +12,7 @@ export type HopName = (typeof hopNames)[number]
 
 export type Hop = {
   readonly name: HopName
-  /** `skipped`: this backend has no such hop, or an earlier one is broken so that it cannot be judged. */
+  /** `skipped`: the hop does not apply to this backend, or could not be checked. */
   readonly state: 'ok' | 'broken' | 'skipped'
   /** What was found, and what was expected if that differs. */
   readonly found: string
@@ -26,7 +26,7 @@ export type CheckReport = {
   readonly publicIp: string
   /** In order; all hops are listed. */
   readonly hops: readonly Hop[]
-  /** Name of the first broken hop; absent when the way is whole as far as this machine can see. */
+  /** The first broken hop; absent if the path looks intact from this machine. */
   readonly broken?: HopName | undefined
 }
 
@@ -39,10 +39,9 @@ const skipped = (found: string): Finding => ({ state: 'skipped', found })
 const comesBack = 'a running flanneld restores this within ten seconds; check that it runs, and its log'
 
 /**
- * As `checkPeer`; and when all is well by that, whether packets are dropped on arrival. That takes a second, in which some
- * must come.
- *
- * @throws FlannelError `flannel/unknown-peer`; what the kernel port throws
+ * Runs `checkPeer`, and if that passes, watches the kernel's drop counters for one second. Drops show only if traffic
+ * arrives in that second.
+ * @throws FlannelError `flannel/unknown-peer`, or an error of the kernel port
  */
 export async function checkPackets(
   overlay: Overlay,
@@ -56,10 +55,9 @@ export async function checkPackets(
 }
 
 /**
- * The way to another machine as far as this one can see it.
- *
+ * Checks the local part of the path to a peer.
  * @param peer its subnet, an address in it, or its public address
- * @throws FlannelError `flannel/unknown-peer` when no lease matches
+ * @throws FlannelError `flannel/unknown-peer` if no lease matches
  */
 export function checkPeer(overlay: Overlay, peer: string): CheckReport {
   const judgement = findPeer(overlay.judgements, peer)

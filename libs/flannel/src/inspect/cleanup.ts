@@ -1,6 +1,6 @@
 /**
- * Removes everything that the service made, for a machine that leaves. A stopped service removes nothing, so that
- * packets still flow.
+ * Removes the overlay from a machine that leaves the network. Stopping the service removes nothing, so that packets
+ * still flow.
  */
 import { isKvError } from '@cluster/kv'
 import {
@@ -19,23 +19,21 @@ import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
 import { defaultPrefix, type FlannelPorts } from '../options.ts'
 
-/** What was taken away, as lines to read, and what could not be. */
+/** One line for each object that was removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
 
 export type CleanupOptions = Pick<FlannelPorts, 'kv' | 'prefix' | 'name' | 'kernel' | 'subnetFile'> & {
-  /** Whether the lease goes, too: the machine gets another subnet when it comes back. Default false. */
+  /** Also delete the lease, so that the machine may get another subnet when it returns. Default false. */
   readonly releaseLease?: boolean | undefined
   /** `PublicIP` of this machine; needed to release the lease. */
   readonly publicIp?: string | undefined
 }
 
 /**
- * Removes all that the service ever made on this machine for one network: devices, addresses, routes, neighbours,
- * forwarding entries, filter rules, the subnet file, and on request the lease. The network is known from the store and
- * from the subnet file; one of the two is enough. The service must not run.
- *
- * @throws FlannelError `flannel/unknown-network` when neither tells; KvError when the lease is to be released and the
- *   store is away (then nothing is removed); what the kernel port throws when it cannot be looked at
+ * Removes one network's devices, addresses, routes, neighbours, FDB entries, filter rules and subnet file, and
+ * optionally the lease. It learns the network from the store or from the subnet file. The service must be stopped.
+ * @throws FlannelError `flannel/unknown-network` if neither names the network; KvError if the lease cannot be released
+ *   (nothing is removed then); or an error of the kernel port
  */
 export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Promise<CleanupReport> {
   const { kernel, subnetFile } = options
@@ -77,7 +75,10 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   }
 }
 
-/** Our devices: those with our mark, and those of the original daemon, which carry an address of the network. */
+/**
+ * The overlay's vxlan devices: those with our alias, and those of the original flanneld that have an address in the
+ * network.
+ */
 function ourDevices({ links, addresses }: NetworkState, { mark, networks }: Ownership): readonly OwnedDevice[] {
   const nets = networks.flatMap((network) => parseNet4(network) ?? [])
   const isInside = (address: string): boolean => {
@@ -105,7 +106,7 @@ async function networkInFile(
   return network === undefined ? undefined : formatNet4(network)
 }
 
-/** The network of the configuration; what the store does not say now is left to the subnet file. */
+/** The network from the store's configuration; `undefined` if the store is unreachable or has none. */
 async function networkInStore(
   { kv }: CleanupOptions,
   keyspace: Keyspace,

@@ -1,4 +1,4 @@
-/** What would a start of the service do on this machine? The kernel's changes, and the subnet that it would ask for. */
+/** A dry run of a start: the kernel changes, and the subnet that the service would request. */
 import type { Random } from '@cluster/prelude'
 import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, toIp4 } from '@cluster/subnet'
 import { checkExternal } from '../await-start.ts'
@@ -11,10 +11,9 @@ import { configIn, type NetworkReading, type ReadOverlayOptions, readNetwork } f
 import { overlayWith } from './read-overlay.ts'
 
 /**
- * As `planOf`, also for a machine without a lease: the notes say which it would ask for. Nothing is taken or changed.
- *
- * @throws FlannelError `flannel/not-running` without a configuration, `flannel/unknown-backend`; KvError; what
- *   `findExternal` and the kernel port throw
+ * Like `planOf`, but also works without a lease; the notes then name the subnet that it would request. Changes nothing.
+ * @throws FlannelError `flannel/not-running` without a configuration, `flannel/unknown-backend`; KvError; or an error
+ *   of `findExternal` or the kernel port
  */
 export async function foreseeStart(
   options: ReadOverlayOptions & { readonly random: Random },
@@ -27,7 +26,7 @@ export async function foreseeStart(
   const request = requestOf(reading, external.publicIp, options.random)
   if (request.kind === 'refused') return { lines: [], notes: [failure({ message: request.text })] }
   const { own, ownKey, notes } = request
-  // As at a start: a device that is there keeps its hardware address, whatever the lease tells.
+  // As in a real start, an existing device keeps its MAC address, whatever the lease says.
   const overlay = await overlayWith(options, reading, { external, own, ownKey }, signal)
   const problem = networkProblem(overlay.observed, overlay.standpoint, options.storeAddresses?.() ?? [])
   if (problem !== undefined) return { lines: [], notes: [failure(problem)] }
@@ -38,7 +37,7 @@ export async function foreseeStart(
 const failure = ({ message, hint }: { readonly message: string; readonly hint?: string }): string =>
   `a start would fail: ${message}${hint === undefined ? '' : ` (${hint})`}`
 
-/** The subnet that a start would ask for first, and what it would say about that; no note where the lease is there. */
+/** The subnet that a start would request first, with explanatory notes. */
 function requestOf(reading: NetworkReading, publicIpText: string, random: Random) {
   const { entries, keyspace, previous } = reading
   const config = configIn(reading)
@@ -67,7 +66,7 @@ function requestOf(reading: NetworkReading, publicIpText: string, random: Random
   } as const
 }
 
-/** The udp backend's device is made by opening it, which is no command. */
+/** Opening the tunnel creates the udp backend's device, so the plan has no command for it. */
 const tunnelNotes = ({ standpoint: { backend, device, network } }: Overlay): readonly string[] =>
   backend.udpPort === undefined || device !== undefined
     ? []

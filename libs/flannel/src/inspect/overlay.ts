@@ -1,6 +1,6 @@
 /**
- * The overlay as one machine sees it at one moment: leases, link, kernel. Status, plan and check are computed from it,
- * whether a daemon holds it or a command has just read it. Pure.
+ * A snapshot of the overlay on one machine: leases, external interface and kernel state. Status, plan and check are
+ * computed from it, in the daemon and in commands. Pure.
  */
 import type { NetworkState, ObservedFilter, OverlayFilter, Ownership, PacketDrops } from '@cluster/linux-net/state'
 import { commandText, diff, filterPlan } from '@cluster/linux-net/state'
@@ -12,18 +12,18 @@ export type Overlay = {
   readonly standpoint: Standpoint
   readonly judgements: readonly Judgement[]
   readonly ownership: Ownership
-  /** The kernel as it was looked at for this. */
+  /** The observed kernel state. */
   readonly observed: NetworkState
   readonly filter: { readonly wanted: OverlayFilter; readonly observed: ObservedFilter }
-  /** What was dropped on arrival within a second; absent: nobody watched. */
+  /** Incoming packets that were dropped within one second; absent if not measured. */
   readonly drops?: PacketDrops
 }
 
-/** What should be in the kernel. */
+/** The desired kernel state. */
 export const desiredOf = ({ standpoint, judgements }: Pick<Overlay, 'standpoint' | 'judgements'>): NetworkState =>
   standpoint.backend.desired(standpoint, peersOf(judgements))
 
-/** What would be changed in the kernel if a daemon looked now. */
+/** The changes that a daemon would make to the kernel now. */
 export function planOf(overlay: Overlay): Plan {
   const { commands, refusals } = diff(desiredOf(overlay), overlay.observed, overlay.ownership)
   const notes = overlay.judgements.flatMap((judgement) =>
@@ -37,6 +37,6 @@ export function planOf(overlay: Overlay): Plan {
   }
 }
 
-/** What is missing in the packet filter, or too much: lines with `+` or `-` in front. */
+/** The missing (`+`) and surplus (`-`) filter rules. */
 export const filterDifferences = ({ wanted, observed }: Overlay['filter']): readonly string[] =>
   filterPlan(wanted, observed).differences.map((line) => `${observed.mode} ${line}`)

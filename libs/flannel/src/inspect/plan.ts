@@ -3,8 +3,8 @@
  */
 
 export type Plan = {
-  /** Commands, each as one line that could be typed: `ip route replace 10.5.34.0/24 …`. Empty: all is as it should be. */
+  /** Shell commands such as `ip route replace 10.5.34.0/24 …`. Empty if the kernel is up to date. */
   readonly lines: readonly string[]
-  /** Why something is not planned although a lease asks for it. */
+  /** Explains each lease or route that the plan leaves out. */
   readonly notes: readonly string[]
 }

@@ -10,13 +10,16 @@ import { createLeaseBook, type KnownLease, type LeaseBook } from '../leases/know
 import { defaultPrefix, type FlannelOptions } from '../options.ts'
 import { type PreviousRun, readPreviousRun } from '../previous-run.ts'
 
-/** What commands are given that read by themselves. Without a subnet file they know of no earlier run. */
+/**
+ * Options of the commands that read the store and the kernel without a daemon. Without `subnetFile` they assume no
+ * previous run.
+ */
 export type ReadOverlayOptions = Pick<
   FlannelOptions,
   'kv' | 'prefix' | 'name' | 'kernel' | 'findExternal' | 'config' | 'clock' | 'storeAddresses' | 'subnetFile'
 >
 
-/** All of one moment. */
+/** One network's keys at one revision, and the previous run's subnet file. */
 export type NetworkReading = {
   readonly keyspace: Keyspace
   readonly entries: readonly KvEntry[]
@@ -41,7 +44,7 @@ export async function readNetwork(options: ReadOverlayOptions, signal: AbortSign
   return { keyspace, entries, book, finding, previous, atMs }
 }
 
-/** @throws FlannelError `flannel/not-running` when there is none */
+/** The network configuration. @throws FlannelError `flannel/not-running` if there is none */
 export function configIn({ finding, keyspace }: NetworkReading): NetworkConfig {
   if (finding.kind === 'config') return finding.config
   throw new FlannelError('flannel/not-running', `there is no network configuration: ${finding.problem}`, {

@@ -13,15 +13,14 @@ import type { Overlay } from './overlay.ts'
 import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
 
 /**
- * What this machine has and should have, for `planOf` and `checkPeer`. Changes nothing.
- *
- * @throws FlannelError `flannel/not-running` when there is no configuration, or no lease for this machine;
- *   `flannel/unknown-backend`; KvError; what `findExternal` and the kernel port throw
+ * Reads the overlay for `planOf` and `checkPeer`. Changes nothing.
+ * @throws FlannelError `flannel/not-running` without a configuration or a lease, `flannel/unknown-backend`; KvError; or
+ *   an error of `findExternal` or the kernel port
  */
 export async function readOverlay(options: ReadOverlayOptions, signal: AbortSignal): Promise<Overlay> {
   const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
   const external = checkExternal(found)
-  // Without a configuration a lease says nothing.
+  // Report a missing configuration before a missing lease.
   configIn(reading)
   const lease = leaseOf(reading, external.publicIp)
   const own = lease?.subnet.v4
@@ -33,18 +32,17 @@ export async function readOverlay(options: ReadOverlayOptions, signal: AbortSign
   return overlayWith(options, reading, { external, own, ownKey: lease.key, data: lease.attributes.backendData }, signal)
 }
 
-/** A machine with its subnet, whether it has it or would get it. */
+/** This machine's external interface and its actual or proposed subnet. */
 export type Seat = {
   readonly external: ExternalInterface
   readonly own: Net4
   readonly ownKey: string
-  /** What its lease tells others; absent: nothing yet. */
+  /** The `BackendData` of its lease; absent if it has no lease yet. */
   readonly data?: unknown
 }
 
 /**
- * The kernel looked at from this seat.
- *
+ * Observes the kernel and builds the `Overlay` for the given local subnet.
  * @throws as `readOverlay`
  */
 export async function overlayWith(
@@ -96,7 +94,7 @@ export async function overlayWith(
   }
 }
 
-/** The hardware address that our lease tells. */
+/** The `VtepMAC` in a lease's `BackendData`. */
 function macIn(data: unknown): string | undefined {
   return typeof data === 'object' && data !== null && 'VtepMAC' in data && typeof data.VtepMAC === 'string'
     ? data.VtepMAC.toLowerCase()

@@ -12,10 +12,9 @@ import { junkProblems, peerStatus } from './service-status.ts'
 import type { FlannelStatus } from './status.ts'
 
 /**
- * As the status of a service that is stopped, with what its leases and the kernel say now. It is never ready: nobody
+ * Reads the current leases and kernel state. The phase is always `stopped` and `ready` is false, because no service
  * renews the lease. Changes nothing.
- *
- * @throws FlannelError `flannel/unknown-backend`; KvError; what the kernel port throws
+ * @throws FlannelError `flannel/unknown-backend`; KvError; or an error of the kernel port
  */
 export async function readStatus(options: ReadOverlayOptions, signal: AbortSignal): Promise<FlannelStatus> {
   const [reading, link] = await Promise.all([readNetwork(options, signal), findLink(options, signal)])
@@ -46,7 +45,7 @@ export async function readStatus(options: ReadOverlayOptions, signal: AbortSigna
 
 type Found = { readonly external?: ExternalInterface; readonly problems: readonly string[] }
 
-/** A link that is missing is a part of the answer. */
+/** A missing external interface is reported as a problem in the status, not thrown. */
 async function findLink({ findExternal }: ReadOverlayOptions, signal: AbortSignal): Promise<Found> {
   try {
     return { external: checkExternal(await findExternal(signal)), problems: [] }

@@ -50,7 +50,7 @@ export function statusOf({ phase, name, view, service, membership, isConfigStale
   }
 }
 
-/** The keys that are no leases: one of each kind, with the number of those like it. */
+/** Describes the invalid lease keys: one example of each fault, with a count of the others. */
 export function junkProblems({ junk }: Pick<LeaseBook, 'junk'>): readonly string[] {
   const kinds = new Map<string, { readonly first: JunkKey; readonly more: number }>()
   for (const one of junk.values()) {
@@ -82,7 +82,7 @@ function serviceFields(service: Service, nowMs: number): Partial<FlannelStatus> 
   }
 }
 
-/** Another machine, as judged. */
+/** The status of one peer. */
 export function peerStatus(judgement: Judgement, nowMs: number): PeerStatus {
   const { lease } = judgement
   return {

@@ -1,6 +1,6 @@
-/** The form of a status: values for people and programs, also as JSON. */
+/** The status types, which are also the JSON output of `flanneld status`. */
 
-/** How far the service is. `running` only once the first snapshot of everybody's leases is in the kernel. */
+/** The start-up phase. It is `running` only after the first snapshot of all leases is in the kernel. */
 export type FlannelPhase =
   | 'starting'
   | 'waiting-for-store'
@@ -11,7 +11,7 @@ export type FlannelPhase =
   | 'running'
   | 'stopped'
 
-/** Another machine of the network, by its lease. */
+/** Another machine that has a lease in the network. */
 export type PeerStatus = {
   /** `10.5.34.0/24` */
   readonly subnet: string
@@ -20,9 +20,9 @@ export type PeerStatus = {
   readonly backendType: string
   /** How packets go there: through the tunnel, straight to the machine, or not at all (see `reason`). */
   readonly path: 'tunnel' | 'direct' | 'none'
-  /** Why there is no path: another backend, no usable data, lies over a link of this machine. */
+  /** Why there is no path: for example a different backend, invalid data, or an overlap with a local link. */
   readonly reason?: string | undefined
-  /** Seconds since this daemon last heard of the lease: written, renewed, or read anew. */
+  /** Seconds since this daemon last read the lease or saw it change. */
   readonly lastSeenSeconds: number
   /** Seconds until the lease ends; absent for a reservation. */
   readonly expiresInSeconds?: number | undefined
@@ -42,27 +42,27 @@ export type FlannelStatus = {
   readonly device?: string | undefined
   readonly external?: { readonly device: string; readonly mtu: number; readonly interfaceAddress: string }
   readonly publicIp?: string | undefined
-  /** What containers must use. */
+  /** The MTU that containers must use. */
   readonly mtu?: number | undefined
   readonly lease?: {
     readonly subnet: string
     readonly key: string
-    /** Seconds; absent for a reservation. Negative when it has ended and the store is away. */
+    /** Absent for a reservation. Negative if the lease expired while the store is unreachable. */
     readonly expiresInSeconds?: number | undefined
     readonly renewsInSeconds?: number | undefined
   }
   readonly store: { readonly reachable: boolean; readonly unreachableSeconds?: number | undefined }
   readonly kernel: {
-    /** Seconds since everything was last looked at. */
+    /** Seconds since the kernel state was last observed in full. */
     readonly lastLookSeconds?: number | undefined
-    /** How often something of ours had to be put back. */
+    /** The number of objects restored after an outside change. */
     readonly repairs: number
-    /** What the kernel refuses now, as command and reason. */
+    /** The commands that the kernel currently rejects, each with its reason. */
     readonly failures: readonly string[]
   }
   readonly peers: readonly PeerStatus[]
   /** Packets that the udp data plane dropped, by reason. */
   readonly drops?: Readonly<Record<string, number>> | undefined
-  /** What a person should know: junk keys, a configuration that waits for a restart, a shared public address. */
+  /** Warnings for the operator: invalid keys, a configuration that needs a restart, a duplicate public address. */
   readonly problems: readonly string[]
 }

@@ -4,11 +4,11 @@ import { describeError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 
 export type FilterKeeper = {
-  /** Looks at the rules and puts them right. Never throws. */
+  /** Checks the rules and corrects them. Never throws. */
   readonly sync: (signal: AbortSignal) => Promise<void>
-  /** Takes away the rules of networks that this machine is no longer in. */
+  /** Removes the rules of networks that this machine has left. */
   readonly removeFormer: (networks: readonly string[], signal: AbortSignal) => Promise<void>
-  /** Why the rules are not as they should be. */
+  /** The error of the last sync, if it failed. */
   readonly problem: () => string | undefined
 }
 
@@ -29,7 +29,7 @@ export function createFilterKeeper(
       } catch (error) {
         if (problem === undefined && !signal.aborted) events.filterFailed(error)
         problem = describeError(error).join(': ')
-        // What is written next was missing because of us, not changed by somebody.
+        // The next write completes this failed sync, so do not log it as a repair.
         why = 'start'
       }
     },

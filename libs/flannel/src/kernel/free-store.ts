@@ -1,7 +1,7 @@
 /**
- * A route from an earlier run can block the way to the store, if the store's name now has another address. Then the
- * service could never find out that the lease behind the route is gone. So until the store has answered once, such
- * routes are removed.
+ * Removes stale overlay routes that cover the store's address, until the store has answered once. Such a route blocks
+ * the store when its name resolves to a new address, and the service could then never learn that the route's lease is
+ * gone.
  */
 import { type Kernel, routeProtocol } from '@cluster/linux-net/state'
 import type { Clock } from '@cluster/prelude'
@@ -9,10 +9,10 @@ import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
 import type { FlannelEvents } from '../events.ts'
 import type { NetworkView } from '../leases/network-view.ts'
 
-/** A connection must have been tried before it is known where it leads. */
+/** The store's addresses are known only after a connection attempt, so wait before each check. */
 const lookApartMs = 3000
 
-/** Until the store was read, or the signal fires. */
+/** Runs until the store has been read or the signal aborts. */
 export async function freeStore(
   {
     kernel,

@@ -1,7 +1,6 @@
 /**
- * Keeps our part of the kernel's network correct: look, compare, change. After a changed lease, no look is needed,
- * because the port knows what it did since the last one. It looks every ten seconds, and soon after the kernel reports
- * a change by others.
+ * Reconciles the kernel with the desired state: observe, diff, apply. After a lease change it uses the port's cached
+ * state. It observes the kernel in full every ten seconds, and soon after an outside change.
  */
 import {
   commandText,
@@ -21,9 +20,11 @@ import { inScope, type Scope } from './scope.ts'
 export type KernelKeeperOptions = {
   readonly kernel: Kernel
   readonly ownership: () => Ownership
-  /** What should be there, and where it may differ from the last answer; without `scope`: anywhere. */
+  /**
+   * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
+   */
   readonly desired: () => { readonly state: NetworkState; readonly scope?: Scope | undefined }
-  /** Everything was looked at; called before `desired`. */
+  /** Called with each full observation, before `desired`. */
   readonly onLook: (state: NetworkState) => void
   readonly lookIntervalMs: number
   readonly clock: Clock
@@ -31,28 +32,28 @@ export type KernelKeeperOptions = {
 }
 
 export type KernelKeeper = {
-  /** What should be there has changed. */
+  /** Signals that the desired state has changed. */
   readonly ring: () => void
   readonly run: (signal: AbortSignal) => Promise<void>
   /**
-   * Resolves with `true` when all devices and addresses are in place, and every peer: one that the kernel refuses is tried
-   * again after a fresh look, and not waited for any longer. `false` on the signal.
+   * Resolves with `true` once devices, addresses and peers are in the kernel. A peer that the kernel rejects delays
+   * this by one retry at most. `false` on abort.
    */
   readonly programmed: (signal: AbortSignal) => Promise<boolean>
-  /** Whether devices and addresses were in place after the last change or look. */
+  /** Whether the devices and addresses were in place after the last round. */
   readonly isSound: () => boolean
   readonly lastLookMs: () => number | undefined
   readonly repairs: () => number
-  /** Commands that the kernel refuses now, and things that we refuse to do, as text. */
+  /** Describes the commands that the kernel rejects, and the changes that the diff refuses to make. */
   readonly failures: () => readonly string[]
 }
 
-/** A look follows a change by others after this: changes come in flocks. */
+/** Debounces outside changes, which come in bursts. */
 const settleMs = 200
-/** Looks that changes ask for are at least this far apart. */
+/** The minimum interval between observations that changes trigger. */
 const looksApartMs = 1000
 const repairsShownMax = 10
-/** At most this many refused commands are logged one by one: without a right, the kernel refuses thousands. */
+/** The maximum number of rejected commands logged in a round. Without CAP_NET_ADMIN the kernel rejects thousands. */
 const refusalsToldMax = 10
 
 export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
@@ -66,7 +67,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   let lastLookMs: number | undefined
   let lastDesired: NetworkState | undefined
   let failures = new Map<string, string>()
-  /** Commands without effect, with those that were not tried because they hang on another. */
+  /** Commands that failed, or were skipped because a command that they depend on failed. */
   let undone: ReadonlySet<string> = new Set()
   let repairs = 0
   let looksFail = false
@@ -91,7 +92,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
     const known = startedMs >= lookAtMs ? undefined : kernel.known()
     const state = known ?? (await look(signal))
     const { state: target, scope } = desired()
-    // What we did since the last look is known, and only what changed since then needs to be compared.
+    // With the cached state, compare only the part that the changed leases affect.
     const plan =
       known === undefined || scope === undefined
         ? diff(target, state, ownership())
@@ -109,7 +110,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
       why: known === undefined ? 'look' : 'leases',
     })
     isSound = !refused.some(({ command }) => isFundamental(command)) && !plan.refusals.some(isForeignDevice)
-    // Most of what is refused once is taken the next time, when what was in its way has gone.
+    // Retry a new failure soon: it usually succeeds once the conflicting object is gone.
     const isWorthAnotherTry = refused.some(({ command }) => !undoneBefore.has(commandText(command)))
     if (isWorthAnotherTry) lookSoon()
     if (isSound && !isProgrammed && (!isWorthAnotherTry || undoneBefore.size > 0)) {
@@ -118,7 +119,9 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
     }
   }
 
-  /** What differs from what was wanted, and done, before: somebody else did that. What could not be done is no repair. */
+  /**
+   * Logs differences from the previous desired state as repairs of outside changes, except commands that had failed.
+   */
   function tellRepairs(differences: readonly NetworkCommand[], undoneBefore: ReadonlySet<string>): void {
     const commands = differences.map(commandText).filter((text) => !undone.has(text) && !undoneBefore.has(text))
     if (commands.length === 0) return
@@ -129,7 +132,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   function noteFailures(refused: readonly Failure[], refusals: readonly Refusal[], isComplete: boolean): void {
     const now = new Map(isComplete ? [] : failures)
     for (const { command, reason, text, hint } of refused) {
-      // what hangs on a device that could not be made is no news beside the device
+      // Skipped commands are not reported; the failure that caused them is.
       if (reason !== 'skipped') now.set(commandText(command), hint === undefined ? text : `${text} (${hint})`)
     }
     for (const refusal of refusals) now.set(...refusalText(refusal))
@@ -149,7 +152,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
         if (signal.aborted) return
         events.lookFailed(error)
       }
-      // The looks every ten seconds go on meanwhile; what was missed is found by one.
+      // Periodic observations continue while the monitor is down, and find what it missed.
       await clock.sleep(lookIntervalMs, signal)
       lookSoon()
     }
@@ -168,11 +171,11 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
           looksFail = false
         } catch (error) {
           if (signal.aborted) break
-          // While it works, an upgrade may take a program away for a moment; at the start nobody brings it by waiting.
+          // A missing program is fatal at the start. Later it may be missing only briefly, during a package upgrade.
           if (!isProgrammed && isClusterError(error, 'linux-net/program-missing')) throw error
           if (!looksFail) events.lookFailed(error)
           looksFail = true
-          // Not known what is there now: nothing is changed before a look succeeds.
+          // The kernel state is unknown, so change nothing until an observation succeeds.
           lookAtMs = clock.monotonicMs() + looksApartMs
           await clock.sleep(looksApartMs, signal)
         }
@@ -198,13 +201,13 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   }
 }
 
-/** Without these nothing works; a peer that fails concerns that peer only. */
+/** A failure of these commands breaks the whole overlay; any other failure affects only one peer. */
 const isFundamental = ({ kind }: NetworkCommand): boolean =>
   kind === 'add-link' || kind === 'set-link' || kind === 'add-address'
 
 const isForeignDevice = ({ kind }: Refusal): boolean => kind === 'foreign-device'
 
-/** A refusal as what was wanted and why it is not done. */
+/** Describes a refusal: the object, and the reason. */
 export const refusalText = (refusal: Refusal): readonly [what: string, why: string] =>
   refusal.kind === 'foreign-device'
     ? [`device ${refusal.link.name}`, refusal.why]

@@ -1,6 +1,6 @@
 /**
- * Makes the device before there is a lease, because the lease contains its address. A device that fits is left as it
- * is.
+ * Creates the vxlan device before the lease is acquired, because the lease contains its MAC address. A matching device
+ * is kept.
  */
 import { diff, emptyState, type Kernel, type NetworkState, type Ownership } from '@cluster/linux-net/state'
 import type { Random } from '@cluster/prelude'
@@ -10,7 +10,7 @@ import type { ExternalInterface } from '../external.ts'
 import type { LeaseBook } from '../leases/known-lease.ts'
 import { refusalText } from './kernel-keeper.ts'
 
-/** None of ours have one. */
+/** A route metric that no overlay route uses. */
 const unusedMetric = 4_000_000_156
 
 /**
@@ -33,7 +33,7 @@ export async function prepareDevice(
     readonly state: NetworkState
     readonly ownership: Ownership
     readonly random: Random
-    /** Whether another machine has the hardware address. */
+    /** Whether another machine's lease has this MAC address. */
     readonly isClaimed: (mac: string) => boolean
   },
   signal: AbortSignal,
@@ -44,7 +44,7 @@ export async function prepareDevice(
     return undefined
   }
   const there = state.links.find(({ name }) => name === backend.device)
-  // The address stays over a restart, and over a device that has to be made anew: others need not learn another one.
+  // Keep the MAC address across restarts and when the device is recreated, so that peers need no update.
   const mac =
     there?.kind === 'vxlan' && there.mac !== undefined && !isClaimed(there.mac) ? there.mac : randomMac(random)
   const link = backend.link(external, mac)
@@ -57,7 +57,7 @@ export async function prepareDevice(
       hint: `remove it (ip link delete ${backend.device}), or choose another VNI in the network configuration`,
     })
   }
-  // Nothing but the device: addresses, routes and entries of the last run carry traffic until the new ones are known.
+  // Change only the device. The previous run's addresses, routes and entries carry traffic until the leases are known.
   const commands = plan.commands.filter(({ kind }) => /^(add|set|delete)-link$/.test(kind))
   if (commands.length === 0) await askForRights(kernel, ownership, signal)
   const [failure] = commands.length === 0 ? [] : await kernel.apply(commands, signal)
@@ -74,8 +74,8 @@ export async function prepareDevice(
 }
 
 /**
- * Whether another machine has told a hardware address before this one did: the others would send it our packets. So it is
- * with our own former lease, too, when the machine was given another address since.
+ * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
+ * be this machine's own lease from before an address change.
  */
 export function isMacClaimed(mac: string, publicIp: string, book: LeaseBook, backend: Backend): boolean {
   const claims = [...book.leases.values()].filter(({ attributes }) => {
@@ -87,8 +87,8 @@ export function isMacClaimed(mac: string, publicIp: string, book: LeaseBook, bac
 }
 
 /**
- * Takes away a route that nobody has: without rights the kernel refuses that, too. A lease, and a subnet file that
- * containers are started with, would be of no use then.
+ * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without it, the service must not acquire a lease or
+ * write a subnet file.
  */
 async function askForRights(
   kernel: Kernel,

@@ -1,11 +1,8 @@
-/**
- * The part of a state that belongs to some machines' leases, so that one changed lease among two thousand needs only a
- * small comparison. Pure.
- */
+/** Limits a diff to the kernel objects of some peers, so that one changed lease among two thousand is cheap. Pure. */
 import type { NetworkState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 
-/** What changed leases name now, or named before. */
+/** The routes, gateways and MAC addresses of changed leases, before and after the change. */
 export type Scope = {
   readonly destinations: Set<string>
   readonly gateways: Set<string>
@@ -14,14 +11,14 @@ export type Scope = {
 
 export const emptyScope = (): Scope => ({ destinations: new Set(), gateways: new Set(), macs: new Set() })
 
-/** Takes all that the kernel may hold of this machine into the scope. */
+/** Adds a peer's route, neighbour and FDB entry to the scope. */
 export function addToScope({ destinations, gateways, macs }: Scope, { subnet, gateway, mac }: Peer): void {
   destinations.add(subnet)
   gateways.add(gateway)
   if (mac !== undefined) macs.add(mac)
 }
 
-/** What of the state lies in the scope; links and addresses as they are, because the rest hangs on them. */
+/** Filters a state by the scope. Links and addresses are kept, because the other objects depend on them. */
 export const inScope = (state: NetworkState, { destinations, gateways, macs }: Scope): NetworkState => ({
   links: state.links,
   addresses: state.addresses,

@@ -1,6 +1,4 @@
-/**
- * Gets a subnet: `@cluster/subnet` decides on each step, and this does it in the store, until the end or the deadline.
- */
+/** Acquires a subnet lease. `@cluster/subnet` decides each step, and this file executes it against the store. */
 import { isKvError, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
 import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import {
@@ -24,13 +22,16 @@ import type { Keyspace } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 import { readStoredLease } from './stored-lease.ts'
 
-/** A lease of ours as it was last written or seen. */
+/** This machine's lease, as last written or read. */
 export type HeldLease = {
   readonly subnet: Subnet
   readonly key: Key
   readonly attributes: LeaseAttributes
   readonly revision: Revision
-  /** When it was read or written, on both clocks, and what was left then; absent: a reservation. */
+  /**
+   * The time of that read or write, on both clocks. `ttlSeconds` is the TTL at that time; it is absent for a
+   * reservation.
+   */
   readonly atMonotonicMs: number
   readonly atWallMs: number
   readonly ttlSeconds?: number | undefined
@@ -41,7 +42,7 @@ export type AcquireOptions = {
   readonly keyspace: Keyspace
   readonly applicant: Applicant
   readonly attributes: LeaseAttributes
-  /** How long to go on losing races. The store being away does not count. */
+  /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
   readonly deadlineMs: number
   readonly clock: Clock
   readonly random: Random
@@ -63,9 +64,9 @@ const codeOf = {
 const backoff = { initialMs: 250, maxMs: 5000 }
 
 /**
- * A lease for this machine; `undefined` when the signal fired.
- *
- * @throws FlannelError `flannel/out-of-subnets`, `flannel/no-lease`; `flannel/lease-taken` if the applicant wants one only
+ * Acquires a lease for this machine; `undefined` on abort.
+ * @throws FlannelError `flannel/out-of-subnets`, `flannel/no-lease`; `flannel/lease-taken` if the applicant accepts
+ *   only one subnet
  */
 export async function acquireLease(options: AcquireOptions, signal: AbortSignal): Promise<HeldLease | undefined> {
   const { keyspace, applicant, attributes, deadlineMs, clock, random, events } = options
@@ -111,7 +112,7 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
       events.storeWriteFailed(error)
       await clock.sleep(delayMs, signal)
       awayMs += delayMs
-      // Whether a write took effect is seen in the next listing.
+      // The write may have been applied; the next listing shows whether it was.
       if (step.kind !== 'list') {
         allocation = continueAllocation(allocation, { kind: 'no-answer', text: error.message }, random)
       }
@@ -160,7 +161,7 @@ async function listLeases(kv: Kv, keyspace: Keyspace, signal: AbortSignal): Prom
   return listingOf(entries, keyspace)
 }
 
-/** What stands below `subnets` as an allocation looks at it. */
+/** Converts the entries below `subnets` to the input of the allocator. */
 export function listingOf(entries: readonly KvEntry[], keyspace: Keyspace): Listing<Listed> {
   const leases: Listed[] = []
   const blocked: Subnet[] = []
@@ -173,13 +174,13 @@ export function listingOf(entries: readonly KvEntry[], keyspace: Keyspace): List
   return { leases, blocked }
 }
 
-/** Both clocks now; taken before a write is sent, so that a lease never ends later for us than for the store. */
+/** Reads both clocks. Call it before sending a write, so that the lease never expires later here than in the store. */
 export const timesNow = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),
 })
 
-/** What is held after a write of `attributes`. */
+/** Builds the `HeldLease` after a write of `attributes`. */
 export const heldLease = (
   { keyspace, attributes }: Pick<AcquireOptions, 'keyspace' | 'attributes'>,
   subnet: Subnet,

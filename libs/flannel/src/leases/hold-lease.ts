@@ -1,7 +1,6 @@
 /**
- * Keeps the lease: renews it in time, writes it again if it vanishes or somebody changes it, and gives way if another
- * machine has it. Every write has a condition. So a decision based on old data does no harm: the write fails, and the
- * current value is read.
+ * Maintains this machine's lease: renews it, restores it if it is deleted or changed, and gives up if another machine
+ * takes it. Every write is conditional, so a decision from stale data only fails and triggers a read.
  */
 import { isKvError, type Kv, type KvEntry, type Precondition } from '@cluster/kv'
 import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
@@ -27,11 +26,14 @@ export type LeaseHolder = {
   readonly lease: () => HeldLease
   /** Seconds until the next renewal; absent for a reservation. */
   readonly renewsInSeconds: () => number | undefined
-  /** What others must know of us has changed. */
+  /** Publishes new attributes, such as a changed public address. */
   readonly update: (attributes: LeaseAttributes) => void
-  /** Whether somebody else writes our key under our own public address. */
+  /**
+   * Whether another writer has overwritten the lease without naming a different machine, as one with the same public
+   * address does.
+   */
   readonly isContested: () => boolean
-  /** Until the signal fires, or another machine has the lease. */
+  /** Runs until the signal aborts or another machine takes the lease. */
   readonly run: (signal: AbortSignal) => Promise<'stopped' | 'taken'>
 }
 
@@ -48,21 +50,27 @@ export type LeaseHolderOptions = {
   readonly events: FlannelEvents
 }
 
-/** What leases without an owner say. */
+/** The `PublicIP` of a lease without an owner. */
 const unsetIp4 = toIp4(0)
 const backoff = { initialMs: 1000, maxMs: 60_000 }
-/** A scribbled-on lease is written back at most this often: two machines with one address would do nothing else. */
+/**
+ * The minimum interval between restores of an overwritten lease. Two machines with the same address would otherwise
+ * overwrite each other in a tight loop.
+ */
 const restoreApartMs = 60_000
-/** How often the clocks are compared, and how far they may drift apart before the store is asked what is left. */
+/**
+ * How often the wall clock and the monotonic clock are compared, and the drift at which the TTL is read from the store
+ * again.
+ */
 const clockCheckMs = 30_000
 const clockDriftMaxMs = 10_000
 
 /** What is to be done next about the lease. */
 type Next =
   | { readonly kind: 'wait'; readonly ms: number }
-  /** Ask the store what stands there. */
+  /** Read the lease from the store. */
   | { readonly kind: 'read' }
-  /** Make the lease again, unless somebody else has the subnet or a part of it. */
+  /** Create the lease again, unless another machine's lease overlaps the subnet. */
   | { readonly kind: 'recreate' }
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
@@ -73,7 +81,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   let { lease } = options
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
-  /** What was found at our key and not dealt with yet; `'absent'`: nothing. */
+  /** An observed state of the lease key that has not been handled yet; `'absent'` if the key is gone. */
   let found: KvEntry | 'absent' | undefined
   let lastRestoreMs = Number.NEGATIVE_INFINITY
   let mayActAtMs = Number.NEGATIVE_INFINITY
@@ -90,14 +98,14 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     return nowMs + delayMs
   }
 
-  /** What the view says of our key, if it is newer than what we know. */
+  /** Picks up the lease key from the view, unless the view is older than the last write. */
   function look(resync: boolean): void {
     if (!resync && view.revision() < lease.revision) return
     const entry = view.entry(lease.key)
     if (entry === undefined) found = 'absent'
     else if (entry.revision !== lease.revision || resync) found = entry
     else return
-    // After an outage there is no reason to wait any longer.
+    // The outage is over, so cancel the backoff.
     if (resync) mayActAtMs = Number.NEGATIVE_INFINITY
     doorbell.notify()
   }
@@ -116,7 +124,9 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     return { kind: 'wait', ms: Math.min(renewAtMs - nowMs, clockCheckMs) }
   }
 
-  /** `undefined`: it is ours and in order, and is what we hold from now on. */
+  /**
+   * Decides how to react to an entry at the lease key. If it is this machine's own, adopts it and returns `undefined`.
+   */
   function judgeFound(entry: KvEntry): Next | undefined {
     const attributes = parseAttributes(entry.value)
     const owner = attributes?.publicIp ?? unsetIp4
@@ -144,13 +154,13 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     found = undefined
   }
 
-  /** Suspended machines and set clocks: the monotonic one stands still, or the other one jumps. */
+  /** Detects a suspend, which stops the monotonic clock, or a change of the wall clock. */
   const hasClockJumped = (): boolean =>
     Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
   async function write({ why, onlyIf }: Next & { readonly kind: 'write' }, signal: AbortSignal): Promise<void> {
     const attributes = wanted
-    // What had no end keeps having none.
+    // A reservation stays without a TTL.
     const ttl = lease.ttlSeconds === undefined ? {} : { ttlSeconds: leaseTtlSeconds }
     if (why === 'restore') lastRestoreMs = clock.monotonicMs()
     const sent = timesNow(clock)
@@ -165,7 +175,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     if (why !== 'restore') events.leaseRenewed({ subnet, ...ttl })
   }
 
-  /** Answers whether another machine has the subnet. */
+  /** Acquires the same subnet again; `'taken'` if another machine has it. */
   async function recreate(signal: AbortSignal): Promise<'taken' | 'done'> {
     const applicant = { config, publicIp: wanted.publicIp, only: lease.subnet }
     const deadlineMs = restoreApartMs

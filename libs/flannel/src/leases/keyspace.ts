@@ -3,18 +3,17 @@ import { checkPrefix, type Key } from '@cluster/kv'
 import { type Subnet, subnetKey } from '@cluster/subnet'
 
 export type Keyspace = {
-  /** Everything of the network, followed as a whole. */
+  /** The prefix that holds all keys of the network. */
   readonly root: Key
   readonly config: Key
-  /** Leases stand below. */
+  /** The prefix of the leases. */
   readonly subnets: Key
   readonly lease: (subnet: Subnet) => Key
 }
 
 /**
- * The keys of a network. Slashes at the end and doubled ones do no harm, as in the original.
- *
- * @param name of the network in multi-network mode
+ * The keys of a network. Trailing and doubled slashes are ignored, as in the original flannel.
+ * @param name the network's name in multi-network mode
  * @throws KvError `kv/invalid-key` for a prefix or name that cannot be part of a key
  */
 export function createKeyspace(prefix: Key, name?: string): Keyspace {
@@ -26,5 +25,5 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
   return { root, config: `${below}/config`, subnets, lease: (subnet) => `${subnets}/${subnetKey(subnet)}` }
 }
 
-/** What our devices carry as their alias, so that no two networks take each other's. */
+/** The alias of this network's devices, so that two networks never manage each other's. */
 export const markOf = ({ root }: Keyspace): string => `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

@@ -1,6 +1,6 @@
 /**
- * The leases of all machines. An entry is read only when it has changed, because a machine of a large network hears of
- * one lease at a time. Pure.
+ * A cache of all parsed leases. Only changed entries are parsed again, because in a large network leases change one at
+ * a time. Pure.
  */
 import { isBelow, type Key, type KvEntry, type Revision } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
@@ -14,7 +14,7 @@ import {
 } from '@cluster/subnet'
 import { readStoredLease } from './stored-lease.ts'
 
-/** A lease with its texts for the kernel, made once. */
+/** A parsed lease, with its addresses preformatted. */
 export type KnownLease = {
   /** Without its path: `10.5.34.0-24`. */
   readonly key: string
@@ -25,64 +25,61 @@ export type KnownLease = {
   readonly attributes: LeaseAttributes
   readonly value: string
   readonly revision: Revision
-  /** The write that made the key: of two machines that claim one thing, the older lease counts. */
+  /** The revision that created the key. If two leases conflict, the older one wins. */
   readonly createdRevision: Revision
-  /** When this was read, and what was left then; absent: a reservation. */
+  /** The time of the last read. `ttlSeconds` is the TTL at that time; it is absent for a reservation. */
   readonly readMonotonicMs: number
   readonly ttlSeconds?: number | undefined
 }
 
 /** A key below `subnets` that is no usable lease. */
 export type JunkKey = {
-  /** For people: cut short, and without control characters. */
+  /** The key for display: truncated, with control characters escaped. */
   readonly keyText: string
   readonly fault: LeaseFault
   readonly reason: string
 }
 
-/** How long leases outlive a store that lost them: in that time the machines that live write theirs again. */
+/** Grace period for leases that the store has lost. Running machines write theirs again within this time. */
 const afterLossMs = 30_000
 
-/** What stands below `subnets`. */
+/** The valid leases and the invalid keys below `subnets`. */
 export type LeaseBook = {
-  /** By key without path. The book's own map: it moves with the next `read`. */
+  /** By key without its path. This is the live map, which `read` changes. */
   readonly leases: ReadonlyMap<string, KnownLease>
   readonly junk: ReadonlyMap<Key, JunkKey>
   /**
-   * Takes what stands in the store now. When all leases are gone at once, or those that are gone were in another store,
-   * it is the store that lost them, not the machines: they stay for half a minute, unless what is written meanwhile
-   * contradicts them.
-   *
-   * @returns whether any lease appeared, vanished or has another value; junk not told of before; how many leases the
-   *   store lost now
+   * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, the store has
+   * lost them and the machines still run. Such leases are kept for 30 seconds, unless a new lease contradicts them.
+   * @returns whether any lease changed, the newly found invalid keys, and the number of leases that the store just lost
    */
   readonly read: (
     entries: ReadonlyMap<Key, KvEntry>,
     monotonicMs: number,
     isOtherStore?: boolean,
   ) => { readonly changed: boolean; readonly newJunk: readonly JunkKey[]; readonly lost: number }
-  /** Until when the last of the lost leases stay, on the clock that `read` was told of; `undefined`: there are none. */
+  /** The monotonic time at which the last grace period ends; `undefined` if no lease is lost. */
   readonly lostUntilMs: () => number | undefined
-  /** Drops the lost leases whose time is over; whether there were any. */
+  /** Drops the lost leases whose grace period is over, and returns whether there were any. */
   readonly expire: (monotonicMs: number) => boolean
 }
 
-/** An empty book of what stands below `subnets`. */
+/** Creates an empty cache for the leases below `subnets`. */
 export function createLeaseBook(subnets: Key): LeaseBook {
   const seen = new Map<Key, KvEntry>()
   const leases = new Map<string, KnownLease>()
   const junk = new Map<Key, JunkKey>()
-  /** Short keys of leases that the store has lost, and until when they stay. */
+  /** The leases that the store has lost, by short key, with the end of their grace period. */
   const lost = new Map<string, number>()
   const shortKey = (key: Key): string => key.slice(subnets.length + 1)
 
-  /** A store that was emptied, or a folder that was deleted as a whole; the first lease that is still there says no. */
+  /** Whether every known lease is gone, as when the store was wiped or the directory deleted. */
   function areAllGone(entries: ReadonlyMap<Key, KvEntry>): boolean {
     for (const key of leases.keys()) if (!lost.has(key) && entries.has(`${subnets}/${key}`)) return false
     return leases.size > lost.size
   }
 
-  /** Whether a lease that was written after the loss has the subnet, or the machine, of one that was lost. */
+  /** Whether a new lease overlaps the subnet of a lost one, or has its public address. */
   const isContradicted = (key: string, news: readonly KnownLease[]): boolean => {
     const old = leases.get(key)
     return (
@@ -116,7 +113,8 @@ export function createLeaseBook(subnets: Key): LeaseBook {
         seen.set(key, entry)
         lost.delete(shortKey(key))
         const known = leases.get(shortKey(key))
-        // A key that stays keeps its age: an event does not tell it, and the original makes its key anew at each renewal.
+        // Keep the first known creation revision: events do not carry it, and the original flannel recreates its key at
+        // each renewal.
         const createdRevision =
           known === undefined || isOtherStore ? (entry.createdRevision ?? entry.revision) : known.createdRevision
         if (known !== undefined && known.value === entry.value) {
@@ -191,7 +189,7 @@ function leaseOf(
   }
 }
 
-/** Whole seconds until the lease ends, negative when it has; absent: it does not end. */
+/** Whole seconds until the lease expires, negative after that; `undefined` for a reservation. */
 export const expiresInSeconds = (lease: Times, monotonicMs: number): number | undefined =>
   lease.ttlSeconds === undefined
     ? undefined

@@ -1,6 +1,6 @@
 /**
- * One network as the store has it: its configuration and all leases. It survives outages, lost history and a replaced
- * store. While the store cannot be read, the view stays as it is: no data does not mean an empty network.
+ * Follows one network's configuration and leases in the store, through outages, compactions and restores. During an
+ * outage the view keeps its last state; it never becomes empty.
  */
 import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import type { Clock, Logger, Random } from '@cluster/prelude'
@@ -8,12 +8,12 @@ import type { FlannelEvents } from '../events.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createLeaseBook, type LeaseBook } from './known-lease.ts'
 
-/** What a new view changes. */
+/** What changed in an update of the view. */
 export type ViewChange = {
   /** A lease appeared, vanished or has another value. */
   readonly leasesChanged: boolean
   readonly configChanged: boolean
-  /** Read anew: the first view, or after an outage, lost history, or a store that was replaced. */
+  /** The update comes from a full read: at the start, or after an outage, a compaction or a restore. */
   readonly resync: boolean
 }
 
@@ -23,23 +23,23 @@ export type NetworkView = {
   readonly isKnown: () => boolean
   readonly configText: () => string | undefined
   readonly revision: () => number
-  /** What stands at our own key now, whatever it says. */
+  /** The raw entry at a key, even if it is not a valid lease. */
   readonly entry: (key: Key) => KvEntry | undefined
   readonly unreachableSinceMs: () => number | undefined
-  /** Called with every new view, in the same turn; the answer takes the listener away. */
+  /** Adds a listener that is called synchronously for each update. Returns a function that removes it. */
   readonly onChange: (listener: (change: ViewChange) => void) => () => void
   /** Resolves with the next view, or when the signal fires. */
   readonly next: (signal: AbortSignal) => Promise<void>
   /**
-   * Reads and watches anew. For when the address of this machine has changed: a watch from the former one hears nothing
-   * any more, and seconds pass before its connection counts as dead.
+   * Restarts the read and the watch. Call it when this machine's address changes: the old connection is dead, and would
+   * take seconds to time out.
    */
   readonly reconnect: () => void
   /** Follows the store until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-/** A view that knows nothing before `run`. */
+/** Creates a view, which is empty until `run` has read the store. */
 export function createNetworkView({
   kv,
   keyspace,
@@ -94,7 +94,7 @@ export function createNetworkView({
     },
   }
 
-  /** Those that nobody writes again are dropped when their time is over. */
+  /** Drops lost leases that are not written again within their grace period. */
   async function dropLost(count: number, signal: AbortSignal): Promise<void> {
     const untilMs = book.lostUntilMs()
     if (untilMs === undefined) return
@@ -116,7 +116,7 @@ export function createNetworkView({
       unreachableSinceMs = undefined
       events.store.outageEnded()
       entries = update.entries
-      // No store counts backwards: this one was made anew, or from a backup.
+      // A revision that goes backwards means that the store was replaced or restored.
       const isOtherStore = update.resync && update.revision < revision
       revision = update.revision
       const before = configText

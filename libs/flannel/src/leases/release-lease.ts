@@ -2,15 +2,14 @@
 import type { Conflict, Key, Kv, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 
-/** What the lease has left if we end between the two steps. */
+/** The TTL that removes the lease if this process dies between the two steps. */
 const lastSeconds = 60
 
 /**
- * Removes a lease of this machine if it is still as it was seen; a conflict otherwise, without an entry when it is gone.
+ * Deletes this machine's lease if it is still at `revision`; otherwise returns a conflict.
  *
- * In two steps, since releases 0.5 and 0.9 take a deletion with a condition for a lease without a value: they ask for that
- * event again and again, and see nothing of what comes after. First the lease is written as it stands, on the condition
- * that nobody else has it, which also keeps it from running out; then it is deleted without one.
+ * It takes two steps, because flannel 0.5 and 0.9 get stuck on a `compareAndDelete` event and miss all later ones. A
+ * conditional put first proves ownership and keeps the lease from expiring; an unconditional delete follows.
  */
 export async function releaseLease(
   kv: Kv,

@@ -1,17 +1,17 @@
 /**
- * Anybody who reaches the store can write below `subnets`. This turns an entry into a lease, or says why it is none,
- * before anything else uses it. Pure.
+ * Validates an entry below `subnets` as a lease. Entries are untrusted, because any client of the store can write them.
+ * Pure.
  */
 import { isBelow, type Key, type KvEntry } from '@cluster/kv'
 import { describeSubnet, type LeaseReading, readLease, subnetKey } from '@cluster/subnet'
 
-/** The entry of one key; `undefined` for a key that is elsewhere. */
+/** Parses an entry; `undefined` if its key is not below `subnets`. */
 export function readStoredLease(subnets: Key, { key, value, ttlSeconds }: KvEntry): LeaseReading | undefined {
   if (!isBelow(subnets, key)) return undefined
   const name = key.slice(subnets.length + 1)
   const reading = readLease({ key: name, value, ttlSeconds })
   if (reading.kind === 'junk') return reading
-  // A subnet has one key. With host bits or leading zeros there would be many, and two machines with one subnet.
+  // Accept only the canonical key. Host bits or leading zeros would let two machines lease the same subnet.
   const { subnet } = reading.kind === 'lease' ? reading.lease : reading
   if (name === subnetKey(subnet)) return reading
   const reason = `the key of ${describeSubnet(subnet)} is ${subnetKey(subnet)}`

@@ -1,6 +1,6 @@
 /**
- * To which other machines can packets be sent, and why not to the rest? The lease of another machine must never cut
- * this machine off from what it can reach otherwise (docs/rules/flannel.md §11, traps 12, 18 to 20). Pure.
+ * Decides which leases become peers. Another machine's lease must never cut this machine off from its own links or from
+ * the store (docs/rules/flannel.md §11, traps 12, 18 to 20). Pure.
  */
 import type { NetworkState, Route } from '@cluster/linux-net/state'
 import {
@@ -21,10 +21,10 @@ import {
 import type { Backend, Peer, Surroundings } from '../backends/backend.ts'
 import type { KnownLease } from '../leases/known-lease.ts'
 
-/** What leases without an owner say. */
+/** The `PublicIP` of a lease without an owner. */
 const unsetIp4 = toIp4(0)
 
-/** Why no packets are sent to a machine. Of many leases with one cause, the log names one. */
+/** Why a lease does not become a peer. Log lines are rate-limited by cause. */
 export type Cause =
   | 'backend'
   | 'data'
@@ -42,15 +42,15 @@ export type Cause =
   | 'over-store'
   | 'claimed'
 
-/** What becomes of one lease of another machine. */
+/** The decision about another machine's lease. */
 export type Judgement =
   | { readonly kind: 'peer'; readonly lease: KnownLease; readonly peer: Peer }
-  /** Nothing wrong with it, but there is no way from here: another backend, or none at all. */
+  /** The lease is harmless, but this backend cannot reach its machine. */
   | { readonly kind: 'ignored'; readonly lease: KnownLease; readonly cause: Cause; readonly reason: string }
-  /** It would do harm, or cannot be true. */
+  /** The lease is invalid, or its route would be harmful. */
   | { readonly kind: 'refused'; readonly lease: KnownLease; readonly cause: Cause; readonly reason: string }
 
-/** What the other leases are judged by. */
+/** The local facts that other machines' leases are checked against. */
 export type Standpoint = Surroundings & {
   readonly backend: Backend
   /** The key of our own lease. */
@@ -66,21 +66,23 @@ export const peersOf = (judgements: Iterable<Judgement>): readonly Peer[] => {
   return peers
 }
 
-/** What surrounds the machine itself, as far as judging needs it: made once per look, used for all leases. */
+/**
+ * The local routes and addresses that leases must not conflict with. Computed once for each observation of the kernel.
+ */
 export type Landscape = {
-  /** Routes of links that lie within the network, and are not ours. */
+  /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]
-  /** The device whose link a machine is on: the longest route to it has no gateway. `undefined`: it is on none. */
+  /** The device on whose link an address is; `undefined` if its best route has a gateway. */
   readonly linkTo: (ip: Ip4) => string | undefined
-  /** The machine's own addresses, and those that reach all machines of its links. */
+  /** Addresses that cannot be a peer: this machine's own, and the network and broadcast addresses of its links. */
   readonly notOthers: ReadonlySet<Ip4>
-  /** Where the store is. */
+  /** The addresses of the store. */
   readonly stores: readonly Ip4[]
-  /** Equal for landscapes that give the same answers. */
+  /** Equal fingerprints give equal decisions, so leases need not be checked again. */
   readonly fingerprint: string
 }
 
-/** `state` as the judge needs it; of `storeAddresses` what is no IPv4 address is left out. */
+/** Extracts the local topology from the kernel state. Store addresses that are not IPv4 are ignored. */
 export function landscapeOf(
   state: NetworkState,
   { network, devices }: Pick<Standpoint, 'network' | 'devices'>,
@@ -105,7 +107,7 @@ export function landscapeOf(
     state.addresses.flatMap(({ address }) => {
       const net = parseNet4(address)
       const ip = parseIp4(address.split('/')[0] ?? '')
-      // Those inside the network are told apart by that; they come and go with containers.
+      // Skip addresses inside the overlay: another check covers them, and they change with every container.
       if (net === undefined || ip === undefined || contains4(network, ip)) return []
       return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + size4(net.length) - 1)]
     }),
@@ -118,7 +120,7 @@ export function landscapeOf(
   return { connected, linkTo, notOthers, stores, fingerprint }
 }
 
-/** What becomes of the lease; `undefined` for our own. */
+/** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
 export function judge(lease: KnownLease, standpoint: Standpoint, landscape: Landscape): Judgement | undefined {
   if (lease.key === standpoint.ownKey) return undefined
   const { network, own, external, backend } = standpoint
@@ -175,9 +177,8 @@ export function judge(lease: KnownLease, standpoint: Standpoint, landscape: Land
 const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
 
 /**
- * Why the network cannot be used on this machine: it would swallow what the machine reaches otherwise.
- *
- * @param storeAddresses of the store's servers; what is no IPv4 address is left out
+ * Reports a conflict between the overlay network and this machine's links, addresses or store.
+ * @param storeAddresses addresses that are not IPv4 are ignored
  */
 export function networkProblem(
   state: NetworkState,

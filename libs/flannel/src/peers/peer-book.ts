@@ -1,6 +1,6 @@
 /**
- * The leases of the other machines, with the decision about each. A lease is judged once, and again when the link, the
- * devices or the routes of this machine change. Each refusal is logged once.
+ * Caches the decision about each other machine's lease. A lease is checked again only when it changes, or when the
+ * local interface, devices or routes do. Each rejection is logged once.
  */
 import { emptyState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
@@ -14,13 +14,13 @@ export type PeerBook = {
   readonly judgements: () => readonly Judgement[]
   /** The machines that packets can be sent to; the same list as long as nothing changed. */
   readonly peers: () => readonly Peer[]
-  /** Judges what has changed among the leases. */
+  /** Checks the leases that have changed. */
   readonly read: (leases: ReadonlyMap<string, KnownLease>, standpoint: Standpoint) => void
-  /** What of the kernel the changes since the last call concern; `undefined`: any part of it. */
+  /** The kernel objects affected by changes since the last call; `undefined` means all. */
   readonly takeScope: () => Scope | undefined
-  /** The machine was looked at. Where that changes nothing for the judge, all judgements stay. */
+  /** Takes a new local topology. The cached decisions stay if it is unchanged. */
   readonly look: (landscape: Landscape) => void
-  /** This machine has changed: everybody is judged anew. */
+  /** Discards all decisions, after a change of the local interface or device. */
   readonly startOver: () => void
 }
 
@@ -33,7 +33,7 @@ export function createPeerBook(
   const judged = new Map<string, { readonly lease: KnownLease; readonly judgement: Judgement | undefined }>()
   const told = new Map<string, string>()
   let judgements: readonly Judgement[] = []
-  /** Machines that have lost a claim to an older lease, by the key of theirs. */
+  /** Peers that lost a conflict with an older lease, by lease key. */
   let claimed: ReadonlyMap<string, Peer> = new Map()
   let peers: readonly Peer[] = []
   let scope: Scope | undefined
@@ -42,7 +42,7 @@ export function createPeerBook(
     if (scope !== undefined && judgement?.kind === 'peer') addToScope(scope, judgement.peer)
   }
 
-  /** Whether anything is another than before. */
+  /** Updates the cached decisions, and returns whether any changed. */
   function judgeChanges(leases: ReadonlyMap<string, KnownLease>, standpoint: Standpoint): boolean {
     let changed = judged.size !== leases.size
     for (const [key, lease] of leases) {
@@ -56,7 +56,7 @@ export function createPeerBook(
       touch(before?.judgement)
       touch(judgement)
     }
-    // Every lease is judged now; what there is more has vanished.
+    // Every current lease is in the cache now, so any extra entries are deleted leases.
     for (const [key, { judgement }] of judged.size === leases.size ? [] : judged) {
       if (leases.has(key)) continue
       touch(judgement)
@@ -66,7 +66,7 @@ export function createPeerBook(
     return changed
   }
 
-  /** A lease that did not change wins or loses a claim because another one did: what the kernel has of it changes, too. */
+  /** An unchanged lease can win or lose a conflict when another one changes, so add it to the scope, too. */
   function noteClaims(before: readonly Judgement[]): void {
     const now = new Map<string, Peer>()
     for (const [index, judgement] of before.entries())

@@ -1,17 +1,17 @@
 /**
- * Each subnet, gateway address and hardware address belongs to one machine. If two leases claim the same, the older one
- * counts, so nobody can take a machine's packets by writing another lease. Pure.
+ * Resolves conflicts between leases that claim the same subnet or MAC address. The older lease wins, so a new lease
+ * cannot hijack a machine's traffic. Pure.
  */
 import type { Net4 } from '@cluster/subnet'
 import type { Judgement } from './judge-peers.ts'
 
 type Claim = Judgement & { readonly kind: 'peer' }
 
-/** The judgements in their order, with the later ones of those that contradict each other refused. */
+/** Returns the decisions in the same order, with the newer lease of each conflict refused. */
 export function settleClaims(judgements: readonly Judgement[]): readonly Judgement[] {
   const claims = judgements.filter((judgement) => judgement.kind === 'peer')
   const book = createClaimBook(claims)
-  // In any order, as long as nobody contradicts: thousands of leases are not sorted for each that changes.
+  // Fast path: without conflicts the order does not matter, which avoids sorting thousands of leases at each change.
   if (claims.every((claim) => book.add(claim) === undefined)) return judgements
   const settled = createClaimBook(claims)
   const refused = new Map<Judgement, Judgement>()
@@ -28,9 +28,9 @@ function refusal({ lease, peer }: Claim, { lease: older, peer: owner }: Claim): 
   return { kind: 'refused', lease, cause: 'claimed', reason }
 }
 
-/** What is claimed so far. `add` answers with a claim that stands against the new one, which then is not added. */
+/** Records claims. `add` returns the existing claim that conflicts with the new one, and then does not add it. */
 function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) => Claim | undefined } {
-  // Prefixes contain each other or have nothing in common: a look for each length that there is finds all that overlap.
+  // Two prefixes are either nested or disjoint, so one lookup for each prefix length finds all overlaps.
   const lengths = [...new Set(all.flatMap(({ lease }) => lease.subnet.v4?.length ?? []))]
   const bySubnet = new Map<number, Claim>()
   const inside = new Map<number, Claim[]>()
@@ -47,7 +47,7 @@ function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) 
         ...wider.flatMap((length) => bySubnet.get(prefixOf(net, length)) ?? []),
         ...(inside.get(prefixOf(net, net.length)) ?? []),
       ]
-      // A machine that changed its mind about the length of its subnet is no rival of itself.
+      // Two leases of the same machine do not conflict; they occur when its subnet length changes.
       const rival = overlapping.find((other) => other.peer.publicIp !== peer.publicIp || other.peer.mac !== peer.mac)
       if (rival !== undefined) return rival
       bySubnet.set(prefixOf(net, net.length), claim)
@@ -63,5 +63,5 @@ function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) 
   }
 }
 
-/** A number for the prefix of this length that a network lies in. */
+/** A map key for the enclosing prefix of the given length. */
 const prefixOf = ({ ip }: Net4, length: number): number => Math.floor(ip / 2 ** (32 - length)) * 64 + length
