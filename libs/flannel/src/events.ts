@@ -107,34 +107,7 @@ export function createEvents(
   }
   const store = createStoreLog(log, clock, 'routes stay as they are')
   const labels = { network }
-  const names = ['network']
-  const peersGauge = meter.gauge('flannel_peers', 'Machines that this machine can send packets to', names)
-  const leasesGauge = meter.gauge('flannel_leases', 'Valid leases of other machines', names)
-  const readyGauge = meter.gauge('flannel_ready', '1 if the overlay works on this machine, otherwise 0', names)
-  const renewals = meter.counter('flannel_lease_renewals_total', 'Renewals of the lease', names)
-  const lost = meter.counter(
-    'flannel_lease_lost_total',
-    'Times that the lease was deleted or taken by another machine',
-    names,
-  )
-  const failedWrites = meter.counter('flannel_store_write_failures_total', 'Failed writes to the store', names)
-  const junk = meter.counter('flannel_ignored_keys_total', 'Ignored keys that are not valid leases', names)
-  const seconds = meter.histogram('flannel_program_seconds', 'Time from a change to the updated kernel', [
-    ...names,
-    'why',
-  ])
-  const repairs = meter.counter(
-    'flannel_repairs_total',
-    'Routes, rules and other objects restored in the kernel',
-    names,
-  )
-  const refusals = meter.counter('flannel_kernel_failures_total', 'Commands that the kernel refused', names)
-  const drops = meter.gauge('flannel_udp_dropped_packets', 'Packets dropped by the udp data plane', [
-    ...names,
-    'reason',
-  ])
-  const sent = meter.gauge('flannel_udp_sent_packets', 'Packets sent by the udp data plane', names)
-  const received = meter.gauge('flannel_udp_received_packets', 'Packets received by the udp data plane', names)
+  const metrics = createMetrics(meter)
 
   return {
     configFound: (fields) => log.info('network configuration found', fields),
@@ -155,18 +128,18 @@ export function createEvents(
     allocation: (fields) => tellChange('allocation', (all) => log.info('subnet', all), fields),
     leaseAcquired: (fields) => tellChange('lease', (all) => log.info('lease acquired', all), fields),
     leaseRenewed(fields) {
-      renewals.add(labels)
+      metrics.renewals.add(labels)
       // Rate-limited, because any writer to the store can force a renewal by shortening the TTL.
       tellChange('renewal', (all) => log.info('lease renewed', all), fields)
     },
     leaseRenews: (fields) => tellChange('renewal to come', (all) => log.debug('lease will be renewed', all), fields),
     leaseRecreated(fields) {
-      lost.add(labels)
+      metrics.lost.add(labels)
       const text = 'the lease of this machine was deleted from the store; written again'
       tellChange('recreation', (all) => log.warn(text, all), fields)
     },
     leaseTaken(fields) {
-      lost.add(labels)
+      metrics.lost.add(labels)
       log.error('another machine has taken the subnet of this machine', {
         ...fields,
         hint: 'restart flanneld to get a new subnet, then restart the containers',
@@ -182,16 +155,16 @@ export function createEvents(
       ),
     store,
     leaseWriteFailed(error, fields) {
-      failedWrites.add(labels)
+      metrics.failedWrites.add(labels)
       if (store.failed(error, fields)) return
       log.warn('cannot write the lease; the overlay keeps working', { ...fields, ...errorFields(error) })
     },
     storeWriteFailed(error) {
-      failedWrites.add(labels)
+      metrics.failedWrites.add(labels)
       store.failed(error)
     },
     junkKey(fault, fields) {
-      junk.add(labels)
+      metrics.junk.add(labels)
       tally.add(`junk ${fault}`, (all) => log.warn('ignoring a key that is not a valid lease', all), fields)
     },
     leasesLost(fields) {
@@ -205,19 +178,19 @@ export function createEvents(
     storeFreed: (fields) => log.warn('removed an old route that blocked the way to the store', fields),
     routeAdopted: (fields) => log.info('took over a route of the original flannel', fields),
     peers({ usable, known }) {
-      peersGauge.set(usable, labels)
-      leasesGauge.set(known, labels)
+      metrics.peers.set(usable, labels)
+      metrics.leases.set(known, labels)
     },
     programmed(fields) {
-      seconds.observe(fields.seconds, { ...labels, why: fields.why })
+      metrics.seconds.observe(fields.seconds, { ...labels, why: fields.why })
       if (fields.commands > 0) log.debug('kernel programmed', fields)
     },
     repaired(fields) {
-      repairs.add(labels, fields.count)
+      metrics.repairs.add(labels, fields.count)
       log.warn('repaired changes that somebody else made in the kernel', fields)
     },
     kernelRefused(fields) {
-      refusals.add(labels)
+      metrics.refusals.add(labels)
       // Rate-limited, because a bad lease can cause a command that the kernel always rejects.
       tellChange('refusal', (all) => log.warn('the kernel refused a command; trying again', all), fields)
     },
@@ -239,17 +212,40 @@ export function createEvents(
     tunnelEnded: (error, fields) =>
       log.error('the udp tunnel failed; opening it again', { ...fields, ...errorFields(error) }),
     tunnelFigures(counters) {
-      sent.set(counters.sentPackets, labels)
-      received.set(counters.receivedPackets, labels)
-      for (const [reason, count] of Object.entries(counters.drops)) drops.set(count, { ...labels, reason })
+      metrics.sent.set(counters.sentPackets, labels)
+      metrics.received.set(counters.receivedPackets, labels)
+      for (const [reason, count] of Object.entries(counters.drops)) metrics.drops.set(count, { ...labels, reason })
     },
     ready(fields) {
-      readyGauge.set(1, labels)
+      metrics.ready.set(1, labels)
       log.info('overlay ready', fields)
     },
     stopped(fields) {
-      readyGauge.set(0, labels)
+      metrics.ready.set(0, labels)
       log.info('overlay stopped; routes and devices stay in the kernel', fields)
     },
+  }
+}
+
+function createMetrics(meter: Meter) {
+  const names = ['network']
+  return {
+    peers: meter.gauge('flannel_peers', 'Machines that this machine can send packets to', names),
+    leases: meter.gauge('flannel_leases', 'Valid leases of other machines', names),
+    ready: meter.gauge('flannel_ready', '1 if the overlay works on this machine, otherwise 0', names),
+    renewals: meter.counter('flannel_lease_renewals_total', 'Renewals of the lease', names),
+    lost: meter.counter(
+      'flannel_lease_lost_total',
+      'Times that the lease was deleted or taken by another machine',
+      names,
+    ),
+    failedWrites: meter.counter('flannel_store_write_failures_total', 'Failed writes to the store', names),
+    junk: meter.counter('flannel_ignored_keys_total', 'Ignored keys that are not valid leases', names),
+    seconds: meter.histogram('flannel_program_seconds', 'Time from a change to the updated kernel', [...names, 'why']),
+    repairs: meter.counter('flannel_repairs_total', 'Routes, rules and other objects restored in the kernel', names),
+    refusals: meter.counter('flannel_kernel_failures_total', 'Commands that the kernel refused', names),
+    drops: meter.gauge('flannel_udp_dropped_packets', 'Packets dropped by the udp data plane', [...names, 'reason']),
+    sent: meter.gauge('flannel_udp_sent_packets', 'Packets sent by the udp data plane', names),
+    received: meter.gauge('flannel_udp_received_packets', 'Packets received by the udp data plane', names),
   }
 }

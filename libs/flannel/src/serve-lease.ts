@@ -7,9 +7,9 @@ import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
 import { openUdpTunnelKeeper, type UdpTunnelKeeper } from './backends/udp-tunnel-keeper.ts'
 import { FlannelError } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
-import { createExternalFollower } from './follow-external.ts'
+import { createExternalFollower, type ExternalFollower } from './follow-external.ts'
 import type { Overlay } from './inspect/overlay.ts'
-import { createFilterKeeper } from './kernel/filter-keeper.ts'
+import { createFilterKeeper, type FilterKeeper } from './kernel/filter-keeper.ts'
 import { createKernelKeeper, type KernelKeeper } from './kernel/kernel-keeper.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
 import { createLeaseHolder, type LeaseHolder } from './leases/hold-lease.ts'
@@ -66,7 +66,10 @@ export async function createService(
     events,
   })
 
-  const tunnel = backend.udpPort === undefined ? undefined : await openTunnel(backend.udpPort)
+  const tunnel = await openTunnel(membership, own, firstExternal, () => {
+    book.startOver()
+    keeper.ring()
+  })
 
   const ownership = (): Ownership => ownershipOf({ ...membership, takesOver }, link.external(), tunnel?.device())
 
@@ -100,44 +103,14 @@ export async function createService(
     events,
   })
 
-  const holder = createLeaseHolder({
-    kv,
-    keyspace,
-    view,
-    config,
-    lease,
-    marginSeconds: settings.renewMarginMinutes * 60,
-    clock,
-    random,
-    events,
-  })
+  const marginSeconds = settings.renewMarginMinutes * 60
+  const holder = createLeaseHolder({ kv, keyspace, view, config, lease, marginSeconds, clock, random, events })
 
   const { masquerade, forward } = settings
   const filter: OverlayFilter = { network: formatNet4(network), subnet: formatNet4(own), masquerade, forward }
   const rules = createFilterKeeper(kernel.filter, filter, events)
   const tellSubnet = createTellSubnet(subnetFile, { network, subnet: own, ipMasq: masquerade }, events)
   const mtu = (): number => backend.mtu(link.external().mtu)
-
-  function openTunnel(port: number): Promise<UdpTunnelKeeper> {
-    if (options.openUdpTunnel === undefined) {
-      throw new FlannelError('flannel/unusable-backend', 'this program has no udp backend', {
-        hint: 'set Backend.Type to vxlan or host-gw',
-      })
-    }
-    return openUdpTunnelKeeper({
-      open: options.openUdpTunnel,
-      address: formatIp4(own.ip),
-      bind: { address: firstExternal.interfaceAddress, port },
-      isSenderChecked: settings.checkSources,
-      onChange: () => {
-        book.startOver()
-        keeper.ring()
-      },
-      clock,
-      random,
-      events,
-    })
-  }
 
   async function checkLink(external: ExternalInterface, signal: AbortSignal): Promise<void> {
     const state = kernel.known() ?? (await kernel.observe(ownership(), signal))
@@ -197,46 +170,18 @@ export async function createService(
       filter: { wanted: filter, observed: observedFilter },
     }),
     async run(onReady, signal) {
-      const stop = new AbortController()
-      const both = AbortSignal.any([signal, stop.signal])
       const forget = view.onChange(({ leasesChanged }) => {
         if (leasesChanged) keeper.ring()
       })
-      // When one loop ends, stop all: the overlay needs each of them.
-      const part = <T>(work: Promise<T>): Promise<T> => work.finally(() => stop.abort())
+      const onProgrammed = (): void => {
+        isReady = true
+        takesOver = false
+        events.ready({ peers: book.peers().length })
+        onReady()
+      }
+      const writeSubnetFile = (signal: AbortSignal): Promise<void> => tellSubnet(mtu(), signal)
       try {
-        // As in flannel 0.9, the subnet file is written before the filter rules. Readiness waits for both.
-        try {
-          await tellSubnet(mtu(), both)
-        } catch (cause) {
-          stop.abort()
-          if (signal.aborted) return 'stopped'
-          throw new FlannelError('flannel/subnet-file', 'cannot write the subnet file', {
-            cause,
-            hint: 'make its directory writable, or choose another file with --subnet-file',
-          })
-        }
-        const filtering = rules.sync(both)
-        const holding = part(holder.run(both))
-        const becomingReady = keeper.programmed(both).then(async (programmed) => {
-          await filtering
-          if (!programmed || both.aborted) return
-          isReady = true
-          takesOver = false
-          events.ready({ peers: book.peers().length })
-          onReady()
-        })
-        const ends = await Promise.allSettled([
-          holding,
-          part(keeper.run(both)),
-          part(keepHouse(filtering, both)),
-          part(link.run(both)),
-          ...(tunnel === undefined ? [] : [part(tunnel.run(both))]),
-          becomingReady,
-        ])
-        const failure = ends.find((end) => end.status === 'rejected')
-        if (failure !== undefined) throw failure.reason
-        return await holding
+        return await runLoops({ holder, keeper, link, tunnel, rules, keepHouse, writeSubnetFile, onProgrammed }, signal)
       } finally {
         forget()
         isReady = false
@@ -246,4 +191,76 @@ export async function createService(
       await tunnel?.[Symbol.asyncDispose]()
     },
   }
+}
+
+type Loops = Pick<Service, 'holder' | 'keeper' | 'tunnel'> & {
+  readonly link: ExternalFollower
+  readonly rules: FilterKeeper
+  readonly keepHouse: (firstFilterSync: Promise<void>, signal: AbortSignal) => Promise<void>
+  readonly writeSubnetFile: (signal: AbortSignal) => Promise<void>
+  /** Called once, when the kernel is programmed and the filter rules have been synced. */
+  readonly onProgrammed: () => void
+}
+
+/** Writes the subnet file, then runs all loops until one of them ends. */
+async function runLoops(loops: Loops, signal: AbortSignal): Promise<'stopped' | 'taken'> {
+  const { holder, keeper, link, tunnel, rules, keepHouse, writeSubnetFile, onProgrammed } = loops
+  const stop = new AbortController()
+  const both = AbortSignal.any([signal, stop.signal])
+  // When one loop ends, stop all: the overlay needs each of them.
+  const part = <T>(work: Promise<T>): Promise<T> => work.finally(() => stop.abort())
+  // As in flannel 0.9, the subnet file is written before the filter rules. Readiness waits for both.
+  try {
+    await writeSubnetFile(both)
+  } catch (cause) {
+    stop.abort()
+    if (signal.aborted) return 'stopped'
+    throw new FlannelError('flannel/subnet-file', 'cannot write the subnet file', {
+      cause,
+      hint: 'make its directory writable, or choose another file with --subnet-file',
+    })
+  }
+  const filtering = rules.sync(both)
+  const holding = part(holder.run(both))
+  const becomingReady = keeper.programmed(both).then(async (programmed) => {
+    await filtering
+    if (programmed && !both.aborted) onProgrammed()
+  })
+  const ends = await Promise.allSettled([
+    holding,
+    part(keeper.run(both)),
+    part(keepHouse(filtering, both)),
+    part(link.run(both)),
+    ...(tunnel === undefined ? [] : [part(tunnel.run(both))]),
+    becomingReady,
+  ])
+  const failure = ends.find((end) => end.status === 'rejected')
+  if (failure !== undefined) throw failure.reason
+  return await holding
+}
+
+/** Opens the udp tunnel; `undefined` for the other backends. */
+async function openTunnel(
+  { options, settings, backend, events }: Membership,
+  own: Net4,
+  external: ExternalInterface,
+  onChange: () => void,
+): Promise<UdpTunnelKeeper | undefined> {
+  const { clock, random } = options
+  if (backend.udpPort === undefined) return undefined
+  if (options.openUdpTunnel === undefined) {
+    throw new FlannelError('flannel/unusable-backend', 'this program has no udp backend', {
+      hint: 'set Backend.Type to vxlan or host-gw',
+    })
+  }
+  return openUdpTunnelKeeper({
+    open: options.openUdpTunnel,
+    address: formatIp4(own.ip),
+    bind: { address: external.interfaceAddress, port: backend.udpPort },
+    isSenderChecked: settings.checkSources,
+    onChange,
+    clock,
+    random,
+    events,
+  })
 }

@@ -76,7 +76,7 @@ type Next =
   | { readonly kind: 'taken'; readonly by: string }
 
 export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
-  const { kv, keyspace, view, config, marginSeconds, clock, random, events } = options
+  const { kv, keyspace, view, config, clock, random, events } = options
   const doorbell = createTrigger(clock)
   let { lease } = options
   const subnet = describeSubnet(lease.subnet)
@@ -87,16 +87,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   let mayActAtMs = Number.NEGATIVE_INFINITY
   let failures = 0
   let isContested = false
-  let renewAtMs = nextRenewal()
-
-  function nextRenewal(): number {
-    if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
-    const nowMs = clock.monotonicMs()
-    const endMs = leaseEndMs(lease.atMonotonicMs, lease.ttlSeconds)
-    const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds, random })
-    events.leaseRenews({ subnet, inSeconds: Math.round(delayMs / 1000) })
-    return nowMs + delayMs
-  }
+  let renewAtMs = nextRenewalMs(options, lease)
 
   /** Picks up the lease key from the view, unless the view is older than the last write. */
   function look(resync: boolean): void {
@@ -119,7 +110,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     }
     const onlyIf = { kind: 'revision', revision: lease.revision } as const
     if (wanted !== lease.attributes) return { kind: 'write', why: 'update', onlyIf }
-    if (hasClockJumped()) return { kind: 'read' }
+    if (hasClockJumped(clock, lease)) return { kind: 'read' }
     if (nowMs >= renewAtMs) return { kind: 'write', why: 'renew', onlyIf }
     return { kind: 'wait', ms: Math.min(renewAtMs - nowMs, clockCheckMs) }
   }
@@ -148,15 +139,10 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   function take(entry: KvEntry, attributes: LeaseAttributes): void {
     const isNews = entry.revision !== lease.revision || entry.ttlSeconds !== undefined
     const { revision, ttlSeconds } = entry
-    const times = { ...timesNow(clock), ttlSeconds }
-    lease = heldLease({ keyspace, attributes }, lease.subnet, { ...times, revision })
-    if (isNews) renewAtMs = nextRenewal()
+    lease = heldLease({ keyspace, attributes }, lease.subnet, { ...timesNow(clock), ttlSeconds, revision })
+    if (isNews) renewAtMs = nextRenewalMs(options, lease)
     found = undefined
   }
-
-  /** Detects a suspend, which stops the monotonic clock, or a change of the wall clock. */
-  const hasClockJumped = (): boolean =>
-    Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
   async function write({ why, onlyIf }: Next & { readonly kind: 'write' }, signal: AbortSignal): Promise<void> {
     const attributes = wanted
@@ -171,21 +157,20 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     }
     found = undefined
     lease = heldLease({ keyspace, attributes }, lease.subnet, { ...sent, ...ttl, revision: put.value })
-    renewAtMs = nextRenewal()
+    renewAtMs = nextRenewalMs(options, lease)
     if (why !== 'restore') events.leaseRenewed({ subnet, ...ttl })
   }
 
   /** Acquires the same subnet again; `'taken'` if another machine has it. */
   async function recreate(signal: AbortSignal): Promise<'taken' | 'done'> {
     const applicant = { config, publicIp: wanted.publicIp, only: lease.subnet }
-    const deadlineMs = restoreApartMs
-    const acquiring = { kv, keyspace, applicant, attributes: wanted, deadlineMs, clock, random, events }
+    const acquiring = { ...options, applicant, attributes: wanted, deadlineMs: restoreApartMs }
     try {
       const again = await acquireLease(acquiring, signal)
       if (again === undefined) return 'done'
       lease = again
       found = undefined
-      renewAtMs = nextRenewal()
+      renewAtMs = nextRenewalMs(options, lease)
       events.leaseRecreated({ subnet })
       return 'done'
     } catch (error) {
@@ -239,4 +224,18 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
       }
     },
   }
+}
+
+/** Detects a suspend, which stops the monotonic clock, or a change of the wall clock. */
+const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
+  Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
+
+/** The monotonic time of the next renewal; infinite for a reservation. */
+function nextRenewalMs({ marginSeconds, clock, random, events }: LeaseHolderOptions, lease: HeldLease): number {
+  if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
+  const nowMs = clock.monotonicMs()
+  const endMs = leaseEndMs(lease.atMonotonicMs, lease.ttlSeconds)
+  const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds, random })
+  events.leaseRenews({ subnet: describeSubnet(lease.subnet), inSeconds: Math.round(delayMs / 1000) })
+  return nowMs + delayMs
 }
