@@ -1,19 +1,19 @@
 /**
- * Subnets for hosts of one's own, a VPN for example: no store, no chance, no public addresses. For machines that agree with
- * each other over a store see `beginAllocation`.
+ * Deterministic subnet allocation for named hosts, such as VPN sites, without a store. For machines that coordinate
+ * through a store, see `beginAllocation`.
  */
 import { SubnetError } from './errors.ts'
 import { lowestFree } from './free-subnets.ts'
 import { formatNet4, formatNet6, net4, net6, parseNet4, parseNet6, toIp4, toIp6 } from './ip-net.ts'
 
 /**
- * A subnet for each host that has none: the lowest free one, in the order of the names.
- *
+ * Gives the lowest free subnet to each host that has none, in the order of the names.
  * @param network `10.8.0.0/16` or `fd00::/48`
- * @param length of each subnet: 28 gives a host 16 addresses of IPv4
- * @param taken what was given out before, by name: it stays, whether the host is named or not. Delete an entry to free it
- * @returns all subnets by name, those of `taken` first: pass it in the next time
- * @throws SubnetError `subnet/out-of-subnets`; `subnet/bad-network` for a text that is no network, or a length that does not fit
+ * @param length the prefix length of each subnet: 28 gives an IPv4 host 16 addresses
+ * @param taken earlier allocations by name. They are kept even if the host is not in `names`; delete an entry to free
+ *   it
+ * @returns all subnets by name, with those of `taken` first; pass it as `taken` next time
+ * @throws SubnetError `subnet/out-of-subnets`; `subnet/bad-network` for an invalid network or length
  * @example allocateSubnets('10.8.0.0/16', 28, ['lyon', 'oslo']) // { lyon: '10.8.0.0/28', oslo: '10.8.0.16/28' }
  */
 export function allocateSubnets(
@@ -56,7 +56,7 @@ export function allocateSubnets(
 
 type AddressRange = {
   readonly start: bigint
-  /** The first address behind it. */
+  /** Exclusive. */
   readonly end: bigint
   readonly length: number
   readonly isIp4: boolean

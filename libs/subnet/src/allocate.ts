@@ -1,10 +1,10 @@
 /**
- * Allocation as steps: each says what to do to the store, each answer leads to the next. No I/O in here, so that the
- * daemon, the recorded cases and the simulation run the same code.
+ * Subnet allocation as a state machine: each step names a store operation, and its result selects the next step. It
+ * does no I/O, so the daemon, the recorded cases and the simulation run the same code.
  *
- * The order is list, adopt or create, after a creation list once more, and at last delete own leases of no use: nothing
- * is given up before there is something better. The second list is there because two machines that create subnets of
- * different lengths at once do not meet at one key: the later of the two sees the other in it, and takes another subnet.
+ * The steps are: list; adopt or create; list again after a create; then delete this machine's obsolete leases. The
+ * second list is needed because overlapping subnets of different lengths have different keys, so both creates can
+ * succeed. The machine with the newer lease then gives way.
  */
 import { backoffMs, type Random } from '@cluster/prelude'
 import { match } from 'ts-pattern'
@@ -19,22 +19,22 @@ import {
   planAllocation,
 } from './plan-allocation.ts'
 
-/** How to go on after a step that did not go well. */
+/** How an allocation handles conflicts and failures. */
 export type AllocationPolicy = {
-  /** Creations that may be lost to others before it ends; absent: no end, the caller has a deadline. */
+  /** The maximum number of attempts; absent if the caller enforces a deadline instead. */
   readonly attemptsMax?: number | undefined
-  /** Whether to list once more after a creation, and to give way to a lease that overlaps. */
+  /** Whether to list again after a create, and give way to an older lease that overlaps. */
   readonly confirms: boolean
-  /** Whether own leases of no use go before there is another one. */
+  /** Whether to delete this machine's obsolete leases before it has a new one. */
   readonly deletesFirst: boolean
-  /** Whether to look again after a write of which nobody knows whether it took effect. */
+  /** Whether to list again after a write with an unknown outcome. */
   readonly retriesNoAnswer: boolean
-  /** The longest pause after a first lost attempt; doubles with each further one up to `pauseMsMax`. */
+  /** The maximum delay after the first failed attempt. It doubles with each further one, up to `pauseMsMax`. */
   readonly pauseMs: number
   readonly pauseMsMax: number
 }
 
-/** Ours: jittered pauses, no end of its own, a second look. */
+/** The default policy: jittered backoff, no limit on attempts, and confirmation after a create. */
 export const carefulPolicy: AllocationPolicy = {
   confirms: true,
   deletesFirst: false,
@@ -43,7 +43,7 @@ export const carefulPolicy: AllocationPolicy = {
   pauseMsMax: 2_000,
 }
 
-/** That of flanneld 0.9: ten attempts without pause. */
+/** The policy of flanneld 0.9: ten attempts without a delay. */
 export const originalPolicy: AllocationPolicy = {
   attemptsMax: 10,
   confirms: false,
@@ -53,13 +53,16 @@ export const originalPolicy: AllocationPolicy = {
   pauseMsMax: 0,
 }
 
-/** What to do now. */
+/** The next operation for the caller to perform, or the final result. */
 export type AllocationStep<Listed extends ListedLease = ListedLease> =
   /** Read all leases at one revision. Answer: `listed`. */
   | { readonly kind: 'list' }
   /** Delete this key if it is as it was listed. Answer: `done` or `conflict`. */
   | { readonly kind: 'delete'; readonly lease: Listed; readonly reason: string }
-  /** Write our attributes to this key if it is as it was listed; without `ttlSeconds` it stays a reservation. */
+  /**
+   * Write this machine's attributes to the key if it is unchanged since the list. Without `ttlSeconds` it stays a
+   * reservation.
+   */
   | {
       readonly kind: 'adopt'
       readonly lease: Listed
@@ -74,9 +77,9 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly ttlSeconds: number
       readonly reason: string
     }
-  /** Let this time pass. Answer: `done`. */
+  /** Wait for this time. Answer: `done`. */
   | { readonly kind: 'pause'; readonly delayMs: number; readonly reason: string }
-  /** The end: the subnet is ours. */
+  /** Final: this machine has the subnet. */
   | {
       readonly kind: 'acquired'
       readonly how: 'adopted' | 'created'
@@ -85,7 +88,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       /** Absent: a reservation. */
       readonly ttlSeconds?: number | undefined
     }
-  /** The end: there is none. */
+  /** Final: no subnet could be acquired. */
   | {
       readonly kind: 'failed'
       readonly code: AllocationErrorCode
@@ -93,31 +96,31 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly hint: string
     }
 
-/** How the last step went. */
+/** The result of the last step. */
 export type AllocationAnswer<Listed extends ListedLease = ListedLease> =
   | { readonly kind: 'listed'; readonly listing: Listing<Listed> }
   | { readonly kind: 'done' }
   /** The condition did not hold, nothing was written. `isGone`: the key does not exist. */
   | { readonly kind: 'conflict'; readonly isGone?: boolean | undefined }
-  /** Nobody knows whether the write took effect; `text` says why. */
+  /** The outcome of the write is unknown; `text` says why. */
   | { readonly kind: 'no-answer'; readonly text: string }
 
-/** Where an allocation stands. `step` is to be done next; the rest is its own affair. */
+/** The state of an allocation. The caller performs `step`; the other fields are internal. */
 export type Allocation<Listed extends ListedLease = ListedLease> = {
   readonly step: AllocationStep<Listed>
   readonly applicant: Applicant
   readonly policy: AllocationPolicy
-  /** Steps behind this one, if it goes well. */
+  /** The steps that follow if this one succeeds. */
   readonly following: readonly AllocationStep<Listed>[]
-  /** Deletions that wait until there is another lease. */
+  /** Deletions of obsolete leases, deferred until there is a new one. */
   readonly useless: readonly AllocationStep<Listed>[]
-  /** What was created and is being looked at once more. */
+  /** The created lease that the next list must confirm. */
   readonly unconfirmed?: Extract<AllocationStep<Listed>, { readonly kind: 'acquired' }>
   readonly attempts: number
   readonly lost: readonly string[]
 }
 
-/** The first step for one who asks for a subnet. */
+/** Starts an allocation. The first step is `list`. */
 export const beginAllocation = <Listed extends ListedLease>(
   applicant: Applicant,
   policy: AllocationPolicy = carefulPolicy,
@@ -134,7 +137,7 @@ export const beginAllocation = <Listed extends ListedLease>(
 /** Whether nothing is left to do. */
 export const isFinished = ({ step }: Allocation): boolean => step.kind === 'acquired' || step.kind === 'failed'
 
-/** The next step after the answer to the present one; an end stays the end. */
+/** Advances an allocation with the result of its current step. A finished allocation is returned unchanged. */
 export function continueAllocation<Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   answer: AllocationAnswer<Listed>,
@@ -151,7 +154,7 @@ export function continueAllocation<Listed extends ListedLease>(
         : confirm(allocation, unconfirmed, listing, random),
     )
     .with({ step: { kind: 'delete' }, answer: { kind: 'conflict' } }, ({ step: { lease }, answer: { isGone } }) => {
-      // Gone already is as good as deleted; and once there is a lease, nobody needs to know what became of others.
+      // A key that is already gone counts as deleted. Once there is a new lease, a failed cleanup does not matter.
       if (isGone === true || !policy.deletesFirst) return follow(allocation)
       return again(allocation, `${lease.key} changed before it was deleted`, random)
     })
@@ -186,7 +189,7 @@ function decide<Listed extends ListedLease>(
   return { ...allocation, step: last, useless: deletions }
 }
 
-/** There is a lease: what is of no use goes, then it is the end. */
+/** The lease is acquired: delete the obsolete ones, then finish. */
 const settled = <Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   end: AllocationStep<Listed>,
@@ -197,7 +200,7 @@ function lastStep<Listed extends ListedLease>(
 ): AllocationStep<Listed> {
   switch (outcome.kind) {
     case 'adopt': {
-      // What had no end keeps having none.
+      // A reservation stays without a TTL.
       const isReservation = outcome.lease.ttlSeconds === undefined
       return { ...outcome, ...(isReservation ? {} : { ttlSeconds: leaseTtlSeconds }) }
     }
@@ -231,7 +234,7 @@ const acquired = (
   ttlSeconds,
 })
 
-/** The creation stands, unless an older lease of another machine overlaps it. */
+/** Confirms a created lease, unless an older lease of another machine overlaps it. */
 function confirm<Listed extends ListedLease>(
   { unconfirmed: _, ...allocation }: Allocation<Listed>,
   created: Extract<AllocationStep<Listed>, { readonly kind: 'acquired' }>,
@@ -258,7 +261,7 @@ function afterNoAnswer<Listed extends ListedLease>(
   return { ...allocation, step: failed('subnet/no-answer', text, 'check that the store runs and can be reached') }
 }
 
-/** From the list on, after a pause that grows with the number of attempts and is drawn from [0, longest). */
+/** Starts again with a list, after an exponential backoff with full jitter. */
 function again<Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   reason: string,

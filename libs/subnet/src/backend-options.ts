@@ -18,7 +18,7 @@ export type VxlanOptions = {
   /** Plain routes to machines on our own link. */
   readonly directRouting: boolean
   readonly learning: boolean
-  /** Stands for the MTU of the external interface; absent: take that one's. */
+  /** Overrides the MTU of the external interface. */
   readonly mtu?: number
 }
 
@@ -31,17 +31,16 @@ export type AllocOptions = { readonly type: 'alloc' }
 /** The options of each backend in the network configuration. */
 export type BackendOptions = UdpOptions | VxlanOptions | HostGwOptions | AllocOptions
 
-/** The backends that exist here. */
+/** The supported backends. */
 export const backendTypes = ['alloc', 'host-gw', 'udp', 'vxlan'] as const
 
-/** Backends of the original that do not exist here. */
+/** Backends of the original flannel that are not supported. */
 const elsewhere = ['ali-vpc', 'aws-vpc', 'extension', 'gce', 'ipip', 'ipsec', 'tencent-vpc', 'wireguard']
 
 /**
- * The options of the backend that the configuration names, with defaults.
- *
- * @returns `bad-backend` for an unknown type, for one that exists only in the original, and for an option of a wrong
- *   type or out of bounds. Unknown options are ignored, as the original does.
+ * Parses the options of the configured backend, and fills in defaults.
+ * @returns `bad-backend` for an unknown or unsupported type, or an invalid option. Unknown options are ignored, as in
+ *   the original flannel.
  */
 export function backendOptions(
   config: Pick<NetworkConfig, 'backend' | 'backendType'>,
@@ -88,7 +87,7 @@ function unknownType(written: string, type: string): Result<never, ConfigProblem
   })
 }
 
-/** Reads options by name in any case; the first complaint is what `finish` answers. */
+/** Reads options by case-insensitive name. `finish` returns the first error, if there was one. */
 function optionReader({ backend, backendType }: Pick<NetworkConfig, 'backend' | 'backendType'>) {
   let problem: ConfigProblem | undefined
   const complain = (name: string, expected: string, found: JsonValue): void => {

@@ -1,6 +1,7 @@
 /**
- * The members of a network configuration as they are written, before any rule. Addresses are read from the text
- * between the quotes, escapes not decoded; names in any case; the last of two counts. Source: docs/rules/flannel.md §2.
+ * Reads the fields of a network configuration, before defaults and validation. As in the original flannel, names are
+ * case-insensitive, the last duplicate wins, and escapes in addresses are not decoded. Source: docs/rules/flannel.md
+ * §2.
  */
 import { isJsonObject, type JsonObject } from '@cluster/go-text'
 import { err, excerpt, nearestWord, ok, type Result } from '@cluster/prelude'
@@ -10,9 +11,9 @@ import { findJsonFault, placeIn } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, jsonMembers, knownMembers, nameAmong, parseJson } from './json-text.ts'
 import { unquoted } from './lease.ts'
 
-/** Why a text is no configuration. */
+/** Why a network configuration is invalid. */
 export type ConfigProblem = {
-  /** `rule`: one of the rules on lengths and bounds; its text is that of the release, exactly. */
+  /** `rule`: a constraint on lengths or bounds is violated; the message is exactly that of the flannel release. */
   readonly kind: 'bad-json' | 'bad-cidr' | 'bad-ip' | 'bad-backend' | 'rule'
   /** The thing, what was expected and what was found. */
   readonly message: string
@@ -20,7 +21,7 @@ export type ConfigProblem = {
   readonly hint: string
 }
 
-/** What sets the rules of one release apart from those of another. */
+/** The differences in validation between flannel releases. */
 export type ProfileRules = {
   /** `loose`: only that a subnet fits into the network; `strict`: four subnets, alignment, lengths. */
   readonly sanity: 'loose' | 'strict'
@@ -28,11 +29,11 @@ export type ProfileRules = {
   readonly needsNetwork: boolean
   readonly ipv6: boolean
   readonly nftables: boolean
-  /** Two of the texts begin with a lower-case letter. */
+  /** Whether two of the error messages start with a lower-case letter. */
   readonly lowerCase: boolean
 }
 
-/** One family as written; length 0 and address 0 stand for "not given". */
+/** The settings of one address family as written; length 0 and address 0 mean "not set". */
 export type FamilyMembers<Net, Ip> = {
   readonly network: Net
   readonly subnetLength: number
@@ -58,7 +59,7 @@ const unset: ConfigMembers = {
   ipv6: { network: undefined, subnetLength: 0, subnetMin: toIp6(0n), subnetMax: toIp6(0n) },
 }
 
-/** Reads one member; an address that cannot be read ends the reading at once, a wrong JSON type only afterwards. */
+/** Parses one field. An invalid address stops parsing at once; a wrong JSON type is reported only at the end. */
 type Reader = (members: ConfigMembers, text: string, name: string) => Result<ConfigMembers, ConfigProblem>
 
 const readers: Readonly<Record<string, Reader>> = {
@@ -120,7 +121,7 @@ const nftablesReaders: Readonly<Record<string, Reader>> = {
   EnableNFTables: (members, text, name) => readSwitch(members, 'enableNftables', text, name),
 }
 
-/** The members of a text that the profile knows; others are ignored. */
+/** Parses the fields that the profile knows, and ignores the others. */
 export function readMembers(text: string, rules: ProfileRules): Result<ConfigMembers, ConfigProblem> {
   if (text.length > configLengthMax) return badJson(`the configuration is longer than ${configLengthMax} characters`)
   const fault = findJsonFault(text)
@@ -153,7 +154,9 @@ const unknownNamedMax = 5
 
 const settingNames = Object.keys({ ...readers, ...ipv6Readers, ...nftablesReaders })
 
-/** A word about each member that no release knows: the original ignores a misspelt name in silence, and so must we. */
+/**
+ * A warning for each field that no flannel release knows. The original ignores such fields, so they cannot be errors.
+ */
 export function unknownSettings(text: string): readonly string[] {
   if (text.length > configLengthMax || !isJsonObject(parseJson(text))) return []
   const unknown = jsonMembers(text).filter(({ name }) => nameAmong(settingNames, name) === undefined)
@@ -166,7 +169,7 @@ export function unknownSettings(text: string): readonly string[] {
   return more === 0 ? words : [...words, `${more} more members are no settings and have no effect`]
 }
 
-/** Backend: its type as written, and its members. */
+/** Parses the `Backend` object into its type and its fields. */
 export function readBackend(
   text: string | undefined,
 ): Result<{ readonly backendType: string; readonly backend: JsonObject }, ConfigProblem> {

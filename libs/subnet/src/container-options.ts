@@ -1,13 +1,12 @@
 /**
- * What programs that start containers must be told, so that their containers live in this machine's subnet: docker in
- * the words of the original's helper (docs/rules/flannel.md §10), podman, and systemd-nspawn by files of
- * systemd-networkd.
+ * Renders the settings that put containers into this machine's subnet: for docker as `mk-docker-opts.sh` does
+ * (docs/rules/flannel.md §10), for podman, and for systemd-nspawn through systemd-networkd.
  */
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import { formatNet4, formatNet6, parseNet4 } from './ip-net.ts'
 import { gateway4, gateway6, type SubnetEnv } from './subnet-env.ts'
 
-/** What the flags of the helper say. */
+/** The flags of `mk-docker-opts.sh`. */
 export type DockerFlags = {
   /** `-i`: one variable per option; both when neither is asked for. */
   readonly individual?: boolean
@@ -20,20 +19,19 @@ export type DockerFlags = {
 }
 
 /**
- * The file that the helper `mk-docker-opts` writes, byte for byte. Where no subnet is known it writes empty options, with
- * which docker starts outside the overlay: that is a problem here.
- *
- * @param variables of the subnet file as it is written; `undefined` when there is no such file
- * @param environment in which the helper runs: options that are there already stay, in front
- * @returns a problem if FLANNEL_SUBNET is missing, if it or the MTU is invalid, or if FLANNEL_IPMASQ is neither true nor
- *   false; the helper ends with status 1 on the last one, too
+ * Renders the output of `mk-docker-opts.sh`, byte for byte. A missing subnet is an error here; the script would write
+ * empty options, and docker would start outside the overlay.
+ * @param variables the variables of the subnet file; `undefined` if there is no file
+ * @param environment the script's environment; options that are already set there are kept, in front
+ * @returns a problem if FLANNEL_SUBNET is missing or invalid, if the MTU is invalid, or if FLANNEL_IPMASQ is neither
+ *   true nor false
  */
 export function renderDockerOptions(
   variables: ReadonlyMap<string, string> | undefined,
   { individual = false, combined = false, combinedKey = 'DOCKER_OPTS', withoutIpMasq = false }: DockerFlags = {},
   environment: Readonly<Record<string, string | undefined>> = {},
 ): Result<string, { readonly message: string; readonly hint: string }> {
-  // The helper reads the file into its environment, where the file's values replace the ones that were there.
+  // The script sources the file, so its values override the environment.
   const variable = (name: string): string => variables?.get(name) ?? environment[name] ?? ''
   if (variable('FLANNEL_SUBNET') === '')
     return err({
@@ -50,7 +48,7 @@ export function renderDockerOptions(
     if (`${name}=${value ?? ''}`.includes('DOCKER_OPT_')) options.set(name, value ?? '')
   options.set('DOCKER_OPT_BIP', `--bip=${variable('FLANNEL_SUBNET')}`)
   if (variable('FLANNEL_MTU') !== '') options.set('DOCKER_OPT_MTU', `--mtu=${variable('FLANNEL_MTU')}`)
-  // One of the two must masquerade, not both.
+  // Either flannel or docker must masquerade, not both.
   if (!withoutIpMasq && ipMasq !== '') options.set('DOCKER_OPT_IPMASQ', `--ip-masq=${ipMasq === 'false'}`)
   const sorted = [...options].sort(([one], [other]) => (one < other ? -1 : 1))
   const before = variable(combinedKey)
@@ -63,7 +61,7 @@ export function renderDockerOptions(
   return ok(lines.map((line) => `${line}\n`).join(''))
 }
 
-/** The first value that is not what flanneld writes: docker, or the shell that reads its options, would take it as it is. */
+/** Finds the first invalid value. Docker, or the shell that reads its options, would use it unchecked. */
 function findWrongValue(
   variable: (name: string) => string,
 ): { readonly message: string; readonly hint: string } | undefined {
@@ -81,7 +79,7 @@ function findWrongValue(
   return undefined
 }
 
-/** What the bridge and the network of the containers are called. */
+/** The names of the containers' bridge and network. */
 export type ContainerNetwork = {
   /** The bridge device, at most 15 characters. */
   readonly bridge: string
@@ -93,10 +91,10 @@ export type ContainerNetwork = {
 export const containerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'overlay' }
 
 /**
- * The words behind `podman` that make a network of this machine's subnet.
+ * The arguments of the `podman` command that creates a network for this machine's subnet.
  *
- * When the overlay masquerades, podman must not: it is told to leave the bridge alone, which then has to exist (the
- * files of `renderNspawnFiles` make it), and it forwards no ports.
+ * If the overlay masquerades, podman must not. The network is then unmanaged: the bridge must already exist (see
+ * `renderNspawnFiles`), and podman forwards no ports.
  */
 export function podmanWords(env: SubnetEnv, { bridge, name }: ContainerNetwork = containerNetwork): readonly string[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
@@ -116,14 +114,14 @@ export function podmanWords(env: SubnetEnv, { bridge, name }: ContainerNetwork =
 }
 
 /**
- * The file that takes the place of podman's default network, so that containers need no `--network`:
- * /etc/containers/networks/podman.json. podman manages it, so ports are published; and it masquerades, so another machine
- * sees the address of this one.
+ * Renders /etc/containers/networks/podman.json, which replaces podman's default network so that containers need no
+ * `--network`. podman manages it, so ports are published. It also masquerades, so other machines see this machine's
+ * address.
  */
 export function renderPodmanDefault({ subnet, ipv6Subnet, mtu }: SubnetEnv): string {
   const network = {
     name: 'podman',
-    // By this podman knows that it is the default one.
+    // podman recognises its default network by this ID.
     id: '2f259bab93aaaaa2542ba43ef33eb990d0999ee1b9924b557b7be53c0b7a1bb9',
     driver: 'bridge',
     network_interface: 'podman0',
@@ -144,8 +142,8 @@ export function renderPodmanDefault({ subnet, ipv6Subnet, mtu }: SubnetEnv): str
 export type RenderedFile = { readonly path: string; readonly text: string }
 
 /**
- * A bridge by systemd-networkd that hands out the addresses of this machine's subnet, and for each of the containers
- * named a settings file that puts it on the bridge. systemd-nspawn takes `--network-bridge=` instead as well.
+ * Renders systemd-networkd files for a bridge that serves this machine's subnet by DHCP, and a `.nspawn` file for each
+ * named container that attaches it to the bridge.
  */
 export function renderNspawnFiles(
   env: SubnetEnv,

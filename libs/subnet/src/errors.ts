@@ -1,6 +1,6 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** What can end an allocation over a store. */
+/** The errors that end an allocation in a store. */
 export type AllocationErrorCode =
   /** Every subnet of the network, or between SubnetMin and SubnetMax, is taken. */
   | 'subnet/out-of-subnets'
@@ -13,10 +13,10 @@ export type AllocationErrorCode =
 
 export type SubnetErrorCode =
   | AllocationErrorCode
-  /** A text that is no network, or a length that does not fit into it. */
+  /** The network is invalid, or the prefix length does not fit it. */
   | 'subnet/bad-network'
 
-/** No subnet could be had. The functions here return it as data; who runs them throws it. */
+/** A failed subnet allocation. `allocateSubnets` throws it; `continueAllocation` returns the same codes as data. */
 export class SubnetError extends ClusterError<SubnetErrorCode> {
   override readonly name = 'SubnetError'
 }

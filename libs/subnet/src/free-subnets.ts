@@ -1,4 +1,4 @@
-/** Which subnets of a network are free, and one of them by chance. Source: docs/rules/flannel.md §3, step 5. */
+/** Finds the free subnets of a network, and picks one at random. Source: docs/rules/flannel.md §3, step 5. */
 import type { Random } from '@cluster/prelude'
 import { net4, net6, size4, size6, toIp4, toIp6 } from './ip-net.ts'
 import { type Subnet, subnetKey } from './lease.ts'
@@ -7,12 +7,12 @@ import type { NetworkConfig } from './network-config.ts'
 /** At most this many free subnets are candidates, lowest first, so that leases stay dense at the low end. */
 export const candidatesMax = 100
 
-/** A subnet and the key it goes under. They say the same, unless SubnetMin is not on a boundary (release 0.9 only). */
+/** A subnet and its key in the store. They differ only if SubnetMin is not aligned, which only flannel 0.9 allows. */
 export type Candidate = { readonly subnet: Subnet; readonly key: string }
 
 /**
- * One of the lowest free subnets, drawn uniformly, each family by itself; `undefined` when a family has none.
- *
+ * Picks one of the lowest free subnets at random, independently for each address family; `undefined` if a family has
+ * none.
  * @param taken subnets that must not be overlapped
  */
 export function drawFreeSubnet(config: NetworkConfig, taken: readonly Subnet[], random: Random): Candidate | undefined {
@@ -84,7 +84,7 @@ export function lowestFree({
     for (let range = ranges[index]; range !== undefined && range.start < base + size; range = ranges[++index])
       if (range.end > reach) reach = range.end
     if (reach <= base) free.push(start)
-    // Far beyond a wide lease in one step: the first start whose subnet does not begin below `reach`.
+    // Skip a large lease in one step, to the first subnet at or above `reach`.
     const steps = reach <= base ? 1n : (reach - base + size - 1n) / size
     start += steps * size
   }

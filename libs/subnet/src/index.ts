@@ -1,7 +1,7 @@
 /**
- * Which machine owns which subnet? `allocateSubnets` answers for hosts of your own. The rest is for machines that agree over
- * a store, in the layout of flannel: its configuration, leases and their keys, allocation as steps, when to renew, and the
- * subnet file with the options made of it. Pure functions.
+ * Which machine owns which subnet? `allocateSubnets` decides for a list of named hosts. The rest is for machines that
+ * coordinate through a store in flannel's format: network configuration, leases, allocation, renewal, the subnet file
+ * and container options. Pure functions.
  * @packageDocumentation
  */
 export {
@@ -56,7 +56,7 @@ export {
 export { leaseEndMs, renewalDelayMs } from './renewal.ts'
 export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
-// For sibling packages, and for whoever compares with recorded answers of flannel.
+// For sibling packages, and for the tests that compare with recorded flannel behaviour.
 
 export { type AllocationPolicy, originalPolicy } from './allocate.ts'
 export { backendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'

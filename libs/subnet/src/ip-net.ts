@@ -30,7 +30,7 @@ export const toIp6 = (value: bigint): Ip6 => BigInt.asUintN(128, value) as Ip6
 /** The address `0.0.0.0`, which stands for "not given". */
 export const unsetIp4 = toIp4(0)
 
-/** Whether a machine can be reached there from others: not unset, loopback, multicast, reserved or broadcast. */
+/** Whether an address can belong to another machine: it is not unset, loopback, multicast, reserved or broadcast. */
 export const isMachineAddress = (ip: Ip4): boolean => {
   const first = Math.floor(ip / 2 ** 24)
   return first !== 0 && first !== 127 && first < 224
@@ -78,13 +78,13 @@ export function parseIp4(text: string): Ip4 | undefined {
   return ip !== undefined && ip >> 32n === 0xffffn ? toIp4(Number(BigInt.asUintN(32, ip))) : undefined
 }
 
-/** Digit by digit: a network of thousands of machines is read by every one of them at its start. */
+/** Parsed by hand for speed: at its start, each machine reads the addresses of thousands of leases. */
 function parseDotted(text: string): Ip4 | undefined {
   let value = 0
   let octets = 0
   let octet = -1
   for (let index = 0; index <= text.length; index++) {
-    // Behind the end stands a dot that ends the last octet.
+    // Treat the end of the text as a dot that ends the last octet.
     const code = index === text.length ? dot : text.charCodeAt(index)
     if (code === dot) {
       if (octet < 0 || octets === 4) return undefined

@@ -1,18 +1,18 @@
 /**
- * Where a text stops being JSON, and what to do about it: what people paste from web pages, what a shell makes of quotes.
- * The platform's own parser says only that it is none.
+ * Locates a JSON syntax error and suggests a fix for common causes, such as pasted typographic quotes or shell quoting.
+ * `JSON.parse` gives no such help.
  */
 import { formatCodePoint } from '@cluster/prelude'
 
-/** The first thing that is wrong. */
+/** The first syntax error in a text. */
 export type JsonFault = {
   /** `line 1, column 2: expected a name in double quotes, found “ (U+201C)` */
   readonly text: string
-  /** What to do about it; absent where nothing more can be said. */
+  /** A suggested fix, if there is one. */
   readonly hint?: string | undefined
 }
 
-/** A place in a text as editors count: from 1, in characters. */
+/** Formats an offset as line and column, both counted from 1. */
 export function placeIn(text: string, offset: number): string {
   const before = text.slice(0, offset).split('\n')
   return `line ${before.length}, column ${[...(before.at(-1) ?? '')].length + 1}`
@@ -21,7 +21,7 @@ export function placeIn(text: string, offset: number): string {
 /** Quotes that word processors, web pages and chats put in place of `"`. */
 const typographic = /[\u00ab\u00bb\u2018-\u201f\u2032-\u2037\u2039\u203a\u301d-\u301f\uff02]/u
 
-/** What was found, and what it mostly means. */
+/** A hint for each kind of unexpected character. */
 const remedies: readonly (readonly [found: RegExp, hint: string])[] = [
   [/[\r\n]/, 'write the text on one line'],
   [typographic, 'write straight double quotes (") in place of typographic ones'],
@@ -32,11 +32,11 @@ const remedies: readonly (readonly [found: RegExp, hint: string])[] = [
   [/[\p{L}\d._-]/u, 'put names and texts in double quotes; in a shell, put single quotes around the whole text'],
 ]
 
-/** Why the text is not JSON; `undefined`: it is. */
+/** Finds the first syntax error; `undefined` for valid JSON. */
 export function findJsonFault(text: string): JsonFault | undefined {
   const stop = scan(text)
   if (stop === undefined) return undefined
-  // A wrong quote is noticed only later when it stands where a text has begun already.
+  // A typographic quote inside a string causes an error only later, so report the quote itself.
   const wrongQuote = text.slice(0, stop.at).search(typographic)
   const at = wrongQuote < 0 ? stop.at : wrongQuote
   const found = String.fromCodePoint(text.codePointAt(at) ?? 0)
@@ -49,7 +49,7 @@ export function findJsonFault(text: string): JsonFault | undefined {
   }
 }
 
-/** The character, and its number where it is easily taken for another one or cannot be seen. */
+/** Describes a character, with its code point unless it is printable ASCII. */
 function named(character: string): string {
   if (character === '\n') return 'a line break'
   if (/^[!-~]$/.test(character)) return character
@@ -64,7 +64,7 @@ const plainText = /[^"\\\u0000-\u001f]*/y
 const escaped = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y
 const space = /[ \t\r\n]*/y
 
-/** Reads the text token by token, without a call for each level: a text may be nested as deep as it is long. */
+/** Scans with an explicit stack, because deep nesting would overflow the call stack. */
 function scan(text: string): Stop | undefined {
   const open: ('{' | '[')[] = []
   let at = 0

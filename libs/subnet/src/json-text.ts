@@ -1,5 +1,5 @@
 /**
- * JSON as the original reads it: member names in any case, values as the text they were written in. Source:
+ * Reads JSON as the original flannel does: with case-insensitive names, and access to the raw text of values. Source:
  * docs/rules/flannel.md §1 (value of a lease) and §2 (address text).
  */
 import { foldGoName, type JsonValue } from '@cluster/go-text'
@@ -12,10 +12,10 @@ export type JsonMember = {
   readonly at: number
 }
 
-/** Levels of objects and lists that are read: JSON can be read far deeper than it can be written again. */
+/** The maximum nesting depth. `JSON.parse` accepts much deeper values than can be serialised again. */
 export const jsonDepthMax = 100
 
-/** The value of JSON text; `undefined` when it is none, or deeper than `jsonDepthMax`. */
+/** Parses JSON; `undefined` if it is invalid or deeper than `jsonDepthMax`. */
 export function parseJson(text: string): JsonValue | undefined {
   if (isTooDeep(text)) return undefined
   try {
@@ -30,7 +30,7 @@ const token = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/gs
 
 /** Whether the text has more levels than `jsonDepthMax`. */
 export function isTooDeep(text: string): boolean {
-  // Next to none has enough brackets for that.
+  // Fast path: almost no text has enough brackets to be too deep.
   let brackets = 0
   for (const bracket of ['{', '['])
     for (let at = text.indexOf(bracket); at >= 0 && brackets <= jsonDepthMax; at = text.indexOf(bracket, at + 1))
@@ -79,7 +79,7 @@ const isNamed = (name: string): ((known: string) => boolean) => {
   return (known) => foldGoName(known) === folded
 }
 
-/** The members whose name is one of `names` in any case, in order, each under the name as given. */
+/** The members that match one of `names`, ignoring case, in order and under that canonical name. */
 export function knownMembers<Name extends string>(
   text: string,
   names: readonly Name[],
@@ -90,6 +90,6 @@ export function knownMembers<Name extends string>(
   })
 }
 
-/** The known name that a name stands for, in any case; `undefined`: none. */
+/** Finds the entry of `names` that matches `name`, ignoring case. */
 export const nameAmong = <Name extends string>(names: readonly Name[], name: string): Name | undefined =>
   names.find((known) => known === name) ?? names.find(isNamed(name))

@@ -1,6 +1,6 @@
 /**
- * Leases: which machine owns which subnet, as a key and a JSON value below `PREFIX/subnets`. Layout of the original
- * (docs/rules/flannel.md §1), read more strictly: a key is a subnet as a whole, or no lease.
+ * Leases in the original flannel's format: a key and a JSON value below `PREFIX/subnets` (docs/rules/flannel.md §1).
+ * Parsing is stricter here: the whole key must be a subnet.
  */
 import { isJsonObject, type JsonObject, type JsonValue, renderGoJson } from '@cluster/go-text'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
@@ -8,17 +8,17 @@ import { formatIp4, formatIp6, net4, net6, overlap4, overlap6, parseIp4, parseIp
 import { findJsonFault } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, knownMembers, parseJson } from './json-text.ts'
 
-/** What one machine is given: an IPv4 subnet, an IPv6 subnet, or both; never neither. */
+/** The subnet of one machine: IPv4, IPv6, or both. */
 export type Subnet = { readonly v4?: Net4 | undefined; readonly v6?: Net6 | undefined }
 
-/** What the other machines must know of the owner of a subnet. */
+/** The value of a lease: how to reach the owner of the subnet. */
 export type LeaseAttributes = {
-  /** Where the owner is reached. The same address means the same machine. */
+  /** The owner's public address, which also identifies the machine. */
   readonly publicIp: Ip4
   readonly publicIpv6?: Ip6 | undefined
   /** `vxlan`, `host-gw`, …; empty for udp and alloc, which write none. */
   readonly backendType: string
-  /** What the backend tells the others, for example the address of its device. */
+  /** Backend-specific data, such as the MAC address of the vxlan device. */
   readonly backendData?: JsonValue | undefined
   readonly backendV6Data?: JsonValue | undefined
 }
@@ -45,9 +45,8 @@ export function subnetKey({ v4, v6 }: Subnet): string {
 }
 
 /**
- * The subnet of a key, given without its path; host bits are dropped. `undefined` for everything else, also for an
- * empty prefix (one such key would make every allocator answer "out of subnets") and for a prefix of 32 and more,
- * which no release reads.
+ * Parses a lease key without its path, and drops host bits. `undefined` for an invalid key. That includes /0, which
+ * would exhaust every allocator, and IPv4 lengths above 31, which no flannel release reads.
  */
 export function parseSubnetKey(text: string): Subnet | undefined {
   const parts = /^(\d+\.\d+\.\d+\.\d+)-(\d{1,9})(?:&([0-9a-fA-F:.]+)-(\d{1,9}))?$/.exec(text)
@@ -78,7 +77,7 @@ export const describeSubnet = ({ v4, v6 }: Subnet): string =>
     ...(v6 === undefined ? [] : [`${formatIp6(v6.ip)}/${v6.length}`]),
   ].join(' and ')
 
-/** The value of a lease as the original writes it: compact, its order of members, its escapes. */
+/** Encodes the value of a lease exactly as the original flannel does: same field order, same escapes. */
 export function encodeAttributes(attributes: LeaseAttributes): string {
   const { publicIp, publicIpv6, backendType, backendData, backendV6Data } = attributes
   return renderGoJson({
@@ -93,8 +92,8 @@ export function encodeAttributes(attributes: LeaseAttributes): string {
 const members = ['PublicIP', 'PublicIPv6', 'BackendType', 'BackendData', 'BackendV6Data'] as const
 
 /**
- * The attributes in a value; `undefined` when the value is none that the original reads, is longer than
- * `leaseValueLengthMax`, or names an owner by IPv6 only. `null` and an object without PublicIP belong to `0.0.0.0`.
+ * Parses the value of a lease; `undefined` if the original flannel would reject it, or if it is longer than
+ * `leaseValueLengthMax`. `null` and an object without PublicIP give the owner `0.0.0.0`.
  */
 export function parseAttributes(text: string): LeaseAttributes | undefined {
   if (text.length > leaseValueLengthMax) return undefined
@@ -105,8 +104,8 @@ export function parseAttributes(text: string): LeaseAttributes | undefined {
 }
 
 /**
- * Of a value as everybody writes it, in a tenth of the time: names exactly as they are, each once, no escape anywhere.
- * `undefined` for any other value, also for one that is no lease.
+ * A fast path, ten times as fast, for the usual form: exact field names, no duplicates, no escapes. `undefined` for any
+ * other value.
  */
 function plainAttributes(text: string, value: JsonObject): LeaseAttributes | undefined {
   const names = Object.keys(value)
@@ -161,7 +160,7 @@ function withMember(
 /** The text between the outer quotes; text without quotes as it is. */
 export const unquoted = (text: string): string => text.replace(/^"+|"+$/g, '')
 
-/** What is wrong with an entry that is no lease: of many such entries one of each kind is worth a word. */
+/** Why an entry is not a valid lease. Logs and status show one example of each kind. */
 export type LeaseFault =
   | 'key'
   | 'empty-prefix'
@@ -173,10 +172,10 @@ export type LeaseFault =
   | 'owner'
   | 'backend-type'
 
-/** A lease as its key and value: what a listing makes of one entry. The key is without its path. */
+/** The result of parsing one entry as a lease. The key is without its path. */
 export type LeaseReading =
   | { readonly kind: 'lease'; readonly lease: Lease & { readonly key: string } }
-  /** The key is a subnet, but the value tells no owner: somebody's, so nobody else may have it. */
+  /** The key is a subnet, but the value is invalid. The subnet may be in use, so it must not be allocated. */
   | {
       readonly kind: 'blocked'
       readonly key: string
@@ -194,7 +193,7 @@ function keyFaultOf(key: string): { readonly fault: LeaseFault; readonly reason:
     : { fault: 'prefix', reason: 'the key is no subnet: there is no such address, or no such length' }
 }
 
-/** What stands in one entry below `PREFIX/subnets`. */
+/** Parses one entry below `PREFIX/subnets`. */
 export function readLease(entry: {
   /** Without its path: `10.5.34.0-24`. */
   readonly key: string

@@ -1,6 +1,6 @@
 /**
- * Networks that must not meet, and machines that must not share an address: what to look at before the first route is
- * set (docs/rules/flannel.md §11, traps 1, 14, 19 and 20). Values in, findings out.
+ * Detects overlaps between the overlay network and a machine's own routes, addresses and store, before the first route
+ * is set (docs/rules/flannel.md §11, traps 1, 14, 19 and 20). Pure.
  */
 import type { Ip4, Net4 } from './ip-net.ts'
 import { contains4, formatIp4, formatNet4, overlap4 } from './ip-net.ts'
@@ -8,7 +8,7 @@ import { contains4, formatIp4, formatNet4, overlap4 } from './ip-net.ts'
 /** A destination that this machine reaches without the overlay. */
 export type LocalRoute = { readonly destination: Net4; readonly device: string }
 
-/** What stands in the way of a network. `message` names it, `hint` says what to do. */
+/** An overlap that makes a network unusable, with a hint for the operator. */
 export type NetworkConflict = {
   readonly kind: 'route' | 'address' | 'store'
   readonly message: string
@@ -16,10 +16,9 @@ export type NetworkConflict = {
 }
 
 /**
- * What of this machine lies inside the overlay network, or around it: machines would be cut off by the first lease of
- * such an address. The default route is none of it.
- *
- * @param ownDevices devices of the overlay and the bridges of containers: their routes belong there
+ * The local routes and addresses that overlap the overlay network. A lease for such a range would cut the machine off.
+ * The default route does not count.
+ * @param ownDevices the overlay's devices and container bridges, whose routes belong in the network
  */
 export function networkConflicts({
   network,
@@ -30,9 +29,9 @@ export function networkConflicts({
 }: {
   readonly network: Net4
   readonly routes: readonly LocalRoute[]
-  /** Addresses of the machine that are in use below the overlay, its external interface above all. */
+  /** The machine's underlay addresses, especially that of the external interface. */
   readonly addresses?: readonly { readonly ip: Ip4; readonly device: string }[]
-  /** Where the store is reached. */
+  /** The addresses of the store. */
   readonly stores?: readonly Ip4[]
   readonly ownDevices?: readonly string[]
 }): readonly NetworkConflict[] {

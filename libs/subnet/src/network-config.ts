@@ -1,7 +1,7 @@
 /**
- * The network configuration: the JSON text under `PREFIX/config`, read with every default, bound and error of the
- * original (docs/rules/flannel.md §2). What a release accepts is a profile; ours has the sanity rules of 0.17, wants
- * Network to be given, and says where 0.9 reads the same text otherwise.
+ * Parses the network configuration at `PREFIX/config`, with the defaults, bounds and errors of the original flannel
+ * (docs/rules/flannel.md §2). A profile selects the rules of one release. The default profile validates as 0.17 does,
+ * requires `Network`, and warns where 0.9 would differ.
  */
 import type { JsonObject } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -9,7 +9,7 @@ import { type ConfigProblem, type ProfileRules, readBackend, readMembers, unknow
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { ruleIpv4, ruleIpv6 } from './network-rules.ts'
 
-/** Whose rules hold: ours, or those of a release of the original. `v0.9.1` stands for 0.2 to 0.9. */
+/** The validation rules to apply: ours, or those of a flannel release. `v0.9.1` covers 0.2 to 0.9. */
 export type ConfigProfile = 'ours' | 'v0.9.1' | 'v0.17.0' | 'v0.20.2' | 'v0.28.9'
 
 /** The IPv6 half of a configuration. */
@@ -44,7 +44,7 @@ export type NetworkConfig = {
   readonly backendText?: string | undefined
 }
 
-/** A configuration, and what a person should know about it. */
+/** A parsed configuration, with warnings for the operator. */
 export type ConfigReading = { readonly config: NetworkConfig; readonly warnings: readonly string[] }
 
 const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
@@ -56,9 +56,8 @@ const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
 }
 
 /**
- * The configuration in a text.
- *
- * @param profile whose rules hold; ours unless told
+ * Parses and validates a network configuration.
+ * @param profile the rules to apply; default `ours`
  */
 export function parseNetworkConfig(
   text: string,
@@ -74,7 +73,7 @@ export function parseNetworkConfig(
   return err({ ...error, hint: `${[error.hint, ...unknown].join('; ')}${difference}` })
 }
 
-/** What is lawful, but not what a machine of release 0.9 in the same network would do. */
+/** Warnings for a valid configuration that allocates nothing, or that flanneld 0.9 would read differently. */
 function warningsOf(config: NetworkConfig, original: Result<NetworkConfig, ConfigProblem>): readonly string[] {
   const { enableIpv4, ipv6, subnetLength } = config
   const warnings: string[] = []

@@ -1,18 +1,18 @@
 /**
- * The rules on lengths and bounds of a network, in the order and the words of the original (docs/rules/flannel.md §2).
- * Both families obey the same ones; numbers are big integers here, modulo the size of the family.
+ * Validates the lengths and bounds of a network, in the order and with the messages of the original flannel
+ * (docs/rules/flannel.md §2). IPv4 and IPv6 share the code, with addresses as `bigint`.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ConfigProblem, FamilyMembers, ProfileRules } from './config-members.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { formatIp4, formatIp6, toIp4, toIp6 } from './ip-net.ts'
 
-/** What differs between the families: words and limits. */
+/** The names and limits of an address family. */
 type Family = {
   readonly bits: 32 | 128
   readonly prefix: '' | 'IPv6'
   readonly format: (ip: bigint) => string
-  /** The subnet length for a network that is short enough, and the longest such network. */
+  /** The default subnet length, and the longest network prefix for which it applies. */
   readonly usual: number
   readonly usualUpTo: number
 }
@@ -29,7 +29,7 @@ const ipv6: Family = { bits: 128, prefix: 'IPv6', format: (ip) => formatIp6(toIp
 
 type Numbers = FamilyMembers<{ readonly ip: bigint; readonly length: number }, bigint>
 
-/** IPv4 with defaults filled in. */
+/** Validates the IPv4 settings, and fills in defaults. */
 export function ruleIpv4(
   members: FamilyMembers<Net4, Ip4>,
   rules: ProfileRules,
@@ -56,7 +56,7 @@ export function ruleIpv4(
   })
 }
 
-/** IPv6 with defaults filled in. */
+/** Validates the IPv6 settings, and fills in defaults. */
 export function ruleIpv6(
   members: FamilyMembers<Net6 | undefined, Ip6>,
   rules: ProfileRules,
@@ -107,7 +107,7 @@ function ruleFamily(members: Numbers, family: Family, rules: ProfileRules): Resu
 
 function looseLength({ network, subnetLength }: Numbers, { bits }: Family): Result<number, ConfigProblem> {
   const length = subnetLength > 0 ? subnetLength : network.length < 24 ? 24 : network.length + 1
-  // The release has no upper bound and then counts in networks of no address at all; refusing is right.
+  // flannel 0.9 has no upper bound and would compute empty subnets, so reject the length here.
   if (length > bits) return rule(`SubnetLen must be at most /${bits}`, 'give a SubnetLen of 24, or a wider Network')
   if (length < network.length)
     return rule('HostSubnet is larger network than Network', `give a SubnetLen above ${network.length}`)

@@ -1,8 +1,7 @@
 /**
- * Which subnet should this machine have? One decision from one listing of the leases. Rules of the original
- * (docs/rules/flannel.md §3) with its "better" ones: a lease of another machine is neither taken nor deleted, a
- * previous subnet is looked at for overlaps, and so is an own lease. Of two leases that overlap the older one counts:
- * whoever writes a key later takes nothing from the machine that was there before.
+ * Chooses this machine's subnet from one listing of the leases. It follows the original flannel (docs/rules/flannel.md
+ * §3), with improvements: it never takes or deletes another machine's lease, and it checks the previous subnet and its
+ * own lease for overlaps. If two leases overlap, the older one wins.
  */
 import type { Random } from '@cluster/prelude'
 import { type Candidate, drawFreeSubnet } from './free-subnets.ts'
@@ -11,37 +10,37 @@ import { formatIp4, formatIp6, isMachineAddress, net4, net6, toIp4, toIp6 } from
 import { describeSubnet, type Lease, type Subnet, sameSubnet, subnetKey, subnetsOverlap } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
 
-/** A lease as it was listed. What else the caller keeps with it, a revision for example, comes back in the plan. */
+/** A lease from a listing. Extra fields that the caller adds, such as a revision, are returned in the plan. */
 export type ListedLease = Lease & {
   /** Without its path, as it stands in the store. */
   readonly key: string
-  /** When the key was made, as a number that grows with time; absent: unknown, then every other lease counts as older. */
+  /** The revision that created the key. If absent, every other lease counts as older. */
   readonly createdRevision?: number | undefined
 }
 
-/** All that stands below `PREFIX/subnets`, as of one revision. */
+/** All entries below `PREFIX/subnets`, at one revision. */
 export type Listing<Listed extends ListedLease = ListedLease> = {
   readonly leases: readonly Listed[]
-  /** Subnets of keys whose value names no owner: nobody may draw them, as far as they are subnets of this network. */
+  /** Subnets whose key exists but whose value is invalid. They are not allocated. */
   readonly blocked?: readonly Subnet[] | undefined
 }
 
-/** Who asks for a subnet. */
+/** The machine that requests a subnet. */
 export type Applicant = {
   readonly config: NetworkConfig
-  /** The same address means the same machine. */
+  /** Identifies the machine: a lease with this address is its own. */
   readonly publicIp: Ip4
   /** Tells machines apart when IPv4 is off. */
   readonly publicIpv6?: Ip6 | undefined
   /** The subnet of the last run, from the subnet file. */
   readonly previous?: Subnet | undefined
-  /** This subnet or none: for a lease that was lost while its subnet is in use. */
+  /** Accept only this subnet. Used to restore a lost lease while its subnet is in use. */
   readonly only?: Subnet | undefined
 }
 
 /** What to do, in this order: the deletions, then `outcome`. */
 export type AllocationPlan<Listed extends ListedLease = ListedLease> = {
-  /** Own leases that are of no use. */
+  /** This machine's obsolete leases. */
   readonly deletions: readonly { readonly lease: Listed; readonly reason: string }[]
   readonly outcome:
     | { readonly kind: 'adopt'; readonly lease: Listed; readonly reason: string }
@@ -51,10 +50,10 @@ export type AllocationPlan<Listed extends ListedLease = ListedLease> = {
 }
 
 /**
- * The decision for one listing.
- *
- * @param lost keys that were found taken in this allocation although they were not listed: no longer a previous subnet
- * @returns texts of `reason` are the log lines of the original, where it has one
+ * Plans an allocation from one listing.
+ * @param lost keys whose create has already failed in this allocation; the previous subnet is not reused if it is among
+ *   them
+ * @returns a plan whose `reason` texts are the original flannel's log lines, where it has one
  */
 export function planAllocation<Listed extends ListedLease>(
   applicant: Applicant,
@@ -74,7 +73,7 @@ export function planAllocation<Listed extends ListedLease>(
     return { deletions: [], outcome: { kind: 'adopt', lease: adopted, reason } }
   }
   const deletions = own.map((lease) => ({ lease, reason: uselessReason(lease, owner, config) }))
-  // As in the original, what is about to be deleted still counts: it may be there a while longer.
+  // As in the original flannel, leases that are about to be deleted still count as taken.
   const taken = [...foreignSubnets(applicant, listing), ...own.map(({ subnet }) => subnet)]
   const isUnused = (subnet: Subnet): boolean => !taken.some((other) => subnetsOverlap(subnet, other))
   const previous = only ?? applicant.previous
@@ -114,14 +113,11 @@ export const isOwn = (
 const isOwned = ({ config }: Applicant, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
-/**
- * Whether a subnet holds the whole network: no network gives out such a one, so it is no lease of it. One such key would
- * make every allocator answer "out of subnets".
- */
+/** Whether a subnet covers the whole network. Such a lease is ignored, because it would exhaust every allocator. */
 export const isTooWide = ({ length }: { readonly length: number }, network: { readonly length: number }): boolean =>
   length <= network.length
 
-/** Leases of other machines that may be true. */
+/** The plausible leases of other machines. */
 function foreignLeases<Listed extends ListedLease>(
   applicant: Applicant,
   { leases }: Listing<Listed>,
@@ -140,7 +136,7 @@ function foreignLeases<Listed extends ListedLease>(
   )
 }
 
-/** What must not be drawn: leases of other machines, and what nobody is named for if this network gives it out. */
+/** The subnets that must not be allocated: other machines' leases, and ownerless entries that fit this network. */
 function foreignSubnets(applicant: Applicant, listing: Listing): readonly Subnet[] {
   const nameless = [
     ...listing.leases.filter((lease) => !isOwned(applicant, lease)).map(({ subnet }) => subnet),
@@ -152,7 +148,7 @@ function foreignSubnets(applicant: Applicant, listing: Listing): readonly Subnet
   ]
 }
 
-/** A lease of another machine that overlaps an own one and was there before it. */
+/** Finds an older lease of another machine that overlaps the given one. */
 export const findOlderRival = <Listed extends ListedLease>(
   applicant: Applicant,
   listing: Listing<Listed>,

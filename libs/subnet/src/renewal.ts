@@ -1,23 +1,22 @@
-/** When to renew a lease. Pure of time: moments and delays in milliseconds of the caller's own clock. */
+/** Computes when to renew a lease. Times are milliseconds on the caller's clock. */
 import type { Random } from '@cluster/prelude'
 import { leaseTtlSeconds } from './lease.ts'
 
-/** Renewals are spread over this share of the time before they are due: machines started together part company. */
+/** Renewals happen up to this fraction early, at random, so that machines that started together spread out. */
 export const renewalSpread = 0.05
 
 /**
- * When a lease ends for its owner: counted from before the write was sent, so never later than for the store.
- *
- * @param sentMs when the write that gave it its time was sent
+ * The expiry time as the owner sees it. It counts from before the write was sent, so it is never later than the
+ * store's.
+ * @param sentMs when the write that set the TTL was sent
  */
 export const leaseEndMs = (sentMs: number, ttlSeconds: number = leaseTtlSeconds): number => sentMs + ttlSeconds * 1_000
 
 /**
- * How long to wait before the next renewal: until the margin before the end, less up to `renewalSpread` of that by
- * chance. 0 when it is due.
- *
- * @param endMs when the lease ends
- * @param marginSeconds how long before its end it is renewed; an hour unless given
+ * The delay until the next renewal: the time until the margin begins, shortened at random by up to `renewalSpread`. 0
+ * if it is due.
+ * @param endMs when the lease expires
+ * @param marginSeconds how long before expiry to renew; default one hour
  */
 export function renewalDelayMs({
   nowMs,

@@ -1,6 +1,6 @@
 /**
- * The subnet file: what the programs that start containers are told, and where the next run finds its last subnet.
- * Text and order of the original (docs/rules/flannel.md §4).
+ * Renders and parses the subnet file (`subnet.env`), in the original flannel's format (docs/rules/flannel.md §4).
+ * Container runtimes read it, and the next run finds its previous subnet there.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { Net4, Net6 } from './ip-net.ts'
@@ -15,7 +15,7 @@ export type SubnetEnv = {
   readonly ipv6Subnet?: Net6 | undefined
   /** Largest packet that the overlay carries, in bytes. */
   readonly mtu: number
-  /** Whether the overlay masquerades what leaves it; the program that starts containers must not do so then. */
+  /** Whether flannel masquerades traffic that leaves the overlay. If so, the container runtime must not. */
   readonly ipMasq: boolean
 }
 
@@ -39,8 +39,8 @@ export const gateway4 = ({ ip }: Net4): string => formatIp4(toIp4(ip + 1))
 export const gateway6 = ({ ip }: Net6): string => formatIp6(toIp6(ip + 1n))
 
 /**
- * The variables of a file of `NAME=value` lines: comments, `export`, `NAME: value` and quotes as usual; what is no
- * assignment is skipped; the last of two counts. Nothing is expanded.
+ * Parses an environment file. It accepts comments, `export`, `NAME: value` and quotes, and skips other lines. The last
+ * duplicate wins, and nothing is expanded.
  */
 export function parseVariables(text: string): ReadonlyMap<string, string> {
   const variables = new Map<string, string>()
@@ -60,7 +60,7 @@ function plainValue(written: string): string {
   return written.replace(/(?:^|\s)#.*$/, '').trimEnd()
 }
 
-/** Why a subnet file tells no subnet. */
+/** Why a subnet file is invalid. */
 export type SubnetEnvProblem = { readonly variable: string; readonly message: string; readonly hint: string }
 
 /**
@@ -82,9 +82,8 @@ export function previousSubnet(text: string): Result<Subnet | undefined, SubnetE
 }
 
 /**
- * All that the file says.
- *
- * @returns a problem for a file without any subnet, or with a value that cannot be read
+ * Parses a subnet file.
+ * @returns a problem if it has no subnet or an invalid value
  */
 export function parseSubnetEnv(text: string): Result<SubnetEnv, SubnetEnvProblem> {
   const variables = parseVariables(text)
