@@ -8,12 +8,12 @@ import type { Keyspace } from './leases/keyspace.ts'
 import type { NetworkView } from './leases/network-view.ts'
 
 /** A parsed network configuration, or the reason why it is unusable. */
-export type ConfigFinding =
+export type ConfigResult =
   | { readonly kind: 'config'; readonly config: NetworkConfig; readonly warnings: readonly string[] }
   | { readonly kind: 'problem'; readonly problem: string }
 
 /** Parses the value of the `config` key. A configuration that enables IPv6 is reported as a problem. */
-export function readConfig(text: string | undefined): ConfigFinding {
+export function readConfig(text: string | undefined): ConfigResult {
   if (text === undefined) return { kind: 'problem', problem: 'the key does not exist' }
   const parsed = parseNetworkConfig(text)
   if (!parsed.ok) return { kind: 'problem', problem: `${parsed.error.message} (${parsed.error.hint})` }

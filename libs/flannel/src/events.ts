@@ -46,7 +46,7 @@ export type FlannelEvents = {
   readonly peerRefused: (cause: string, fields: LeaseFields) => void
   readonly peerIgnored: (cause: string, fields: LeaseFields) => void
   /** Logs the queued warnings about keys and leases: one line for each kind, with a count of the others. */
-  readonly tellOfLeases: () => void
+  readonly flushLeaseWarnings: () => void
   /** A stale overlay route covered the store's address and was removed. */
   readonly storeFreed: (fields: { readonly route: string }) => void
   /** A route that the original flanneld created is managed by this one from now on. */
@@ -67,7 +67,7 @@ export type FlannelEvents = {
   readonly subnetFileFailed: (error: unknown) => void
   readonly mtuSmall: (fields: { readonly mtu: number }) => void
   readonly tunnelEnded: (error: unknown, fields: { readonly retryInMs: number }) => void
-  readonly tunnelFigures: (counters: UdpTunnelCounters) => void
+  readonly tunnelMetrics: (counters: UdpTunnelCounters) => void
   readonly ready: (fields: { readonly peers: number }) => void
   readonly stopped: (fields: { readonly end: string }) => void
 }
@@ -100,10 +100,10 @@ export function createEvents(
   clock: Clock,
   storeApi: () => 'v2' | 'v3' = () => 'v2',
 ): FlannelEvents {
-  const tally = createLogLimiter(clock)
-  const tellChange = (kind: string, tell: (fields: LogFields) => void, fields: LogFields): void => {
-    tally.add(kind, tell, fields, changesToldMax)
-    tally.flush()
+  const limiter = createLogLimiter(clock)
+  const logChange = (kind: string, tell: (fields: LogFields) => void, fields: LogFields): void => {
+    limiter.add(kind, tell, fields, changesToldMax)
+    limiter.flush()
   }
   const store = createStoreLog(log, clock, 'routes stay as they are')
   const labels = { network }
@@ -113,30 +113,30 @@ export function createEvents(
     configFound: (fields) => log.info('network configuration found', fields),
     configWarning: (warning) => log.warn('network configuration', { warning }),
     configProblem: (fields) =>
-      tellChange('config problem', (all) => log.warn('waiting for a valid network configuration', all), {
+      logChange('config problem', (all) => log.warn('waiting for a valid network configuration', all), {
         ...fields,
         hint: `write it: etcdctl ${storeApi() === 'v3' ? 'put' : 'set'} ${fields.key} '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'`,
       }),
     configChanged(fields) {
       const text = 'the network configuration has changed; this machine still uses the old one'
       const hint = 'restart flanneld, one machine after the other, to use the new one'
-      tellChange('config change', (all) => log.warn(text, all), { ...fields, hint })
+      logChange('config change', (all) => log.warn(text, all), { ...fields, hint })
     },
     externalFound: (fields) => log.info('using external interface', fields),
     externalChanged: (fields) => log.warn('the external interface has changed; updating device and lease', fields),
     externalMissing: (error) => log.warn('no usable external interface; keeping the current setup', errorFields(error)),
-    allocation: (fields) => tellChange('allocation', (all) => log.info('subnet', all), fields),
-    leaseAcquired: (fields) => tellChange('lease', (all) => log.info('lease acquired', all), fields),
+    allocation: (fields) => logChange('allocation', (all) => log.info('subnet', all), fields),
+    leaseAcquired: (fields) => logChange('lease', (all) => log.info('lease acquired', all), fields),
     leaseRenewed(fields) {
       metrics.renewals.add(labels)
       // Rate-limited, because any writer to the store can force a renewal by shortening the TTL.
-      tellChange('renewal', (all) => log.info('lease renewed', all), fields)
+      logChange('renewal', (all) => log.info('lease renewed', all), fields)
     },
-    leaseRenews: (fields) => tellChange('renewal to come', (all) => log.debug('lease will be renewed', all), fields),
+    leaseRenews: (fields) => logChange('renewal to come', (all) => log.debug('lease will be renewed', all), fields),
     leaseRecreated(fields) {
       metrics.lost.add(labels)
       const text = 'the lease of this machine was deleted from the store; written again'
-      tellChange('recreation', (all) => log.warn(text, all), fields)
+      logChange('recreation', (all) => log.warn(text, all), fields)
     },
     leaseTaken(fields) {
       metrics.lost.add(labels)
@@ -165,16 +165,16 @@ export function createEvents(
     },
     junkKey(fault, fields) {
       metrics.junk.add(labels)
-      tally.add(`junk ${fault}`, (all) => log.warn('ignoring a key that is not a valid lease', all), fields)
+      limiter.add(`junk ${fault}`, (all) => log.warn('ignoring a key that is not a valid lease', all), fields)
     },
     leasesLost(fields) {
       const text = 'leases are missing in the store; giving their machines time to write them again'
-      tellChange('loss', (all) => log.warn(text, all), fields)
+      logChange('loss', (all) => log.warn(text, all), fields)
     },
-    peerRefused: (cause, fields) => tally.add(`refused ${cause}`, (all) => log.warn('lease refused', all), fields),
+    peerRefused: (cause, fields) => limiter.add(`refused ${cause}`, (all) => log.warn('lease refused', all), fields),
     peerIgnored: (cause, fields) =>
-      tally.add(`ignored ${cause}`, (all) => log.info('lease cannot be used by this machine', all), fields),
-    tellOfLeases: tally.flush,
+      limiter.add(`ignored ${cause}`, (all) => log.info('lease cannot be used by this machine', all), fields),
+    flushLeaseWarnings: limiter.flush,
     storeFreed: (fields) => log.warn('removed an old route that blocked the way to the store', fields),
     routeAdopted: (fields) => log.info('took over a route of the original flannel', fields),
     peers({ usable, known }) {
@@ -192,7 +192,7 @@ export function createEvents(
     kernelRefused(fields) {
       metrics.refusals.add(labels)
       // Rate-limited, because a bad lease can cause a command that the kernel always rejects.
-      tellChange('refusal', (all) => log.warn('the kernel refused a command; trying again', all), fields)
+      logChange('refusal', (all) => log.warn('the kernel refused a command; trying again', all), fields)
     },
     lookFailed: (error) => log.warn('cannot read the state of the kernel; trying again', errorFields(error)),
     filterSet: (fields) =>
@@ -211,7 +211,7 @@ export function createEvents(
       }),
     tunnelEnded: (error, fields) =>
       log.error('the udp tunnel failed; opening it again', { ...fields, ...errorFields(error) }),
-    tunnelFigures(counters) {
+    tunnelMetrics(counters) {
       metrics.sent.set(counters.sentPackets, labels)
       metrics.received.set(counters.receivedPackets, labels)
       for (const [reason, count] of Object.entries(counters.drops)) metrics.drops.set(count, { ...labels, reason })

@@ -27,7 +27,7 @@ export type ExternalFollowerOptions = {
 
 export function createExternalFollower(options: ExternalFollowerOptions): ExternalFollower {
   const { first, findExternal, check, onChange, intervalMs, clock, events } = options
-  const doorbell = createTrigger(clock)
+  const trigger = createTrigger(clock)
   let external = first
   let isStale = false
   let isMissing = false
@@ -51,11 +51,11 @@ export function createExternalFollower(options: ExternalFollowerOptions): Extern
       )
       if (link !== undefined && link.mtu === external.mtu && hasAddress && !isMissing) return
       isStale = true
-      doorbell.notify()
+      trigger.notify()
     },
     async run(signal) {
       while (!signal.aborted) {
-        await doorbell.wait(intervalMs, signal)
+        await trigger.wait(intervalMs, signal)
         if (!isStale || signal.aborted) continue
         isStale = false
         try {

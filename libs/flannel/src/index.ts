@@ -10,14 +10,14 @@ export type { CheckReport, Hop } from './inspect/check.ts'
 export type { Plan } from './inspect/plan.ts'
 export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
 export type { Flannel, FlannelConfig, FlannelEnd, FlannelOptions } from './options.ts'
-export { createVolatileSubnetFile, type SubnetFile } from './subnet-file.ts'
+export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 // For command lines that inspect the overlay without a running service, and for multi-network mode.
 
 export { checkPackets, checkPeer } from './inspect/check.ts'
 export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'
-export { foreseeStart } from './inspect/foresee-start.ts'
 export { type Overlay, planOf } from './inspect/overlay.ts'
+export { planStart } from './inspect/plan-start.ts'
 export type { ReadOverlayOptions } from './inspect/read-network.ts'
 export { readOverlay } from './inspect/read-overlay.ts'
 export { readStatus } from './inspect/read-status.ts'

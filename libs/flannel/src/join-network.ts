@@ -11,11 +11,11 @@ import { FlannelError } from './errors.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
 import type { FlannelPhase } from './inspect/status.ts'
-import { freeStore } from './kernel/free-store.ts'
 import { isMacClaimed, prepareDevice } from './kernel/prepare-device.ts'
-import { type Keyspace, markOf } from './leases/keyspace.ts'
+import { unblockStoreRoutes } from './kernel/unblock-store-routes.ts'
+import { deviceAliasOf, type Keyspace } from './leases/keyspace.ts'
 import { formerDevicesIn, type Membership, ownershipOf } from './membership.ts'
-import { networkProblem } from './peers/judge-peers.ts'
+import { networkProblem } from './peers/evaluate-lease.ts'
 import { followsOriginal, type PreviousRun, readPreviousRun } from './previous-run.ts'
 import type { SubnetFile } from './subnet-file.ts'
 
@@ -51,14 +51,14 @@ export async function joinNetwork(
     forgetFirst()
   })
   // Inspect the interface, the kernel and the packet filter while the store is read; they are independent.
-  const looking = lookAround(kernel, keyspace, clock, signal)
+  const looking = observeKernel(kernel, keyspace, clock, signal)
   looking.catch(() => undefined)
   kernel.filter.mode(signal).catch(() => undefined)
   const deadlineMs = settings.externalDeadlineMs
   const lookingForExternal = awaitExternal({ findExternal, deadlineMs, clock, random, events }, signal)
   const readingPrevious = readPrevious(subnetFile, events, signal)
   lookingForExternal.catch(() => undefined)
-  void freeStore({ kernel, view, storeAddresses, clock, events }, signal)
+  void unblockStoreRoutes({ kernel, view, storeAddresses, clock, events }, signal)
   const config = await Promise.race([awaitConfig(view, keyspace, events, signal), failureOf(lookingForExternal)])
   forgetFirst()
   if (config === undefined) return undefined
@@ -88,7 +88,7 @@ export async function joinNetwork(
   const ownership = ownershipOf(newcomer, external, undefined)
   const looked = await looking
   const isFresh = clock.monotonicMs() - looked.atMs <= freshMs
-  const { state } = isFresh ? looked : await lookAround(kernel, keyspace, clock, signal)
+  const { state } = isFresh ? looked : await observeKernel(kernel, keyspace, clock, signal)
   const formerDevices = formerDevicesIn(state, keyspace, backend)
   const devices = new Set([...ownership.devices.map((device) => device.name), ...formerDevices])
   const problem = networkProblem(state, { network: config.network, external, devices }, storeAddresses())
@@ -103,14 +103,14 @@ export async function joinNetwork(
 }
 
 /** Observes links, addresses and routes. The overlay device's neighbours and FDB entries are read later. */
-async function lookAround(
+async function observeKernel(
   kernel: Kernel,
   keyspace: Keyspace,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<{ readonly state: NetworkState; readonly atMs: number }> {
   const atMs = clock.monotonicMs()
-  const ownership = { devices: [], networks: [], routeProtocol, mark: markOf(keyspace) }
+  const ownership = { devices: [], networks: [], routeProtocol, mark: deviceAliasOf(keyspace) }
   return { atMs, state: await kernel.observe(ownership, signal) }
 }
 

@@ -6,7 +6,7 @@ import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4, toIp4 }
 import type { Backend } from './backends/backend.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
-import { type Keyspace, markOf } from './leases/keyspace.ts'
+import { deviceAliasOf, type Keyspace } from './leases/keyspace.ts'
 import type { NetworkView } from './leases/network-view.ts'
 import type { FlannelPorts } from './options.ts'
 import type { Settings } from './settings.ts'
@@ -52,7 +52,7 @@ export function ownershipOf(
     networks: [formatNet4(config.network), ...formerNetworks],
     routeProtocol,
     ...(takesOver ? { adoptedProtocols: ['boot'] } : {}),
-    mark: markOf(keyspace),
+    mark: deviceAliasOf(keyspace),
     underlay: external.device,
   }
 }
@@ -60,7 +60,7 @@ export function ownershipOf(
 /** This network's vxlan devices that are left over from another backend or VNI. */
 export const formerDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, backend: Backend): readonly string[] =>
   links
-    .filter(({ name, kind, alias }) => kind === 'vxlan' && alias === markOf(keyspace) && name !== backend.device)
+    .filter(({ name, kind, alias }) => kind === 'vxlan' && alias === deviceAliasOf(keyspace) && name !== backend.device)
     .map(({ name }) => name)
 
 /** The attributes that this machine publishes in its lease. */

@@ -7,7 +7,7 @@ import type { FindExternal } from './external.ts'
 import type { CheckReport } from './inspect/check.ts'
 import type { Plan } from './inspect/plan.ts'
 import type { FlannelStatus } from './inspect/status.ts'
-import { createVolatileSubnetFile, type SubnetFile } from './subnet-file.ts'
+import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 /** Operator settings. Brackets give the original flanneld's flag and default. */
 export type FlannelConfig = {
@@ -67,7 +67,7 @@ export type FlannelPorts = Omit<FlannelOptions, WithDefault> & {
 }
 
 export const withPorts = ({
-  subnetFile = createVolatileSubnetFile(),
+  subnetFile = createMemorySubnetFile(),
   clock = systemClock,
   random = systemRandom,
   log = silentLogger,

@@ -2,7 +2,7 @@
 import { type Kernel, type NetworkState, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type Net4, parseNet4, parseVariables, previousSubnet, type Subnet } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
-import { type Keyspace, markOf } from './leases/keyspace.ts'
+import { deviceAliasOf, type Keyspace } from './leases/keyspace.ts'
 import type { SubnetFile } from './subnet-file.ts'
 
 export type PreviousRun = { readonly subnet?: Subnet | undefined; readonly network?: Net4 | undefined }
@@ -46,7 +46,7 @@ export async function followsOriginal(
 ): Promise<boolean> {
   if (previous.subnet === undefined) return false
   if (state.routes.some(({ protocol }) => protocol === routeProtocol)) return false
-  if (state.links.some(({ alias }) => alias === markOf(keyspace))) return false
+  if (state.links.some(({ alias }) => alias === deviceAliasOf(keyspace))) return false
   const networks = new Set([network, ...(previous.network === undefined ? [] : [formatNet4(previous.network)])])
   try {
     for (const one of networks) if ((await kernel.filter.observe(one, signal)).lines.length > 0) return false

@@ -4,26 +4,26 @@
  */
 import type { NetworkState, ObservedFilter, OverlayFilter, Ownership } from '@cluster/linux-net/state'
 import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
-import { openUdpTunnelKeeper, type UdpTunnelKeeper } from './backends/udp-tunnel-keeper.ts'
+import { openUdpTunnelSupervisor, type UdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
 import { createExternalFollower, type ExternalFollower } from './follow-external.ts'
 import type { Overlay } from './inspect/overlay.ts'
-import { createFilterKeeper, type FilterKeeper } from './kernel/filter-keeper.ts'
-import { createKernelKeeper, type KernelKeeper } from './kernel/kernel-keeper.ts'
+import { createFilterReconciler, type FilterReconciler } from './kernel/filter-reconciler.ts'
+import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
 import { createLeaseHolder, type LeaseHolder } from './leases/hold-lease.ts'
 import { attributesOf, type Membership, ownershipOf } from './membership.ts'
-import { type Judgement, landscapeOf, networkProblem, type Standpoint } from './peers/judge-peers.ts'
-import { createPeerBook } from './peers/peer-book.ts'
-import { createTellSubnet } from './tell-subnet.ts'
+import { type LocalContext, networkProblem, type PeerDecision, topologyOf } from './peers/evaluate-lease.ts'
+import { createPeerCache } from './peers/peer-cache.ts'
+import { createSubnetFileWriter } from './write-subnet-file.ts'
 
 export type Service = AsyncDisposable & {
   readonly holder: LeaseHolder
-  readonly keeper: KernelKeeper
-  readonly tunnel: UdpTunnelKeeper | undefined
+  readonly keeper: KernelReconciler
+  readonly tunnel: UdpTunnelSupervisor | undefined
   readonly external: () => ExternalInterface
-  readonly judgements: () => readonly Judgement[]
+  readonly decisions: () => readonly PeerDecision[]
   /** Whether the overlay is programmed. Failures of single peers do not count. */
   readonly isReady: () => boolean
   /** The error of the last filter sync, if it failed. */
@@ -54,7 +54,7 @@ export async function createService(
   let takesOver = membership.takesOver
   let isReady = false
 
-  const book = createPeerBook({ network, backend }, events)
+  const book = createPeerCache({ network, backend }, events)
 
   const link = createExternalFollower({
     first: firstExternal,
@@ -67,13 +67,13 @@ export async function createService(
   })
 
   const tunnel = await openTunnel(membership, own, firstExternal, () => {
-    book.startOver()
-    keeper.ring()
+    book.invalidate()
+    keeper.notify()
   })
 
   const ownership = (): Ownership => ownershipOf({ ...membership, takesOver }, link.external(), tunnel?.device())
 
-  const standpoint = (): Standpoint => ({
+  const local = (): LocalContext => ({
     backend,
     network,
     ownKey: lease.key.slice(keyspace.subnets.length + 1),
@@ -84,18 +84,18 @@ export async function createService(
     devices: new Set(ownership().devices.map(({ name }) => name)),
   })
 
-  const keeper = createKernelKeeper({
+  const keeper = createKernelReconciler({
     kernel,
     ownership,
     desired: () => {
-      const from = standpoint()
+      const from = local()
       book.read(view.book.leases, from)
-      events.tellOfLeases()
+      events.flushLeaseWarnings()
       tunnel?.setPeers(book.peers())
       return { state: backend.desired(from, book.peers()), scope: book.takeScope() }
     },
-    onLook: (state) => {
-      book.look(landscapeOf(state, standpoint(), storeAddresses()))
+    onObserved: (state) => {
+      book.look(topologyOf(state, local(), storeAddresses()))
       link.look(state)
     },
     lookIntervalMs: settings.lookIntervalMs,
@@ -108,15 +108,15 @@ export async function createService(
 
   const { masquerade, forward } = settings
   const filter: OverlayFilter = { network: formatNet4(network), subnet: formatNet4(own), masquerade, forward }
-  const rules = createFilterKeeper(kernel.filter, filter, events)
-  const tellSubnet = createTellSubnet(subnetFile, { network, subnet: own, ipMasq: masquerade }, events)
+  const rules = createFilterReconciler(kernel.filter, filter, events)
+  const writeSubnet = createSubnetFileWriter(subnetFile, { network, subnet: own, ipMasq: masquerade }, events)
   const mtu = (): number => backend.mtu(link.external().mtu)
 
   async function checkLink(external: ExternalInterface, signal: AbortSignal): Promise<void> {
     const state = kernel.known() ?? (await kernel.observe(ownership(), signal))
     const problem =
       backend.problemWith(external) ??
-      networkProblem(state, { network, external, devices: standpoint().devices }, storeAddresses())
+      networkProblem(state, { network, external, devices: local().devices }, storeAddresses())
     if (problem !== undefined) {
       throw new FlannelError('flannel/unusable-backend', problem.message, { hint: problem.hint })
     }
@@ -124,28 +124,28 @@ export async function createService(
 
   async function useLink(external: ExternalInterface, before: ExternalInterface, signal: AbortSignal): Promise<void> {
     if (external.interfaceAddress !== before.interfaceAddress) view.reconnect()
-    book.startOver()
+    book.invalidate()
     tunnel?.rebind(external.interfaceAddress)
     holder.update(attributesOf(backend, external, mac))
-    keeper.ring()
+    keeper.notify()
     await updateSubnetFile(signal)
   }
 
   const updateSubnetFile = (signal: AbortSignal): Promise<void> =>
-    tellSubnet(mtu(), signal).catch((error: unknown) => {
+    writeSubnet(mtu(), signal).catch((error: unknown) => {
       if (!signal.aborted) events.subnetFileFailed(error)
     })
 
   /** Periodically syncs the filter rules, updates the tunnel's metrics, and retries the subnet file. */
-  async function keepHouse(first: Promise<void>, signal: AbortSignal): Promise<void> {
+  async function runPeriodicTasks(first: Promise<void>, signal: AbortSignal): Promise<void> {
     await first
     await rules.removeFormer(membership.formerNetworks, signal)
     while (!signal.aborted) {
       await clock.sleep(settings.filterIntervalMs, signal)
       if (signal.aborted) return
       await rules.sync(signal)
-      const figures = tunnel?.counters()
-      if (figures !== undefined) events.tunnelFigures(figures)
+      const counters = tunnel?.counters()
+      if (counters !== undefined) events.tunnelMetrics(counters)
       if (isReady) await updateSubnetFile(signal)
     }
   }
@@ -155,23 +155,23 @@ export async function createService(
     keeper,
     tunnel,
     external: link.external,
-    judgements: book.judgements,
+    decisions: book.decisions,
     isReady: () => isReady && keeper.isSound(),
     filterProblem: rules.problem,
     mtu,
-    device: () => standpoint().device,
+    device: () => local().device,
     ownership,
     filter,
     overlay: (observed, observedFilter) => ({
-      standpoint: standpoint(),
-      judgements: book.judgements(),
+      local: local(),
+      decisions: book.decisions(),
       ownership: ownership(),
       observed,
       filter: { wanted: filter, observed: observedFilter },
     }),
     async run(onReady, signal) {
       const forget = view.onChange(({ leasesChanged }) => {
-        if (leasesChanged) keeper.ring()
+        if (leasesChanged) keeper.notify()
       })
       const onProgrammed = (): void => {
         isReady = true
@@ -179,9 +179,12 @@ export async function createService(
         events.ready({ peers: book.peers().length })
         onReady()
       }
-      const writeSubnetFile = (signal: AbortSignal): Promise<void> => tellSubnet(mtu(), signal)
+      const writeSubnetFile = (signal: AbortSignal): Promise<void> => writeSubnet(mtu(), signal)
       try {
-        return await runLoops({ holder, keeper, link, tunnel, rules, keepHouse, writeSubnetFile, onProgrammed }, signal)
+        return await runLoops(
+          { holder, keeper, link, tunnel, rules, runPeriodicTasks, writeSubnetFile, onProgrammed },
+          signal,
+        )
       } finally {
         forget()
         isReady = false
@@ -195,8 +198,8 @@ export async function createService(
 
 type Loops = Pick<Service, 'holder' | 'keeper' | 'tunnel'> & {
   readonly link: ExternalFollower
-  readonly rules: FilterKeeper
-  readonly keepHouse: (firstFilterSync: Promise<void>, signal: AbortSignal) => Promise<void>
+  readonly rules: FilterReconciler
+  readonly runPeriodicTasks: (firstFilterSync: Promise<void>, signal: AbortSignal) => Promise<void>
   readonly writeSubnetFile: (signal: AbortSignal) => Promise<void>
   /** Called once, when the kernel is programmed and the filter rules have been synced. */
   readonly onProgrammed: () => void
@@ -204,7 +207,7 @@ type Loops = Pick<Service, 'holder' | 'keeper' | 'tunnel'> & {
 
 /** Writes the subnet file, then runs all loops until one of them ends. */
 async function runLoops(loops: Loops, signal: AbortSignal): Promise<'stopped' | 'taken'> {
-  const { holder, keeper, link, tunnel, rules, keepHouse, writeSubnetFile, onProgrammed } = loops
+  const { holder, keeper, link, tunnel, rules, runPeriodicTasks, writeSubnetFile, onProgrammed } = loops
   const stop = new AbortController()
   const both = AbortSignal.any([signal, stop.signal])
   // When one loop ends, stop all: the overlay needs each of them.
@@ -229,7 +232,7 @@ async function runLoops(loops: Loops, signal: AbortSignal): Promise<'stopped' | 
   const ends = await Promise.allSettled([
     holding,
     part(keeper.run(both)),
-    part(keepHouse(filtering, both)),
+    part(runPeriodicTasks(filtering, both)),
     part(link.run(both)),
     ...(tunnel === undefined ? [] : [part(tunnel.run(both))]),
     becomingReady,
@@ -245,7 +248,7 @@ async function openTunnel(
   own: Net4,
   external: ExternalInterface,
   onChange: () => void,
-): Promise<UdpTunnelKeeper | undefined> {
+): Promise<UdpTunnelSupervisor | undefined> {
   const { clock, random } = options
   if (backend.udpPort === undefined) return undefined
   if (options.openUdpTunnel === undefined) {
@@ -253,7 +256,7 @@ async function openTunnel(
       hint: 'set Backend.Type to vxlan or host-gw',
     })
   }
-  return openUdpTunnelKeeper({
+  return openUdpTunnelSupervisor({
     open: options.openUdpTunnel,
     address: formatIp4(own.ip),
     bind: { address: external.interfaceAddress, port: backend.udpPort },

@@ -9,7 +9,7 @@ export type SubnetFile = {
 }
 
 /** A subnet file in memory, for tests and for an overlay whose subnet no other program reads. */
-export function createVolatileSubnetFile(text?: string): SubnetFile & { readonly text: () => string | undefined } {
+export function createMemorySubnetFile(text?: string): SubnetFile & { readonly text: () => string | undefined } {
   let current = text
   return {
     text: () => current,

@@ -2,7 +2,7 @@
 import { createModelKernel } from '@cluster/linux-net/state'
 import { isClusterError } from '@cluster/prelude'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { createVolatileSubnetFile } from '../src/index.ts'
+import { createMemorySubnetFile } from '../src/index.ts'
 import {
   bareMachine,
   networkPerTest,
@@ -182,7 +182,7 @@ describe('host-gw', () => {
     const old = (third: number) =>
       ({ destination: `10.5.${third}.0/24`, gateway: `10.78.0.${third}`, device: 'eth0', protocol: 'boot' }) as const
     const kernel = createModelKernel({ initial: { ...bare, routes: [...bare.routes, old(40), old(41)] } })
-    const file = createVolatileSubnetFile('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.9.1/24\n')
+    const file = createMemorySubnetFile('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.9.1/24\n')
     await put(40, { PublicIP: '10.78.0.40', BackendType: 'host-gw' })
     const machine = network.start('10.78.0.11', { kernel, file })
     await network.clock.advance(1000)

@@ -5,10 +5,10 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import {
   checkPeer,
   cleanup,
-  createVolatileSubnetFile,
+  createMemorySubnetFile,
   FlannelError,
-  foreseeStart,
   planOf,
+  planStart,
   readOverlay,
   readStatus,
   runNetworks,
@@ -202,7 +202,7 @@ describe('without a daemon', () => {
           ...{ device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.11', publicIp: '10.78.0.11' },
         }),
         clock: network.clock,
-        ...(text === undefined ? {} : { subnetFile: createVolatileSubnetFile(text) }),
+        ...(text === undefined ? {} : { subnetFile: createMemorySubnetFile(text) }),
       },
     }
   }
@@ -210,7 +210,7 @@ describe('without a daemon', () => {
   it('foresees what the first start changes, and takes nothing', async () => {
     const { kernel, options, random } = bare('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')
     const leases = await network.leases()
-    const { lines, notes } = await foreseeStart({ ...options, random }, never)
+    const { lines, notes } = await planStart({ ...options, random }, never)
     expect(notes).toEqual(['10.78.0.11 has no lease; a start would ask for 10.5.34.0/24, the subnet of the last run'])
     expect([await network.leases(), kernel.applied]).toEqual([leases, []])
     expect(lines.filter((line) => !line.startsWith('nft '))).toMatchInlineSnapshot(`
@@ -228,18 +228,18 @@ describe('without a daemon', () => {
 
   it('foresees exactly that, but for the hardware address', async () => {
     const { kernel, options, random } = bare('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')
-    const { lines } = await foreseeStart({ ...options, random }, never)
-    network.start('10.78.0.11', { kernel, file: createVolatileSubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n') })
+    const { lines } = await planStart({ ...options, random }, never)
+    network.start('10.78.0.11', { kernel, file: createMemorySubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n') })
     await network.clock.advance(1000)
     const foreseen = lines.flatMap((line) => /^(?:ip|bridge) (.*)$/.exec(line)?.[1] ?? [])
     const done = kernel.applied.map((line) => line.replace(/ address [0-9a-f:]{17}/, ''))
     expect(done.toSorted()).toEqual(foreseen.toSorted())
-    expect(await foreseeStart({ ...options, random }, never)).toEqual({ lines: [], notes: [] })
+    expect(await planStart({ ...options, random }, never)).toEqual({ lines: [], notes: [] })
   })
 
   it('draws where there was no last run, and says so', async () => {
     const { options, random } = bare()
-    const { lines, notes } = await foreseeStart({ ...options, random }, never)
+    const { lines, notes } = await planStart({ ...options, random }, never)
     expect(notes).toEqual([expect.stringMatching(/would ask for 10\.5\.\d+\.0\/24, chosen at random/)])
     expect(lines.join()).toContain('addr')
   })
@@ -248,7 +248,7 @@ describe('without a daemon', () => {
     const { options, random } = bare()
     const notes = async (config: object): Promise<readonly string[]> => {
       await network.setConfig(config)
-      const plan = await foreseeStart({ ...options, random }, never)
+      const plan = await planStart({ ...options, random }, never)
       expect(plan.lines).toEqual([])
       return plan.notes
     }
@@ -258,17 +258,17 @@ describe('without a daemon', () => {
     ).toEqual([expect.stringContaining('is free of the')])
     const natted = { ...(await options.findExternal()), publicIp: '192.0.2.1' }
     await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'host-gw' } })
-    expect((await foreseeStart({ ...options, random, findExternal: async () => natted }, never)).notes).toEqual([
+    expect((await planStart({ ...options, random, findExternal: async () => natted }, never)).notes).toEqual([
       expect.stringContaining('on a NAT'),
     ])
     await network.setConfig('{')
-    await expect(foreseeStart({ ...options, random }, never)).rejects.toMatchObject({ code: 'flannel/not-running' })
+    await expect(planStart({ ...options, random }, never)).rejects.toMatchObject({ code: 'flannel/not-running' })
   })
 
   it('foresees that udp opens a device', async () => {
     const { options, random } = bare()
     await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'udp' } })
-    expect((await foreseeStart({ ...options, random }, never)).notes[1]).toBe(
+    expect((await planStart({ ...options, random }, never)).notes[1]).toBe(
       'a start would open a tunnel device for 10.5.0.0/16, which ends with it',
     )
   })
@@ -285,7 +285,7 @@ describe('without a daemon', () => {
         route: { destination: '10.4.8.0/24', gateway: '10.78.0.9', device: 'eth0', protocol: 'boot' },
       },
     )
-    const { lines } = await foreseeStart({ ...options, random }, never)
+    const { lines } = await planStart({ ...options, random }, never)
     expect(lines.filter((line) => line.startsWith('ip route del'))).toHaveLength(2)
   })
 

@@ -1,7 +1,7 @@
 /** What anybody who reaches the store may write below the network's prefix, and what must not come of it. */
 import { createModelKernel } from '@cluster/linux-net/state'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { createVolatileSubnetFile } from '../src/index.ts'
+import { createMemorySubnetFile } from '../src/index.ts'
 import {
   bareMachine,
   macOf,
@@ -193,7 +193,7 @@ describe('routes of an administrator', () => {
     const bare = bareMachine('10.78.0.11')
     const own = { ...route, destination: '10.5.78.0/24', metric: 50 }
     const kernel = createModelKernel({ initial: { ...bare, routes: [...bare.routes, route, own] } })
-    const file = createVolatileSubnetFile('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.9.1/24\n')
+    const file = createMemorySubnetFile('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.9.1/24\n')
     const machine = await start({ kernel, file })
     expect(routes(machine)).toEqual(['10.5.78.0/24'])
     const told = machine.log.filter(({ message }) => message === 'took over a route of the original flannel')

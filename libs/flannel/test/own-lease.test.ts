@@ -2,7 +2,7 @@
 import { createModelKernel } from '@cluster/linux-net/state'
 import type { Clock } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import { createVolatileSubnetFile, type FlannelConfig } from '../src/index.ts'
+import { createMemorySubnetFile, type FlannelConfig } from '../src/index.ts'
 import { bareMachine, networkPerTest, prefix, subnetOf, type TestMachine, vxlanConfig } from './test-overlay.ts'
 
 const network = networkPerTest(vxlanConfig)
@@ -153,7 +153,7 @@ describe('a restart', () => {
     const again = network.start('10.78.0.11', {
       seed: 2,
       kernel: createModelKernel({ initial: bareMachine('10.78.0.11') }),
-      file: createVolatileSubnetFile(file === 'file kept' ? first.file.text() : undefined),
+      file: createMemorySubnetFile(file === 'file kept' ? first.file.text() : undefined),
     })
     await network.clock.advance(1000)
     expect(again.flannel.status().ready).toBe(true)

@@ -1,4 +1,4 @@
-import { createFlannel, createVolatileSubnetFile } from '@cluster/flannel'
+import { createFlannel, createMemorySubnetFile } from '@cluster/flannel'
 import { createModelKernel, emptyState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
@@ -10,7 +10,7 @@ await kv.put('/coreos.com/network/config', '{"Network":"10.5.0.0/16","Backend":{
 
 const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
 const kernel = createModelKernel({ initial: { ...emptyState, links: [eth0] } })
-const subnetFile = createVolatileSubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n')
+const subnetFile = createMemorySubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n')
 const flannel = createFlannel({
   kv,
   kernel,

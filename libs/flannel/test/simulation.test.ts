@@ -3,7 +3,7 @@ import { createModelKernel } from '@cluster/linux-net/state'
 import { seededRandom } from '@cluster/prelude'
 import { overlap4, parseNet4 } from '@cluster/subnet'
 import { expect, it } from 'vitest'
-import { createVolatileSubnetFile } from '../src/index.ts'
+import { createMemorySubnetFile } from '../src/index.ts'
 import { bareMachine, createTestNetwork, overlayRoutes, prefix, type TestMachine } from './test-overlay.ts'
 
 const machineCount = 5
@@ -23,7 +23,7 @@ async function simulate(seed: number): Promise<void> {
       seed: seed * 1000 + at + below(1_000_000),
       config: { onLeaseTaken: below(2) === 0 ? 'stop' : 'reallocate' },
       kernel: before?.kernel ?? createModelKernel({ initial: bareMachine(addressOf(at)) }),
-      file: before !== undefined && below(3) > 0 ? before.file : createVolatileSubnetFile(),
+      file: before !== undefined && below(3) > 0 ? before.file : createMemorySubnetFile(),
     })
   const machines = Array.from({ length: machineCount }, (_, at) => start(at))
 

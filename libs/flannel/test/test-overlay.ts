@@ -22,7 +22,7 @@ import { createManualClock, createModelKv, type ManualClock, type ModelKv } from
 import { afterEach, beforeEach } from 'vitest'
 import {
   createFlannel,
-  createVolatileSubnetFile,
+  createMemorySubnetFile,
   type ExternalInterface,
   type Flannel,
   type FlannelConfig,
@@ -115,7 +115,7 @@ export function createTestTunnels(kernel: ModelKernel) {
 export type TestMachine = {
   readonly flannel: Flannel
   readonly kernel: ModelKernel
-  readonly file: ReturnType<typeof createVolatileSubnetFile>
+  readonly file: ReturnType<typeof createMemorySubnetFile>
   readonly kv: ModelKv
   readonly log: readonly LogLine[]
   readonly tunnels: ReturnType<typeof createTestTunnels>
@@ -128,7 +128,7 @@ export type TestMachine = {
 
 export type MachineOptions = {
   readonly kernel?: ModelKernel
-  readonly file?: ReturnType<typeof createVolatileSubnetFile>
+  readonly file?: ReturnType<typeof createMemorySubnetFile>
   readonly config?: FlannelConfig
   readonly publicIp?: string
   readonly storeAddresses?: readonly string[]
@@ -160,7 +160,7 @@ export function createTestNetwork(): TestNetwork {
 
   function start(address: string, options: MachineOptions = {}): TestMachine {
     const kernel = options.kernel ?? createModelKernel({ initial: bareMachine(address) })
-    const file = options.file ?? createVolatileSubnetFile()
+    const file = options.file ?? createMemorySubnetFile()
     const lines: LogLine[] = []
     const at =
       (level: string) =>

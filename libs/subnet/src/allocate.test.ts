@@ -5,15 +5,15 @@ import {
   type AllocationAnswer,
   type AllocationPolicy,
   beginAllocation,
-  carefulPolicy,
   continueAllocation,
+  defaultPolicy,
   isFinished,
   originalPolicy,
 } from './allocate.ts'
 import { parseIp4, parseIp6, toIp4, toIp6 } from './ip-net.ts'
 import { parseSubnetKey, readLease, type Subnet, subnetKey } from './lease.ts'
 import { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
-import type { Applicant, ListedLease } from './plan-allocation.ts'
+import type { ListedLease, SubnetRequest } from './plan-allocation.ts'
 
 const configOf = (text: string): NetworkConfig => {
   const reading = parseNetworkConfig(text)
@@ -48,9 +48,9 @@ const lowest: Random = { next: () => 0 }
 
 /** The steps that the answers lead to, the one that is left last. */
 function play(
-  applicant: Partial<Applicant>,
+  applicant: Partial<SubnetRequest>,
   answers: readonly AllocationAnswer[],
-  policy: AllocationPolicy = { ...carefulPolicy, pauseMs: 0 },
+  policy: AllocationPolicy = { ...defaultPolicy, pauseMs: 0 },
 ): readonly string[] {
   let allocation: Allocation = beginAllocation({ config: small, publicIp, ...applicant }, policy)
   const steps = [shown(allocation)]

@@ -11,12 +11,12 @@ import { match } from 'ts-pattern'
 import type { AllocationErrorCode } from './errors.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
 import {
-  type Applicant,
-  findOlderRival,
+  findOlderOverlap,
   isOwn,
   type ListedLease,
   type Listing,
   planAllocation,
+  type SubnetRequest,
 } from './plan-allocation.ts'
 
 /** How an allocation handles conflicts and failures. */
@@ -35,7 +35,7 @@ export type AllocationPolicy = {
 }
 
 /** The default policy: jittered backoff, no limit on attempts, and confirmation after a create. */
-export const carefulPolicy: AllocationPolicy = {
+export const defaultPolicy: AllocationPolicy = {
   confirms: true,
   deletesFirst: false,
   retriesNoAnswer: true,
@@ -108,12 +108,12 @@ export type AllocationAnswer<Listed extends ListedLease = ListedLease> =
 /** The state of an allocation. The caller performs `step`; the other fields are internal. */
 export type Allocation<Listed extends ListedLease = ListedLease> = {
   readonly step: AllocationStep<Listed>
-  readonly applicant: Applicant
+  readonly applicant: SubnetRequest
   readonly policy: AllocationPolicy
   /** The steps that follow if this one succeeds. */
   readonly following: readonly AllocationStep<Listed>[]
   /** Deletions of obsolete leases, deferred until there is a new one. */
-  readonly useless: readonly AllocationStep<Listed>[]
+  readonly obsolete: readonly AllocationStep<Listed>[]
   /** The created lease that the next list must confirm. */
   readonly unconfirmed?: Extract<AllocationStep<Listed>, { readonly kind: 'acquired' }>
   readonly attempts: number
@@ -122,14 +122,14 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
 
 /** Starts an allocation. The first step is `list`. */
 export const beginAllocation = <Listed extends ListedLease>(
-  applicant: Applicant,
-  policy: AllocationPolicy = carefulPolicy,
+  applicant: SubnetRequest,
+  policy: AllocationPolicy = defaultPolicy,
 ): Allocation<Listed> => ({
   step: { kind: 'list' },
   applicant,
   policy,
   following: [],
-  useless: [],
+  obsolete: [],
   attempts: 0,
   lost: [],
 })
@@ -186,14 +186,14 @@ function decide<Listed extends ListedLease>(
   const deletions = plan.deletions.map((deletion) => ({ kind: 'delete', ...deletion }) as const)
   const last = lastStep(plan.outcome)
   if (allocation.policy.deletesFirst) return follow({ ...allocation, following: [...deletions, last] })
-  return { ...allocation, step: last, useless: deletions }
+  return { ...allocation, step: last, obsolete: deletions }
 }
 
 /** The lease is acquired: delete the obsolete ones, then finish. */
 const settled = <Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   end: AllocationStep<Listed>,
-): Allocation<Listed> => follow({ ...allocation, following: [...allocation.useless, end], useless: [] })
+): Allocation<Listed> => follow({ ...allocation, following: [...allocation.obsolete, end], obsolete: [] })
 
 function lastStep<Listed extends ListedLease>(
   outcome: ReturnType<typeof planAllocation<Listed>>['outcome'],
@@ -244,7 +244,7 @@ function confirm<Listed extends ListedLease>(
   const { applicant } = allocation
   const own = listing.leases.find((lease) => lease.key === created.key && isOwn(applicant, lease))
   if (own === undefined) return again(allocation, `${created.key} was gone before it was confirmed`, random)
-  const rival = findOlderRival(applicant, listing, own)
+  const rival = findOlderOverlap(applicant, listing, own)
   if (rival === undefined) return settled(allocation, created)
   const reason = `${describeSubnet(created.subnet)} overlaps ${describeSubnet(rival.subnet)} of another machine, giving way`
   const lost = [...allocation.lost, created.key]
@@ -269,7 +269,7 @@ function again<Listed extends ListedLease>(
 ): Allocation<Listed> {
   const { policy } = allocation
   const attempts = allocation.attempts + 1
-  const next = { ...allocation, attempts, following: [], useless: [] }
+  const next = { ...allocation, attempts, following: [], obsolete: [] }
   if (policy.attemptsMax !== undefined && attempts >= policy.attemptsMax) {
     const text = 'Max retries reached trying to acquire a subnet'
     return { ...next, step: failed('subnet/max-retries', text, `${reason}: try again later`) }

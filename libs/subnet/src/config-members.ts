@@ -7,7 +7,7 @@ import { isJsonObject, type JsonObject } from '@cluster/go-text'
 import { err, excerpt, nearestWord, ok, type Result } from '@cluster/prelude'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { net4, parseIp4, parseIp6, parseNet4, parseNet6, toIp6, unsetIp4 } from './ip-net.ts'
-import { findJsonFault, placeIn } from './json-fault.ts'
+import { findJsonFault, lineAndColumn } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, jsonMembers, knownMembers, nameAmong, parseJson } from './json-text.ts'
 import { unquoted } from './lease.ts'
 
@@ -139,7 +139,7 @@ export function readMembers(text: string, rules: ProfileRules): Result<ConfigMem
       members = read?.value ?? members
       continue
     }
-    const complaint = err({ ...read.error, message: `${read.error.message}, in ${placeIn(text, member.at)}` })
+    const complaint = err({ ...read.error, message: `${read.error.message}, in ${lineAndColumn(text, member.at)}` })
     if (read.error.kind !== 'bad-json') return complaint
     wrongType ??= complaint
   }
@@ -163,7 +163,7 @@ export function unknownSettings(text: string): readonly string[] {
   const words = unknown.slice(0, unknownNamedMax).map(({ name, at }) => {
     const meant = nearestWord(name.slice(0, 100), settingNames)
     const question = meant === undefined ? '' : `: did you mean ${meant}?`
-    return `"${excerpt(name)}" in ${placeIn(text, at)} is no setting and has no effect${question}`
+    return `"${excerpt(name)}" in ${lineAndColumn(text, at)} is no setting and has no effect${question}`
   })
   const more = unknown.length - words.length
   return more === 0 ? words : [...words, `${more} more members are no settings and have no effect`]

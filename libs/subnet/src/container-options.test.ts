@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   type DockerFlags,
-  podmanWords,
+  podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
   renderPodmanDefault,
@@ -71,25 +71,25 @@ describe('docker', () => {
 
 describe('podman', () => {
   it('gets the subnet, the gateway and the MTU', () =>
-    expect(podmanWords(envOf(sample)).join(' ')).toBe(
+    expect(podmanCreateArguments(envOf(sample)).join(' ')).toBe(
       'network create --driver=bridge --interface-name=overlay0 --subnet=10.1.74.0/24 --gateway=10.1.74.1 --opt=mtu=1472 overlay',
     ))
   it('leaves the bridge alone when the overlay masquerades', () =>
-    expect(podmanWords(envOf(sample.replace('false', 'true')))).toContain('--opt=mode=unmanaged'))
+    expect(podmanCreateArguments(envOf(sample.replace('false', 'true')))).toContain('--opt=mode=unmanaged'))
   it('gets both families', () =>
-    expect(podmanWords(envOf(`${sample}FLANNEL_IPV6_SUBNET=fc00:0:0:3::1/64\n`), { bridge: 'br0', name: 'n' })).toEqual(
-      [
-        ...[
-          'network',
-          'create',
-          '--driver=bridge',
-          '--interface-name=br0',
-          '--subnet=10.1.74.0/24',
-          '--gateway=10.1.74.1',
-        ],
-        ...['--ipv6', '--subnet=fc00:0:0:3::/64', '--gateway=fc00:0:0:3::1', '--opt=mtu=1472', 'n'],
+    expect(
+      podmanCreateArguments(envOf(`${sample}FLANNEL_IPV6_SUBNET=fc00:0:0:3::1/64\n`), { bridge: 'br0', name: 'n' }),
+    ).toEqual([
+      ...[
+        'network',
+        'create',
+        '--driver=bridge',
+        '--interface-name=br0',
+        '--subnet=10.1.74.0/24',
+        '--gateway=10.1.74.1',
       ],
-    ))
+      ...['--ipv6', '--subnet=fc00:0:0:3::/64', '--gateway=fc00:0:0:3::1', '--opt=mtu=1472', 'n'],
+    ]))
 })
 
 it('containers: the default network of podman has the subnet, too', () =>

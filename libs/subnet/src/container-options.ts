@@ -96,7 +96,10 @@ export const containerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'o
  * If the overlay masquerades, podman must not. The network is then unmanaged: the bridge must already exist (see
  * `renderNspawnFiles`), and podman forwards no ports.
  */
-export function podmanWords(env: SubnetEnv, { bridge, name }: ContainerNetwork = containerNetwork): readonly string[] {
+export function podmanCreateArguments(
+  env: SubnetEnv,
+  { bridge, name }: ContainerNetwork = containerNetwork,
+): readonly string[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   return [
     'network',

@@ -1,7 +1,7 @@
 import { seededRandom } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { candidatesMax, drawFreeSubnet } from './free-subnets.ts'
+import { candidatesMax, pickFreeSubnet } from './free-subnets.ts'
 import { formatNet4, formatNet6, net4, parseNet4, parseNet6, toIp4 } from './ip-net.ts'
 import { describeSubnet, type Subnet, subnetsOverlap } from './lease.ts'
 import { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
@@ -15,7 +15,7 @@ const configOf = (members: Readonly<Record<string, unknown>>): NetworkConfig => 
 /** All that can be drawn, by drawing at every point of the scale. */
 const drawable = (config: NetworkConfig, taken: readonly Subnet[]): readonly string[] => {
   const points = Array.from({ length: 2 * candidatesMax }, (_, index) => index / (2 * candidatesMax))
-  const drawn = points.flatMap((point) => drawFreeSubnet(config, taken, { next: () => point }) ?? [])
+  const drawn = points.flatMap((point) => pickFreeSubnet(config, taken, { next: () => point }) ?? [])
   return [...new Set(drawn.map(({ subnet }) => describeSubnet(subnet)))]
 }
 
@@ -53,7 +53,7 @@ describe('drawFreeSubnet', () => {
     })
     const taken = [{ v4: parseNet4('10.5.2.0/24') ?? net4(toIp4(0), 0) }]
     const random = seededRandom(3)
-    const drawn = Array.from({ length: 200 }, () => drawFreeSubnet(config, taken, random)?.subnet)
+    const drawn = Array.from({ length: 200 }, () => pickFreeSubnet(config, taken, random)?.subnet)
     expect(new Set(drawn.map((subnet) => subnet?.v4 && formatNet4(subnet.v4)))).toEqual(
       new Set(['10.5.1.0/24', '10.5.3.0/24']),
     )
@@ -64,10 +64,10 @@ describe('drawFreeSubnet', () => {
   it('gives none when one family is full', () => {
     const config = configOf({ Network: '10.5.0.0/22', EnableIPv6: true, IPv6Network: 'fc00::/62' })
     const v6 = parseNet6('fc00::/60')
-    expect(v6 && drawFreeSubnet(config, [{ v6 }], seededRandom(1))).toBeUndefined()
+    expect(v6 && pickFreeSubnet(config, [{ v6 }], seededRandom(1))).toBeUndefined()
   })
   it('gives none without any family', () =>
-    expect(drawFreeSubnet(configOf({ EnableIPv4: false }), [], seededRandom(1))).toBeUndefined())
+    expect(pickFreeSubnet(configOf({ EnableIPv4: false }), [], seededRandom(1))).toBeUndefined())
   it('reaches the last subnet of the address space', () => {
     const config = configOf({ Network: '255.255.255.0/24', SubnetLen: 26, SubnetMin: '255.255.255.192' })
     expect(drawable(config, [])).toEqual(['255.255.255.192/26'])

@@ -15,7 +15,7 @@ export type Candidate = { readonly subnet: Subnet; readonly key: string }
  * none.
  * @param taken subnets that must not be overlapped
  */
-export function drawFreeSubnet(config: NetworkConfig, taken: readonly Subnet[], random: Random): Candidate | undefined {
+export function pickFreeSubnet(config: NetworkConfig, taken: readonly Subnet[], random: Random): Candidate | undefined {
   const { enableIpv4, ipv6 } = config
   const ip4 = enableIpv4 ? drawOne(freeIpv4(config, taken), random) : undefined
   const ip6 = ipv6 === undefined ? undefined : drawOne(freeIpv6(ipv6, taken), random)

@@ -14,7 +14,12 @@ export {
 } from './allocate.ts'
 export { allocateSubnets } from './allocate-subnets.ts'
 export type { ConfigProblem } from './config-members.ts'
-export { podmanWords, renderDockerOptions, renderNspawnFiles, renderPodmanDefault } from './container-options.ts'
+export {
+  podmanCreateArguments,
+  renderDockerOptions,
+  renderNspawnFiles,
+  renderPodmanDefault,
+} from './container-options.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
 export {
   contains4,
@@ -48,10 +53,10 @@ export {
 export { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 export {
   type AllocationPlan,
-  type Applicant,
   type ListedLease,
   type Listing,
   planAllocation,
+  type SubnetRequest,
 } from './plan-allocation.ts'
 export { leaseEndMs, renewalDelayMs } from './renewal.ts'
 export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'

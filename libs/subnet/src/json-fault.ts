@@ -13,7 +13,7 @@ export type JsonFault = {
 }
 
 /** Formats an offset as line and column, both counted from 1. */
-export function placeIn(text: string, offset: number): string {
+export function lineAndColumn(text: string, offset: number): string {
   const before = text.slice(0, offset).split('\n')
   return `line ${before.length}, column ${[...(before.at(-1) ?? '')].length + 1}`
 }
@@ -41,10 +41,10 @@ export function findJsonFault(text: string): JsonFault | undefined {
   const at = wrongQuote < 0 ? stop.at : wrongQuote
   const found = String.fromCodePoint(text.codePointAt(at) ?? 0)
   const expected = wrongQuote < 0 ? stop.expected : 'a double quote'
-  if (at >= text.length) return { text: `${placeIn(text, at)}: expected ${expected}, found the end of the text` }
+  if (at >= text.length) return { text: `${lineAndColumn(text, at)}: expected ${expected}, found the end of the text` }
   const hint = remedies.find(([words]) => words.test(found))?.[1]
   return {
-    text: `${placeIn(text, at)}: expected ${expected}, found ${named(found)}`,
+    text: `${lineAndColumn(text, at)}: expected ${expected}, found ${named(found)}`,
     hint,
   }
 }
@@ -104,7 +104,7 @@ function scan(text: string): Stop | undefined {
       const begin = at
       at += 1
       while (skip(plainText) && skip(escaped));
-      if (text[at] !== '"') return { at, expected: `the end of the text that begins in ${placeIn(text, begin)}` }
+      if (text[at] !== '"') return { at, expected: `the end of the text that begins in ${lineAndColumn(text, begin)}` }
       at += 1
       next = next === 'name' ? 'colon' : 'more'
     } else if (next === 'name') {

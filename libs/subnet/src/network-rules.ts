@@ -30,13 +30,13 @@ const ipv6: Family = { bits: 128, prefix: 'IPv6', format: (ip) => formatIp6(toIp
 type Numbers = FamilyMembers<{ readonly ip: bigint; readonly length: number }, bigint>
 
 /** Validates the IPv4 settings, and fills in defaults. */
-export function ruleIpv4(
+export function validateIpv4(
   members: FamilyMembers<Net4, Ip4>,
   rules: ProfileRules,
 ): Result<FamilyMembers<Net4, Ip4>, ConfigProblem> {
   const { network, subnetLength, subnetMin, subnetMax } = members
   if (rules.needsNetwork && network.ip === 0 && network.length === 0) return noNetwork('Network', '10.5.0.0/16')
-  const ruled = ruleFamily(
+  const ruled = validateFamily(
     {
       network: { ip: BigInt(network.ip), length: network.length },
       subnetLength,
@@ -57,20 +57,20 @@ export function ruleIpv4(
 }
 
 /** Validates the IPv6 settings, and fills in defaults. */
-export function ruleIpv6(
+export function validateIpv6(
   members: FamilyMembers<Net6 | undefined, Ip6>,
   rules: ProfileRules,
 ): Result<FamilyMembers<Net6, Ip6>, ConfigProblem> {
   const { network } = members
   if (network === undefined || (network.ip === 0n && network.length === 0))
     return noNetwork('IPv6Network', 'fc00:5::/48')
-  const ruled = ruleFamily({ ...members, network }, ipv6, rules)
+  const ruled = validateFamily({ ...members, network }, ipv6, rules)
   if (!ruled.ok) return ruled
   const { subnetLength, subnetMin, subnetMax } = ruled.value
   return ok({ network, subnetLength, subnetMin: toIp6(subnetMin), subnetMax: toIp6(subnetMax) })
 }
 
-function ruleFamily(members: Numbers, family: Family, rules: ProfileRules): Result<Numbers, ConfigProblem> {
+function validateFamily(members: Numbers, family: Family, rules: ProfileRules): Result<Numbers, ConfigProblem> {
   const { network } = members
   const length =
     rules.sanity === 'loose' ? looseLength(members, family) : strictLength(members, family, rules.lowerCase)

@@ -4,7 +4,7 @@
  * own lease for overlaps. If two leases overlap, the older one wins.
  */
 import type { Random } from '@cluster/prelude'
-import { type Candidate, drawFreeSubnet } from './free-subnets.ts'
+import { type Candidate, pickFreeSubnet } from './free-subnets.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { formatIp4, formatIp6, isMachineAddress, net4, net6, toIp4, toIp6 } from './ip-net.ts'
 import { describeSubnet, type Lease, type Subnet, sameSubnet, subnetKey, subnetsOverlap } from './lease.ts'
@@ -26,7 +26,7 @@ export type Listing<Listed extends ListedLease = ListedLease> = {
 }
 
 /** The machine that requests a subnet. */
-export type Applicant = {
+export type SubnetRequest = {
   readonly config: NetworkConfig
   /** Identifies the machine: a lease with this address is its own. */
   readonly publicIp: Ip4
@@ -56,7 +56,7 @@ export type AllocationPlan<Listed extends ListedLease = ListedLease> = {
  * @returns a plan whose `reason` texts are the original flannel's log lines, where it has one
  */
 export function planAllocation<Listed extends ListedLease>(
-  applicant: Applicant,
+  applicant: SubnetRequest,
   listing: Listing<Listed>,
   random: Random,
   lost: readonly string[] = [],
@@ -65,7 +65,7 @@ export function planAllocation<Listed extends ListedLease>(
   const own = listing.leases.filter((lease) => isOwn(applicant, lease))
   const wanted = own.filter(({ subnet }) => only === undefined || sameSubnet(subnet, only))
   const adopted = wanted.find(
-    (lease) => fits(lease.subnet, config) && findOlderRival(applicant, listing, lease) === undefined,
+    (lease) => fits(lease.subnet, config) && findOlderOverlap(applicant, listing, lease) === undefined,
   )
   const owner = describeOwner(applicant)
   if (adopted !== undefined) {
@@ -85,7 +85,7 @@ export function planAllocation<Listed extends ListedLease>(
     const reason = `subnet ${describeSubnet(only)} is no longer free for ${owner}`
     return { deletions: [], outcome: { kind: 'taken', subnet: only, reason } }
   }
-  return { deletions, outcome: drawn(drawFreeSubnet(config, taken, random), config, taken.length) }
+  return { deletions, outcome: drawn(pickFreeSubnet(config, taken, random), config, taken.length) }
 }
 
 function drawn(
@@ -102,7 +102,7 @@ function drawn(
 
 /** Whether the lease belongs to the machine that asks. */
 export const isOwn = (
-  { config, publicIp, publicIpv6 }: Pick<Applicant, 'config' | 'publicIp' | 'publicIpv6'>,
+  { config, publicIp, publicIpv6 }: Pick<SubnetRequest, 'config' | 'publicIp' | 'publicIpv6'>,
   { attributes }: Pick<Lease, 'attributes'>,
 ): boolean =>
   config.enableIpv4
@@ -110,7 +110,7 @@ export const isOwn = (
     : publicIpv6 !== undefined && attributes.publicIpv6 === publicIpv6
 
 /** Whether the lease names a machine at all. */
-const isOwned = ({ config }: Applicant, { attributes }: Lease): boolean =>
+const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
 /** Whether a subnet covers the whole network. Such a lease is ignored, because it would exhaust every allocator. */
@@ -119,7 +119,7 @@ export const isTooWide = ({ length }: { readonly length: number }, network: { re
 
 /** The plausible leases of other machines. */
 function foreignLeases<Listed extends ListedLease>(
-  applicant: Applicant,
+  applicant: SubnetRequest,
   { leases }: Listing<Listed>,
 ): readonly Listed[] {
   const { network, subnetLength, ipv6 } = applicant.config
@@ -137,7 +137,7 @@ function foreignLeases<Listed extends ListedLease>(
 }
 
 /** The subnets that must not be allocated: other machines' leases, and ownerless entries that fit this network. */
-function foreignSubnets(applicant: Applicant, listing: Listing): readonly Subnet[] {
+function foreignSubnets(applicant: SubnetRequest, listing: Listing): readonly Subnet[] {
   const nameless = [
     ...listing.leases.filter((lease) => !isOwned(applicant, lease)).map(({ subnet }) => subnet),
     ...(listing.blocked ?? []),
@@ -149,8 +149,8 @@ function foreignSubnets(applicant: Applicant, listing: Listing): readonly Subnet
 }
 
 /** Finds an older lease of another machine that overlaps the given one. */
-export const findOlderRival = <Listed extends ListedLease>(
-  applicant: Applicant,
+export const findOlderOverlap = <Listed extends ListedLease>(
+  applicant: SubnetRequest,
   listing: Listing<Listed>,
   { subnet, createdRevision = Number.POSITIVE_INFINITY }: ListedLease,
 ): Listed | undefined =>
@@ -182,7 +182,7 @@ function uselessReason({ subnet }: Lease, owner: string, config: NetworkConfig):
     : `${found} but not compatible with current config, deleting`
 }
 
-const describeOwner = ({ config, publicIp, publicIpv6 }: Applicant): string =>
+const describeOwner = ({ config, publicIp, publicIpv6 }: SubnetRequest): string =>
   config.enableIpv4 || publicIpv6 === undefined ? formatIp4(publicIp) : formatIp6(publicIpv6)
 
 function describeRange({ enableIpv4, subnetMin, subnetMax, ipv6 }: NetworkConfig): string {

@@ -8,7 +8,6 @@ import {
   type Allocation,
   type AllocationAnswer,
   type AllocationPolicy,
-  type Applicant,
   beginAllocation,
   continueAllocation,
   describeSubnet,
@@ -22,10 +21,11 @@ import {
   readLease,
   renewalDelayMs,
   type Subnet,
+  type SubnetRequest,
   subnetsOverlap,
   toIp4,
 } from '@cluster/subnet'
-import { carefulPolicy } from '../src/allocate.ts'
+import { defaultPolicy } from '../src/allocate.ts'
 import { createLossyStore, createTimeline, type LossyStore, type StoredEntry, type Timeline } from './lossy-store.ts'
 
 /** After a renewal that failed: within a minute, and twice at least before the end. */
@@ -58,7 +58,7 @@ const badHours = 48
 const calmHours = 26
 
 /** One run of up to eight machines. */
-export function simulate(seed: number, policy: AllocationPolicy = carefulPolicy): Run {
+export function simulate(seed: number, policy: AllocationPolicy = defaultPolicy): Run {
   const random = seededRandom(seed)
   const timeline = createTimeline()
   const store = createLossyStore(timeline, random)
@@ -193,7 +193,7 @@ function createMachine({
   }
 
   const acquire = (): void => {
-    const applicant: Applicant = { config: config(), publicIp, ...(file === undefined ? {} : { previous: file }) }
+    const applicant: SubnetRequest = { config: config(), publicIp, ...(file === undefined ? {} : { previous: file }) }
     isToldNone = false
     isUp = true
     advance(beginAllocation<Listed>(applicant, policy), { revision: 0, sentMs: 0 })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { carefulPolicy } from '../src/allocate.ts'
+import { defaultPolicy } from '../src/allocate.ts'
 import { simulate } from './simulated-machines.ts'
 
 /** `SUBNET_SEEDS=10000 npm test`, or `npm run simulate`, runs as many. */
@@ -19,7 +19,7 @@ describe('many machines, a lossy store, restarts', () => {
   })
 
   it('do so without the second look: the runs are bad enough to show it', () => {
-    const blind = { ...carefulPolicy, confirms: false }
+    const blind = { ...defaultPolicy, confirms: false }
     const overlaps = Array.from({ length: 200 }, (_, seed) => simulate(seed, blind).overlap)
     expect(overlaps.filter((overlap) => overlap !== undefined).length).toBeGreaterThan(0)
   })

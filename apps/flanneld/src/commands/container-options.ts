@@ -15,7 +15,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
   parseSubnetEnv,
   parseVariables,
-  podmanWords,
+  podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
   renderPodmanDefault,
@@ -104,7 +104,7 @@ export const podmanOptions: Command<Context> = defineCommand({
       await give(context, flags, text, () => JSON.parse(text))
       return 0
     }
-    const words = podmanWords(env)
+    const words = podmanCreateArguments(env)
     await give(context, flags, `${words.join(' ')}\n`, () => words)
     return 0
   },

@@ -22,8 +22,8 @@ export const plan: Command<Context> = defineCommand({
   run: async (context, invocation) => {
     const { io, signal } = context
     const answer = await askOrRead(context, invocation, '/v1/plan', async (networks) => {
-      const { foreseeStart } = await import('@cluster/flannel')
-      return { networks: await Promise.all(networks.map((network) => foreseeStart(network, signal))) }
+      const { planStart } = await import('@cluster/flannel')
+      return { networks: await Promise.all(networks.map((network) => planStart(network, signal))) }
     })
     if (!isPlanAnswer(answer)) {
       throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {

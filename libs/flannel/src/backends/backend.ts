@@ -23,7 +23,7 @@ export type PeerData =
   | { readonly kind: 'unusable'; readonly cause: 'backend' | 'data' | 'vni'; readonly reason: string }
 
 /** The local machine's part of the overlay. */
-export type Surroundings = {
+export type LocalNode = {
   readonly external: ExternalInterface
   readonly network: Net4
   readonly own: Net4
@@ -57,5 +57,5 @@ export type Backend = {
     linkTo: (ip: Ip4) => string | undefined,
   ) => string | undefined
   /** The desired kernel state: links, addresses, routes, neighbours and FDB entries. */
-  readonly desired: (surroundings: Surroundings, peers: readonly Peer[]) => NetworkState
+  readonly desired: (localNode: LocalNode, peers: readonly Peer[]) => NetworkState
 }

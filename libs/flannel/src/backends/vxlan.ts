@@ -48,10 +48,10 @@ export function createVxlan(options: VxlanOptions): Backend {
         ? readVtep(backendData, vni)
         : { kind: 'unusable', cause: 'backend', reason: `ignoring non-vxlan subnet: type=${backendType}` },
     direct: (publicIp, _, linkTo) => (directRouting ? linkTo(publicIp) : undefined),
-    desired: (surroundings, peers) => ({
+    desired: (localNode, peers) => ({
       ...peerState(device, peers),
-      links: [link(surroundings.external, surroundings.mac)],
-      addresses: [{ device, address: `${formatIp4(surroundings.own.ip)}/32` }],
+      links: [link(localNode.external, localNode.mac)],
+      addresses: [{ device, address: `${formatIp4(localNode.own.ip)}/32` }],
     }),
   }
 }

@@ -2,7 +2,7 @@
 import type { Kernel, Route } from '@cluster/linux-net/state'
 import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
-import type { Judgement } from '../peers/judge-peers.ts'
+import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import { desiredOf, filterDifferences, type Overlay } from './overlay.ts'
 
 const hopNames = ['lease', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival'] as const
@@ -60,22 +60,22 @@ export async function checkPackets(
  * @throws FlannelError `flannel/unknown-peer` if no lease matches
  */
 export function checkPeer(overlay: Overlay, peer: string): CheckReport {
-  const judgement = findPeer(overlay.judgements, peer)
-  const { subnetText: subnet, publicIpText: publicIp } = judgement.lease
-  if (judgement.kind !== 'peer') {
+  const decision = findPeer(overlay.decisions, peer)
+  const { subnetText: subnet, publicIpText: publicIp } = decision.lease
+  if (decision.kind !== 'peer') {
     const lease: Hop = {
       name: 'lease',
-      ...broken(judgement.reason, 'check this lease in the store, and flanneld on that machine'),
+      ...broken(decision.reason, 'check this lease in the store, and flanneld on that machine'),
     }
     const rest = hopNames.slice(1).map((name): Hop => ({ name, ...skipped('that machine cannot be reached') }))
     return { subnet, publicIp, hops: [lease, ...rest], broken: 'lease' }
   }
   const hops: readonly Hop[] = [
     { name: 'lease', ...fine(`${subnet} belongs to ${publicIp}`) },
-    { name: 'link', ...checkLink(overlay, judgement) },
-    { name: 'route', ...checkRoute(overlay, judgement) },
-    { name: 'neighbour', ...checkNeighbour(overlay, judgement) },
-    { name: 'forwarding', ...checkForwarding(overlay, judgement) },
+    { name: 'link', ...checkLink(overlay, decision) },
+    { name: 'route', ...checkRoute(overlay, decision) },
+    { name: 'neighbour', ...checkNeighbour(overlay, decision) },
+    { name: 'forwarding', ...checkForwarding(overlay, decision) },
     { name: 'firewall', ...checkFirewall(overlay) },
     { name: 'mtu', ...checkMtu(overlay) },
     { name: 'arrival', ...checkArrival(overlay) },
@@ -83,51 +83,51 @@ export function checkPeer(overlay: Overlay, peer: string): CheckReport {
   return { subnet, publicIp, hops, broken: hops.find(({ state }) => state === 'broken')?.name }
 }
 
-function findPeer(judgements: readonly Judgement[], text: string): Judgement {
+function findPeer(decisions: readonly PeerDecision[], text: string): PeerDecision {
   const net = parseNet4(text)
   const ip = parseIp4(text)
-  const matches = ({ lease }: Judgement): boolean => {
+  const matches = ({ lease }: PeerDecision): boolean => {
     if (lease.subnetText === text || lease.publicIpText === text || lease.key === text) return true
     const { v4 } = lease.subnet
     if (v4 === undefined) return false
     if (ip !== undefined) return contains4(v4, ip)
     return net !== undefined && net.length >= v4.length && contains4(v4, net.ip)
   }
-  const found = judgements.find(matches)
+  const found = decisions.find(matches)
   if (found !== undefined) return found
   throw new FlannelError('flannel/unknown-peer', `no other machine has a lease for ${JSON.stringify(text)}`, {
     hint:
-      judgements.length === 0
+      decisions.length === 0
         ? 'this machine is the only one of the network'
-        : `name one of ${judgements
+        : `name one of ${decisions
             .slice(0, 5)
             .map(({ lease }) => lease.subnetText)
             .join(', ')}, or its public address`,
   })
 }
 
-type PeerJudgement = Judgement & { readonly kind: 'peer' }
+type AcceptedPeer = PeerDecision & { readonly kind: 'peer' }
 
-function checkLink({ standpoint, observed }: Overlay, { peer }: PeerJudgement): Finding {
-  const { device } = standpoint.external
+function checkLink({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+  const { device } = local.external
   const below = observed.links.find((candidate) => candidate.name === device)
   if (below === undefined) return broken(`${device} is not there`, `bring ${device} back`)
   if (!below.up) return broken(`${device} is down`, `ip link set ${device} up`)
-  const name = peer.direct ?? standpoint.device
+  const name = peer.direct ?? local.device
   if (name === undefined) return broken('the tunnel device is missing', comesBack)
   const link = observed.links.find((candidate) => candidate.name === name)
   if (link === undefined) return broken(`${name} is not there`, comesBack)
   if (!link.up) return broken(`${name} is down`, peer.direct === undefined ? comesBack : `ip link set ${name} up`)
-  if (peer.direct === undefined && standpoint.mac !== undefined && link.mac !== standpoint.mac) {
+  if (peer.direct === undefined && local.mac !== undefined && link.mac !== local.mac) {
     return broken(
-      `${name} has the address ${link.mac ?? '?'}, but the lease of this machine says ${standpoint.mac}`,
+      `${name} has the address ${link.mac ?? '?'}, but the lease of this machine says ${local.mac}`,
       comesBack,
     )
   }
   return fine(`${name} is up`)
 }
 
-function checkRoute(overlay: Overlay, { lease, peer }: PeerJudgement): Finding {
+function checkRoute(overlay: Overlay, { lease, peer }: AcceptedPeer): Finding {
   const net = lease.subnet.v4
   const wanted = desiredOf(overlay).routes.find((route) => covers(route, peer.subnet))
   const way = overlay.observed.routes.filter((route) => covers(route, peer.subnet)).sort(longestFirst)[0]
@@ -152,19 +152,19 @@ function checkRoute(overlay: Overlay, { lease, peer }: PeerJudgement): Finding {
   return fine(routeText(way))
 }
 
-function checkNeighbour({ standpoint, observed }: Overlay, { peer }: PeerJudgement): Finding {
-  if (standpoint.backend.type !== 'vxlan' || peer.direct !== undefined)
+function checkNeighbour({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+  if (local.backend.type !== 'vxlan' || peer.direct !== undefined)
     return skipped('the kernel finds the neighbour by itself')
-  const found = observed.neighbours.find(({ device, ip }) => device === standpoint.device && ip === peer.gateway)
+  const found = observed.neighbours.find(({ device, ip }) => device === local.device && ip === peer.gateway)
   if (found?.mac === peer.mac) return fine(`${peer.gateway} is ${found?.mac ?? '?'}`)
   return broken(`${peer.gateway} is ${found?.mac ?? 'unknown'}, but its lease says ${peer.mac ?? 'nothing'}`, comesBack)
 }
 
-function checkForwarding({ standpoint, observed }: Overlay, { peer }: PeerJudgement): Finding {
-  if (standpoint.backend.type === 'udp') return skipped('the udp tunnel has its own table')
-  if (standpoint.backend.type !== 'vxlan' || peer.direct !== undefined)
+function checkForwarding({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+  if (local.backend.type === 'udp') return skipped('the udp tunnel has its own table')
+  if (local.backend.type !== 'vxlan' || peer.direct !== undefined)
     return skipped('packets go to the machine without a tunnel')
-  const found = observed.forwarding.filter(({ device, mac }) => device === standpoint.device && mac === peer.mac)
+  const found = observed.forwarding.filter(({ device, mac }) => device === local.device && mac === peer.mac)
   const remotes = found.map(({ remote }) => remote)
   if (remotes.length === 1 && remotes[0] === peer.publicIp) return fine(`${peer.mac ?? '?'} is at ${peer.publicIp}`)
   const at = remotes.length === 0 ? 'has no forwarding entry' : `is at ${remotes.join(' and ')}`
@@ -179,8 +179,8 @@ function checkFirewall({ filter }: Overlay): Finding {
   return fine(`${filter.observed.lines.length} lines in ${filter.observed.mode}`)
 }
 
-function checkMtu({ standpoint, observed }: Overlay): Finding {
-  const { backend, external, device } = standpoint
+function checkMtu({ local, observed }: Overlay): Finding {
+  const { backend, external, device } = local
   const linkMtu = observed.links.find(({ name }) => name === external.device)?.mtu
   if (linkMtu === undefined) return broken(`${external.device} is not there`, `bring ${external.device} back`)
   const wanted = backend.mtu(external.mtu)
@@ -197,13 +197,13 @@ function checkMtu({ standpoint, observed }: Overlay): Finding {
   return fine(`${wanted} bytes over ${external.device} with ${linkMtu}`)
 }
 
-function checkArrival({ standpoint, drops }: Overlay): Finding {
+function checkArrival({ local, drops }: Overlay): Finding {
   if (drops === undefined) return skipped('not watched')
   const { wrongChecksum, reversePath } = drops
   if (wrongChecksum > 0) {
     return broken(
       `${wrongChecksum} packets with a wrong checksum were dropped within a second`,
-      `on the sending machines: ethtool -K ${standpoint.device ?? standpoint.external.device} tx-checksum-ip-generic off`,
+      `on the sending machines: ethtool -K ${local.device ?? local.external.device} tx-checksum-ip-generic off`,
     )
   }
   if (reversePath > 0) {

@@ -14,7 +14,7 @@ import {
 import { contains4, formatNet4, type Net4, parseIp4, parseNet4, parseVariables } from '@cluster/subnet'
 import { readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
-import { createKeyspace, type Keyspace, markOf } from '../leases/keyspace.ts'
+import { createKeyspace, deviceAliasOf, type Keyspace } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
 import { defaultPrefix, type FlannelPorts } from '../options.ts'
@@ -52,7 +52,7 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   }
   const released = options.releaseLease === true ? await releaseLeases(options, keyspace, signal) : []
 
-  const bare: Ownership = { devices: [], networks, routeProtocol, mark: markOf(keyspace) }
+  const bare: Ownership = { devices: [], networks, routeProtocol, mark: deviceAliasOf(keyspace) }
   const ownership: Ownership = { ...bare, devices: ourDevices(await kernel.observe(bare, signal), bare) }
   const planned = removal(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
   const filters: string[] = []

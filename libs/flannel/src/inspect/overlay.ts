@@ -4,13 +4,13 @@
  */
 import type { NetworkState, ObservedFilter, OverlayFilter, Ownership, PacketDrops } from '@cluster/linux-net/state'
 import { commandText, diff, filterPlan } from '@cluster/linux-net/state'
-import { refusalText } from '../kernel/kernel-keeper.ts'
-import { type Judgement, peersOf, type Standpoint } from '../peers/judge-peers.ts'
+import { refusalText } from '../kernel/kernel-reconciler.ts'
+import { type LocalContext, type PeerDecision, peersOf } from '../peers/evaluate-lease.ts'
 import type { Plan } from './plan.ts'
 
 export type Overlay = {
-  readonly standpoint: Standpoint
-  readonly judgements: readonly Judgement[]
+  readonly local: LocalContext
+  readonly decisions: readonly PeerDecision[]
   readonly ownership: Ownership
   /** The observed kernel state. */
   readonly observed: NetworkState
@@ -20,16 +20,16 @@ export type Overlay = {
 }
 
 /** The desired kernel state. */
-export const desiredOf = ({ standpoint, judgements }: Pick<Overlay, 'standpoint' | 'judgements'>): NetworkState =>
-  standpoint.backend.desired(standpoint, peersOf(judgements))
+export const desiredOf = ({ local, decisions }: Pick<Overlay, 'local' | 'decisions'>): NetworkState =>
+  local.backend.desired(local, peersOf(decisions))
 
 /** The changes that a daemon would make to the kernel now. */
 export function planOf(overlay: Overlay): Plan {
   const { commands, refusals } = diff(desiredOf(overlay), overlay.observed, overlay.ownership)
-  const notes = overlay.judgements.flatMap((judgement) =>
-    judgement.kind === 'peer'
+  const notes = overlay.decisions.flatMap((decision) =>
+    decision.kind === 'peer'
       ? []
-      : [`${judgement.lease.subnetText} of ${judgement.lease.publicIpText}: ${judgement.reason}`],
+      : [`${decision.lease.subnetText} of ${decision.lease.publicIpText}: ${decision.reason}`],
   )
   return {
     lines: [...commands.map(commandText), ...filterDifferences(overlay.filter)],

@@ -3,10 +3,10 @@ import type { KvEntry } from '@cluster/kv'
 import { systemClock } from '@cluster/prelude/system'
 import type { NetworkConfig } from '@cluster/subnet'
 import { parseIp4 } from '@cluster/subnet'
-import { type ConfigFinding, readConfig } from '../await-start.ts'
+import { type ConfigResult, readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace, type Keyspace } from '../leases/keyspace.ts'
-import { createLeaseBook, type KnownLease, type LeaseBook } from '../leases/known-lease.ts'
+import { createLeaseCache, type KnownLease, type LeaseCache } from '../leases/known-lease.ts'
 import { defaultPrefix, type FlannelOptions } from '../options.ts'
 import { type PreviousRun, readPreviousRun } from '../previous-run.ts'
 
@@ -23,8 +23,8 @@ export type ReadOverlayOptions = Pick<
 export type NetworkReading = {
   readonly keyspace: Keyspace
   readonly entries: readonly KvEntry[]
-  readonly book: LeaseBook
-  readonly finding: ConfigFinding
+  readonly book: LeaseCache
+  readonly finding: ConfigResult
   readonly previous: PreviousRun
   readonly atMs: number
 }
@@ -38,7 +38,7 @@ export async function readNetwork(options: ReadOverlayOptions, signal: AbortSign
     subnetFile === undefined ? {} : readPreviousRun(subnetFile, signal),
   ])
   const atMs = (options.clock ?? systemClock).monotonicMs()
-  const book = createLeaseBook(keyspace.subnets)
+  const book = createLeaseCache(keyspace.subnets)
   book.read(new Map(entries.map((entry) => [entry.key, entry])), atMs)
   const finding = readConfig(entries.find(({ key }) => key === keyspace.config)?.value)
   return { keyspace, entries, book, finding, previous, atMs }

@@ -5,8 +5,8 @@ import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { formerDevicesIn, ownershipOf } from '../membership.ts'
-import { judge, landscapeOf, type Standpoint } from '../peers/judge-peers.ts'
-import { settleClaims } from '../peers/settle-claims.ts'
+import { evaluateLease, type LocalContext, topologyOf } from '../peers/evaluate-lease.ts'
+import { resolveConflicts } from '../peers/resolve-conflicts.ts'
 import { followsOriginal } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
 import type { Overlay } from './overlay.ts'
@@ -33,7 +33,7 @@ export async function readOverlay(options: ReadOverlayOptions, signal: AbortSign
 }
 
 /** This machine's external interface and its actual or proposed subnet. */
-export type Seat = {
+export type LocalSubnet = {
   readonly external: ExternalInterface
   readonly own: Net4
   readonly ownKey: string
@@ -48,7 +48,7 @@ export type Seat = {
 export async function overlayWith(
   { kernel, config: given, storeAddresses }: Pick<ReadOverlayOptions, 'kernel' | 'config' | 'storeAddresses'>,
   reading: NetworkReading,
-  { external, own, ownKey, data }: Seat,
+  { external, own, ownKey, data }: LocalSubnet,
   signal: AbortSignal,
 ): Promise<Overlay> {
   const { keyspace, book, previous } = reading
@@ -78,12 +78,12 @@ export async function overlayWith(
   const devices = new Set(ownership.devices.map(({ name }) => name))
   const device = backend.device ?? tunDevice
   const mac = macIn(data) ?? observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
-  const standpoint: Standpoint = { backend, network, ownKey, own, external, device, mac, devices }
-  const landscape = landscapeOf(observed, standpoint, storeAddresses?.() ?? [])
+  const local: LocalContext = { backend, network, ownKey, own, external, device, mac, devices }
+  const topology = topologyOf(observed, local, storeAddresses?.() ?? [])
   return {
-    standpoint,
-    judgements: settleClaims(
-      [...book.leases.values()].flatMap((candidate) => judge(candidate, standpoint, landscape) ?? []),
+    local,
+    decisions: resolveConflicts(
+      [...book.leases.values()].flatMap((candidate) => evaluateLease(candidate, local, topology) ?? []),
     ),
     ownership,
     observed,

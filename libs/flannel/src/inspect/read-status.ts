@@ -8,7 +8,7 @@ import { expiresInSeconds } from '../leases/known-lease.ts'
 import { planOf } from './overlay.ts'
 import { leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
 import { overlayWith } from './read-overlay.ts'
-import { junkProblems, peerStatus } from './service-status.ts'
+import { invalidKeyProblems, peerStatus } from './service-status.ts'
 import type { FlannelStatus } from './status.ts'
 
 /**
@@ -38,7 +38,7 @@ export async function readStatus(options: ReadOverlayOptions, signal: AbortSigna
       ...link.problems,
       ...(finding.kind === 'config' ? [] : [`${keyspace.config}: ${finding.problem}`]),
       ...known.problems,
-      ...junkProblems(book),
+      ...invalidKeyProblems(book),
     ],
   }
 }
@@ -75,7 +75,7 @@ async function machineFields(
   const data = lease.attributes.backendData
   const overlay = await overlayWith(options, reading, { external, own, ownKey: lease.key, data }, signal)
   const changes = planOf(overlay).lines.length
-  const present = overlay.observed.links.find(({ name }) => name === overlay.standpoint.device)
+  const present = overlay.observed.links.find(({ name }) => name === overlay.local.device)
   return {
     ...link,
     device: present?.name,
@@ -85,7 +85,7 @@ async function machineFields(
       expiresInSeconds: expiresInSeconds(lease, atMs),
     },
     kernel: { lastLookSeconds: 0, repairs: 0, failures: [] },
-    peers: overlay.judgements.map((judgement) => peerStatus(judgement, atMs)),
+    peers: overlay.decisions.map((decision) => peerStatus(decision, atMs)),
     problems:
       changes === 0 ? [] : [`the kernel does not match the leases: ${changes} changes needed, see flanneld plan`],
   }

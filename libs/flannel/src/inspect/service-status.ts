@@ -1,9 +1,9 @@
 /** The status of a running service. Pure. */
 import { formatNet4 } from '@cluster/subnet'
-import { expiresInSeconds, type JunkKey, type LeaseBook } from '../leases/known-lease.ts'
+import { expiresInSeconds, type InvalidKey, type LeaseCache } from '../leases/known-lease.ts'
 import type { NetworkView } from '../leases/network-view.ts'
 import type { Membership } from '../membership.ts'
-import type { Judgement } from '../peers/judge-peers.ts'
+import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import type { Service } from '../serve-lease.ts'
 import type { FlannelPhase, FlannelStatus, PeerStatus } from './status.ts'
 
@@ -38,10 +38,10 @@ export function statusOf({ phase, name, view, service, membership, isConfigStale
       repairs: service?.keeper.repairs() ?? 0,
       failures: service?.keeper.failures() ?? [],
     },
-    peers: service?.judgements().map((judgement) => peerStatus(judgement, nowMs)) ?? [],
+    peers: service?.decisions().map((decision) => peerStatus(decision, nowMs)) ?? [],
     problems: [
       ...(service?.filterProblem() === undefined ? [] : [`filter rules: ${service.filterProblem()}`]),
-      ...junkProblems(view.book),
+      ...invalidKeyProblems(view.book),
       ...(isConfigStale ? ['the network configuration has changed: restart flanneld to use it'] : []),
       ...(service?.holder.isContested() === true
         ? ['another machine has the same public address and writes our lease: give each machine its own']
@@ -51,8 +51,8 @@ export function statusOf({ phase, name, view, service, membership, isConfigStale
 }
 
 /** Describes the invalid lease keys: one example of each fault, with a count of the others. */
-export function junkProblems({ junk }: Pick<LeaseBook, 'junk'>): readonly string[] {
-  const kinds = new Map<string, { readonly first: JunkKey; readonly more: number }>()
+export function invalidKeyProblems({ junk }: Pick<LeaseCache, 'junk'>): readonly string[] {
+  const kinds = new Map<string, { readonly first: InvalidKey; readonly more: number }>()
   for (const one of junk.values()) {
     const { first, more } = kinds.get(one.fault) ?? { first: one, more: -1 }
     kinds.set(one.fault, { first, more: more + 1 })
@@ -83,14 +83,14 @@ function serviceFields(service: Service, nowMs: number): Partial<FlannelStatus> 
 }
 
 /** The status of one peer. */
-export function peerStatus(judgement: Judgement, nowMs: number): PeerStatus {
-  const { lease } = judgement
+export function peerStatus(decision: PeerDecision, nowMs: number): PeerStatus {
+  const { lease } = decision
   return {
     subnet: lease.subnetText,
     publicIp: lease.publicIpText,
     backendType: lease.attributes.backendType,
-    path: judgement.kind !== 'peer' ? 'none' : judgement.peer.direct === undefined ? 'tunnel' : 'direct',
-    ...(judgement.kind === 'peer' ? {} : { reason: judgement.reason }),
+    path: decision.kind !== 'peer' ? 'none' : decision.peer.direct === undefined ? 'tunnel' : 'direct',
+    ...(decision.kind === 'peer' ? {} : { reason: decision.reason }),
     lastSeenSeconds: seconds(nowMs - lease.readMonotonicMs),
     expiresInSeconds: expiresInSeconds(lease, nowMs),
   }

@@ -7,8 +7,8 @@ import type { Random } from '@cluster/prelude'
 import type { Backend } from '../backends/backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import type { LeaseBook } from '../leases/known-lease.ts'
-import { refusalText } from './kernel-keeper.ts'
+import type { LeaseCache } from '../leases/known-lease.ts'
+import { refusalText } from './kernel-reconciler.ts'
 
 /** A route metric that no overlay route uses. */
 const unusedMetric = 4_000_000_156
@@ -40,7 +40,7 @@ export async function prepareDevice(
 ): Promise<string | undefined> {
   if (backend.type === 'alloc') return undefined
   if (backend.device === undefined) {
-    await askForRights(kernel, ownership, signal)
+    await checkNetAdmin(kernel, ownership, signal)
     return undefined
   }
   const there = state.links.find(({ name }) => name === backend.device)
@@ -59,7 +59,7 @@ export async function prepareDevice(
   }
   // Change only the device. The previous run's addresses, routes and entries carry traffic until the leases are known.
   const commands = plan.commands.filter(({ kind }) => /^(add|set|delete)-link$/.test(kind))
-  if (commands.length === 0) await askForRights(kernel, ownership, signal)
+  if (commands.length === 0) await checkNetAdmin(kernel, ownership, signal)
   const [failure] = commands.length === 0 ? [] : await kernel.apply(commands, signal)
   if (failure !== undefined) {
     throw new FlannelError(
@@ -77,7 +77,7 @@ export async function prepareDevice(
  * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
  * be this machine's own lease from before an address change.
  */
-export function isMacClaimed(mac: string, publicIp: string, book: LeaseBook, backend: Backend): boolean {
+export function isMacClaimed(mac: string, publicIp: string, book: LeaseCache, backend: Backend): boolean {
   const claims = [...book.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac
@@ -90,7 +90,7 @@ export function isMacClaimed(mac: string, publicIp: string, book: LeaseBook, bac
  * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without it, the service must not acquire a lease or
  * write a subnet file.
  */
-async function askForRights(
+async function checkNetAdmin(
   kernel: Kernel,
   { networks, routeProtocol }: Ownership,
   signal: AbortSignal,

@@ -5,7 +5,6 @@ import {
   type AllocationAnswer,
   type AllocationErrorCode,
   type AllocationStep,
-  type Applicant,
   beginAllocation,
   continueAllocation,
   describeSubnet,
@@ -15,6 +14,7 @@ import {
   type ListedLease,
   type Listing,
   type Subnet,
+  type SubnetRequest,
 } from '@cluster/subnet'
 import { FlannelError, type FlannelErrorCode } from '../errors.ts'
 import type { FlannelEvents } from '../events.ts'
@@ -40,7 +40,7 @@ export type HeldLease = {
 export type AcquireOptions = {
   readonly kv: Kv
   readonly keyspace: Keyspace
-  readonly applicant: Applicant
+  readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
   readonly deadlineMs: number

@@ -77,7 +77,7 @@ type Next =
 
 export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   const { kv, keyspace, view, config, clock, random, events } = options
-  const doorbell = createTrigger(clock)
+  const trigger = createTrigger(clock)
   let { lease } = options
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
@@ -98,14 +98,14 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     else return
     // The outage is over, so cancel the backoff.
     if (resync) mayActAtMs = Number.NEGATIVE_INFINITY
-    doorbell.notify()
+    trigger.notify()
   }
 
   function decide(): Next {
     const nowMs = clock.monotonicMs()
     if (found === 'absent') return { kind: 'recreate' }
     if (found !== undefined) {
-      const next = judgeFound(found)
+      const next = handleEntry(found)
       if (next !== undefined) return next
     }
     const onlyIf = { kind: 'revision', revision: lease.revision } as const
@@ -118,7 +118,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   /**
    * Decides how to react to an entry at the lease key. If it is this machine's own, adopts it and returns `undefined`.
    */
-  function judgeFound(entry: KvEntry): Next | undefined {
+  function handleEntry(entry: KvEntry): Next | undefined {
     const attributes = parseAttributes(entry.value)
     const owner = attributes?.publicIp ?? unsetIp4
     if (isMachineAddress(owner) && owner !== lease.attributes.publicIp && owner !== wanted.publicIp) {
@@ -188,7 +188,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
     update(attributes) {
       if (encodeAttributes(attributes) === encodeAttributes(wanted)) return
       wanted = attributes
-      doorbell.notify()
+      trigger.notify()
     },
     async run(signal) {
       const forget = view.onChange(({ resync }) => look(resync))
@@ -201,7 +201,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
             return 'taken'
           }
           if (next.kind === 'wait') {
-            await doorbell.wait(next.ms, signal)
+            await trigger.wait(next.ms, signal)
             continue
           }
           try {

@@ -26,4 +26,5 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
 }
 
 /** The alias of this network's devices, so that two networks never manage each other's. */
-export const markOf = ({ root }: Keyspace): string => `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`
+export const deviceAliasOf = ({ root }: Keyspace): string =>
+  `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

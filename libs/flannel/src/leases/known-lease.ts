@@ -33,7 +33,7 @@ export type KnownLease = {
 }
 
 /** A key below `subnets` that is no usable lease. */
-export type JunkKey = {
+export type InvalidKey = {
   /** The key for display: truncated, with control characters escaped. */
   readonly keyText: string
   readonly fault: LeaseFault
@@ -44,10 +44,10 @@ export type JunkKey = {
 const afterLossMs = 30_000
 
 /** The valid leases and the invalid keys below `subnets`. */
-export type LeaseBook = {
+export type LeaseCache = {
   /** By key without its path. This is the live map, which `read` changes. */
   readonly leases: ReadonlyMap<string, KnownLease>
-  readonly junk: ReadonlyMap<Key, JunkKey>
+  readonly junk: ReadonlyMap<Key, InvalidKey>
   /**
    * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, the store has
    * lost them and the machines still run. Such leases are kept for 30 seconds, unless a new lease contradicts them.
@@ -57,7 +57,7 @@ export type LeaseBook = {
     entries: ReadonlyMap<Key, KvEntry>,
     monotonicMs: number,
     isOtherStore?: boolean,
-  ) => { readonly changed: boolean; readonly newJunk: readonly JunkKey[]; readonly lost: number }
+  ) => { readonly changed: boolean; readonly newJunk: readonly InvalidKey[]; readonly lost: number }
   /** The monotonic time at which the last grace period ends; `undefined` if no lease is lost. */
   readonly lostUntilMs: () => number | undefined
   /** Drops the lost leases whose grace period is over, and returns whether there were any. */
@@ -65,10 +65,10 @@ export type LeaseBook = {
 }
 
 /** Creates an empty cache for the leases below `subnets`. */
-export function createLeaseBook(subnets: Key): LeaseBook {
+export function createLeaseCache(subnets: Key): LeaseCache {
   const seen = new Map<Key, KvEntry>()
   const leases = new Map<string, KnownLease>()
-  const junk = new Map<Key, JunkKey>()
+  const junk = new Map<Key, InvalidKey>()
   /** The leases that the store has lost, by short key, with the end of their grace period. */
   const lost = new Map<string, number>()
   const shortKey = (key: Key): string => key.slice(subnets.length + 1)
@@ -104,7 +104,7 @@ export function createLeaseBook(subnets: Key): LeaseBook {
     read(entries, monotonicMs, isOtherStore = false) {
       let changed = false
       let lostNow = 0
-      const newJunk: JunkKey[] = []
+      const newJunk: InvalidKey[] = []
       const news: KnownLease[] = []
       const isLoss = isOtherStore || areAllGone(entries)
       for (const [key, entry] of entries) {
@@ -169,7 +169,7 @@ function leaseOf(
   subnets: Key,
   entry: KvEntry & { readonly createdRevision: Revision },
   monotonicMs: number,
-): { readonly kind: 'lease'; readonly lease: KnownLease } | (Omit<JunkKey, 'keyText'> & { readonly kind: 'junk' }) {
+): { readonly kind: 'lease'; readonly lease: KnownLease } | (Omit<InvalidKey, 'keyText'> & { readonly kind: 'junk' }) {
   const reading = readStoredLease(subnets, entry)
   if (reading === undefined) return { kind: 'junk', fault: 'key', reason: 'the key is elsewhere' }
   if (reading.kind !== 'lease') return { kind: 'junk', fault: reading.fault, reason: reading.reason }

@@ -6,7 +6,7 @@ import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import type { Clock, Logger, Random } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 import type { Keyspace } from './keyspace.ts'
-import { createLeaseBook, type LeaseBook } from './known-lease.ts'
+import { createLeaseCache, type LeaseCache } from './known-lease.ts'
 
 /** What changed in an update of the view. */
 export type ViewChange = {
@@ -18,7 +18,7 @@ export type ViewChange = {
 }
 
 export type NetworkView = {
-  readonly book: LeaseBook
+  readonly book: LeaseCache
   /** Whether the store was ever read. */
   readonly isKnown: () => boolean
   readonly configText: () => string | undefined
@@ -55,7 +55,7 @@ export function createNetworkView({
   readonly log: Logger
   readonly events: FlannelEvents
 }): NetworkView {
-  const book = createLeaseBook(keyspace.subnets)
+  const book = createLeaseCache(keyspace.subnets)
   const listeners = new Set<(change: ViewChange) => void>()
   let entries: ReadonlyMap<Key, KvEntry> | undefined
   let configText: string | undefined
@@ -124,7 +124,7 @@ export function createNetworkView({
       const { changed, newJunk, lost } = book.read(update.entries, clock.monotonicMs(), isOtherStore)
       if (lost > 0) void dropLost(lost, whole)
       for (const { keyText, fault, reason } of newJunk) events.junkKey(fault, { key: keyText, reason })
-      events.tellOfLeases()
+      events.flushLeaseWarnings()
       const change = { leasesChanged: changed, configChanged: before !== configText, resync: update.resync }
       for (const listener of [...listeners]) listener(change)
     }

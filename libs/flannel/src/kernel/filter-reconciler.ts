@@ -3,7 +3,7 @@ import type { KernelFilter, OverlayFilter } from '@cluster/linux-net/state'
 import { describeError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 
-export type FilterKeeper = {
+export type FilterReconciler = {
   /** Checks the rules and corrects them. Never throws. */
   readonly sync: (signal: AbortSignal) => Promise<void>
   /** Removes the rules of networks that this machine has left. */
@@ -12,11 +12,11 @@ export type FilterKeeper = {
   readonly problem: () => string | undefined
 }
 
-export function createFilterKeeper(
+export function createFilterReconciler(
   filter: Pick<KernelFilter, 'sync' | 'remove'>,
   wanted: OverlayFilter,
   events: Pick<FlannelEvents, 'filterSet' | 'filterFailed'>,
-): FilterKeeper {
+): FilterReconciler {
   let problem: string | undefined
   let why: 'start' | 'repair' = 'start'
   return {

@@ -13,7 +13,7 @@ import type { NetworkView } from '../leases/network-view.ts'
 const lookApartMs = 3000
 
 /** Runs until the store has been read or the signal aborts. */
-export async function freeStore(
+export async function unblockStoreRoutes(
   {
     kernel,
     view,

@@ -4,7 +4,7 @@ import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, toIp4
 import { checkExternal } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { listingOf } from '../leases/acquire-lease.ts'
-import { networkProblem } from '../peers/judge-peers.ts'
+import { networkProblem } from '../peers/evaluate-lease.ts'
 import { type Overlay, planOf } from './overlay.ts'
 import type { Plan } from './plan.ts'
 import { configIn, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
@@ -15,7 +15,7 @@ import { overlayWith } from './read-overlay.ts'
  * @throws FlannelError `flannel/not-running` without a configuration, `flannel/unknown-backend`; KvError; or an error
  *   of `findExternal` or the kernel port
  */
-export async function foreseeStart(
+export async function planStart(
   options: ReadOverlayOptions & { readonly random: Random },
   signal: AbortSignal,
 ): Promise<Plan> {
@@ -28,7 +28,7 @@ export async function foreseeStart(
   const { own, ownKey, notes } = request
   // As in a real start, an existing device keeps its MAC address, whatever the lease says.
   const overlay = await overlayWith(options, reading, { external, own, ownKey }, signal)
-  const problem = networkProblem(overlay.observed, overlay.standpoint, options.storeAddresses?.() ?? [])
+  const problem = networkProblem(overlay.observed, overlay.local, options.storeAddresses?.() ?? [])
   if (problem !== undefined) return { lines: [], notes: [failure(problem)] }
   const plan = planOf(overlay)
   return { lines: plan.lines, notes: [...notes, ...tunnelNotes(overlay), ...plan.notes] }
@@ -67,7 +67,7 @@ function requestOf(reading: NetworkReading, publicIpText: string, random: Random
 }
 
 /** Opening the tunnel creates the udp backend's device, so the plan has no command for it. */
-const tunnelNotes = ({ standpoint: { backend, device, network } }: Overlay): readonly string[] =>
+const tunnelNotes = ({ local: { backend, device, network } }: Overlay): readonly string[] =>
   backend.udpPort === undefined || device !== undefined
     ? []
     : [`a start would open a tunnel device for ${formatNet4(network)}, which ends with it`]

@@ -17,7 +17,7 @@ import { type Clock, createTrigger, isClusterError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 import { inScope, type Scope } from './scope.ts'
 
-export type KernelKeeperOptions = {
+export type KernelReconcilerOptions = {
   readonly kernel: Kernel
   readonly ownership: () => Ownership
   /**
@@ -25,15 +25,15 @@ export type KernelKeeperOptions = {
    */
   readonly desired: () => { readonly state: NetworkState; readonly scope?: Scope | undefined }
   /** Called with each full observation, before `desired`. */
-  readonly onLook: (state: NetworkState) => void
+  readonly onObserved: (state: NetworkState) => void
   readonly lookIntervalMs: number
   readonly clock: Clock
   readonly events: FlannelEvents
 }
 
-export type KernelKeeper = {
+export type KernelReconciler = {
   /** Signals that the desired state has changed. */
-  readonly ring: () => void
+  readonly notify: () => void
   readonly run: (signal: AbortSignal) => Promise<void>
   /**
    * Resolves with `true` once devices, addresses and peers are in the kernel. A peer that the kernel rejects delays
@@ -56,9 +56,9 @@ const repairsShownMax = 10
 /** The maximum number of rejected commands logged in a round. Without CAP_NET_ADMIN the kernel rejects thousands. */
 const refusalsToldMax = 10
 
-export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
-  const { kernel, ownership, desired, onLook, lookIntervalMs, clock, events } = options
-  const doorbell = createTrigger(clock)
+export function createKernelReconciler(options: KernelReconcilerOptions): KernelReconciler {
+  const { kernel, ownership, desired, onObserved, lookIntervalMs, clock, events } = options
+  const trigger = createTrigger(clock)
   const waiting = new Set<() => void>()
   let isDirty = false
   let isProgrammed = false
@@ -72,17 +72,17 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   let repairs = 0
   let looksFail = false
 
-  const lookSoon = (): void => {
+  const observeSoon = (): void => {
     const earliestMs = lastLookMs === undefined ? 0 : lastLookMs + looksApartMs
     lookAtMs = Math.min(lookAtMs, Math.max(clock.monotonicMs() + settleMs, earliestMs))
-    doorbell.notify()
+    trigger.notify()
   }
 
   async function look(signal: AbortSignal): Promise<NetworkState> {
     const state = await kernel.observe(ownership(), signal)
     lastLookMs = clock.monotonicMs()
     lookAtMs = lastLookMs + lookIntervalMs
-    onLook(state)
+    onObserved(state)
     return state
   }
 
@@ -112,7 +112,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
     isSound = !refused.some(({ command }) => isFundamental(command)) && !plan.refusals.some(isForeignDevice)
     // Retry a new failure soon: it usually succeeds once the conflicting object is gone.
     const isWorthAnotherTry = refused.some(({ command }) => !undoneBefore.has(commandText(command)))
-    if (isWorthAnotherTry) lookSoon()
+    if (isWorthAnotherTry) observeSoon()
     if (isSound && !isProgrammed && (!isWorthAnotherTry || undoneBefore.size > 0)) {
       isProgrammed = true
       for (const tell of waiting) tell()
@@ -147,21 +147,21 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
   async function watchKernel(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        for await (const _change of kernel.changes(signal)) lookSoon()
+        for await (const _change of kernel.changes(signal)) observeSoon()
       } catch (error) {
         if (signal.aborted) return
         events.lookFailed(error)
       }
       // Periodic observations continue while the monitor is down, and find what it missed.
       await clock.sleep(lookIntervalMs, signal)
-      lookSoon()
+      observeSoon()
     }
   }
 
   return {
-    ring() {
+    notify() {
       isDirty = true
-      doorbell.notify()
+      trigger.notify()
     },
     async run(signal) {
       const watching = watchKernel(signal)
@@ -179,7 +179,7 @@ export function createKernelKeeper(options: KernelKeeperOptions): KernelKeeper {
           lookAtMs = clock.monotonicMs() + looksApartMs
           await clock.sleep(looksApartMs, signal)
         }
-        if (!isDirty) await doorbell.wait(lookAtMs - clock.monotonicMs(), signal)
+        if (!isDirty) await trigger.wait(lookAtMs - clock.monotonicMs(), signal)
       }
       await watching
     },

@@ -3,26 +3,26 @@
  * cannot hijack a machine's traffic. Pure.
  */
 import type { Net4 } from '@cluster/subnet'
-import type { Judgement } from './judge-peers.ts'
+import type { PeerDecision } from './evaluate-lease.ts'
 
-type Claim = Judgement & { readonly kind: 'peer' }
+type Claim = PeerDecision & { readonly kind: 'peer' }
 
 /** Returns the decisions in the same order, with the newer lease of each conflict refused. */
-export function settleClaims(judgements: readonly Judgement[]): readonly Judgement[] {
-  const claims = judgements.filter((judgement) => judgement.kind === 'peer')
+export function resolveConflicts(decisions: readonly PeerDecision[]): readonly PeerDecision[] {
+  const claims = decisions.filter((decision) => decision.kind === 'peer')
   const book = createClaimBook(claims)
   // Fast path: without conflicts the order does not matter, which avoids sorting thousands of leases at each change.
-  if (claims.every((claim) => book.add(claim) === undefined)) return judgements
+  if (claims.every((claim) => book.add(claim) === undefined)) return decisions
   const settled = createClaimBook(claims)
-  const refused = new Map<Judgement, Judgement>()
+  const refused = new Map<PeerDecision, PeerDecision>()
   for (const claim of claims.toSorted((one, other) => one.lease.createdRevision - other.lease.createdRevision)) {
     const older = settled.add(claim)
     if (older !== undefined) refused.set(claim, refusal(claim, older))
   }
-  return judgements.map((judgement) => refused.get(judgement) ?? judgement)
+  return decisions.map((decision) => refused.get(decision) ?? decision)
 }
 
-function refusal({ lease, peer }: Claim, { lease: older, peer: owner }: Claim): Judgement {
+function refusal({ lease, peer }: Claim, { lease: older, peer: owner }: Claim): PeerDecision {
   const what = peer.mac !== undefined && peer.mac === owner.mac ? 'hardware address' : 'subnet'
   const reason = `its ${what} belongs to ${older.publicIpText}, whose lease ${older.subnetText} is older`
   return { kind: 'refused', lease, cause: 'claimed', reason }

@@ -3,9 +3,9 @@ import { emptyState } from '@cluster/linux-net/state'
 import { parseNet4, parseNetworkConfig } from '@cluster/subnet'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'
-import { createLeaseBook } from '../leases/known-lease.ts'
-import { landscapeOf, type Standpoint } from './judge-peers.ts'
-import { createPeerBook, type PeerBook } from './peer-book.ts'
+import { createLeaseCache } from '../leases/known-lease.ts'
+import { type LocalContext, topologyOf } from './evaluate-lease.ts'
+import { createPeerCache, type PeerCache } from './peer-cache.ts'
 
 const subnets = '/net/subnets'
 const network = parseNet4('10.5.0.0/16')
@@ -14,17 +14,17 @@ const config = parseNetworkConfig('{"Network":"10.5.0.0/16","Backend":{"Type":"h
 if (network === undefined || own === undefined || !config.ok) throw new Error('the test is wrong')
 const backend = createBackend(config.value.config)
 const external = { device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.1', publicIp: '10.78.0.1' }
-const standpoint: Standpoint = { backend, network, own, external, ownKey: '10.5.1.0-24', devices: new Set() }
+const local: LocalContext = { backend, network, own, external, ownKey: '10.5.1.0-24', devices: new Set() }
 
 /** The machine's own link: whoever is on it can be reached by host-gw. */
 const onLink = { ...emptyState, routes: [{ destination: '10.78.0.0/24', device: 'eth0', protocol: 'kernel' }] }
 
 let told: string[]
-let book: PeerBook
+let book: PeerCache
 
 beforeEach(() => {
   told = []
-  book = createPeerBook(
+  book = createPeerCache(
     { network, backend },
     {
       peers: ({ usable, known }) => told.push(`${usable} of ${known}`),
@@ -32,19 +32,19 @@ beforeEach(() => {
       peerIgnored: (cause, { subnet }) => told.push(`${subnet} ignored: ${cause}`),
     },
   )
-  book.look(landscapeOf(onLink, standpoint, []))
+  book.look(topologyOf(onLink, local, []))
 })
 
 let revision = 0
 const read = (leases: Readonly<Record<string, string>>): void => {
-  const store = createLeaseBook(subnets)
+  const store = createLeaseCache(subnets)
   const entries = Object.entries(leases).map(([name, publicIp]) => {
     const [key, value] = [`${subnets}/${name}`, `{"PublicIP":"${publicIp}","BackendType":"host-gw"}`]
     revision += 1
     return [key, { key, value, revision: toRevision(revision) }] as const
   })
   store.read(new Map(entries), 0, false)
-  book.read(store.leases, standpoint)
+  book.read(store.leases, local)
 }
 
 it('tells news once, and keeps the list of peers while nothing changes', () => {
@@ -68,10 +68,10 @@ it('names the part of the kernel that changes concern', () => {
 it('judges everybody anew when the machine has another route, and not after a look that brings nothing new', () => {
   read({ '10.5.2.0-24': '10.78.0.2' })
   book.takeScope()
-  book.look(landscapeOf(onLink, standpoint, []))
+  book.look(topologyOf(onLink, local, []))
   expect(book.takeScope()).toBeDefined()
   const route = { destination: '10.5.2.0/24', device: 'br0', protocol: 'kernel' }
-  book.look(landscapeOf({ ...onLink, routes: [...onLink.routes, route] }, standpoint, []))
+  book.look(topologyOf({ ...onLink, routes: [...onLink.routes, route] }, local, []))
   read({ '10.5.2.0-24': '10.78.0.2' })
   expect(book.takeScope()).toBeUndefined()
   expect(book.peers()).toEqual([])

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createFilterKeeper } from './filter-keeper.ts'
+import { createFilterReconciler } from './filter-reconciler.ts'
 
 const signal = new AbortController().signal
 const wanted = { network: '10.5.0.0/16', subnet: '10.5.1.0/24', masquerade: true, forward: true }
@@ -8,7 +8,7 @@ it('tells a failure once, and goes on trying; rules that it could not write befo
   const refusal = new Error('no rights')
   const answers: (readonly string[] | Error)[] = [refusal, refusal, ['+ rule'], [], ['+ rule']]
   const told: string[] = []
-  const keeper = createFilterKeeper(
+  const keeper = createFilterReconciler(
     {
       sync: async () => {
         const answer = answers.shift() ?? []

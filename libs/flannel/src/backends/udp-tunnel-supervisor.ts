@@ -5,7 +5,7 @@ import { FlannelError } from '../errors.ts'
 import type { FlannelEvents } from '../events.ts'
 import type { Peer } from './backend.ts'
 
-export type UdpTunnelKeeper = AsyncDisposable & {
+export type UdpTunnelSupervisor = AsyncDisposable & {
   /** The name of the TUN device; `undefined` while the tunnel is closed. */
   readonly device: () => string | undefined
   readonly setPeers: (peers: readonly Peer[]) => void
@@ -16,7 +16,7 @@ export type UdpTunnelKeeper = AsyncDisposable & {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-export type UdpTunnelKeeperOptions = {
+export type UdpTunnelSupervisorOptions = {
   readonly open: OpenUdpTunnel
   /** First address of our subnet. */
   readonly address: string
@@ -35,7 +35,7 @@ const backoff = { initialMs: 200, maxMs: 10_000 }
  * Opens the tunnel, and returns its supervisor.
  * @throws FlannelError `flannel/unusable-backend` if the first open fails
  */
-export async function openUdpTunnelKeeper(options: UdpTunnelKeeperOptions): Promise<UdpTunnelKeeper> {
+export async function openUdpTunnelSupervisor(options: UdpTunnelSupervisorOptions): Promise<UdpTunnelSupervisor> {
   const { open, address, isSenderChecked, onChange, clock, random, events } = options
   let { bind } = options
   let peers: readonly Peer[] = []

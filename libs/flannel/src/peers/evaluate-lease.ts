@@ -18,14 +18,14 @@ import {
   size4,
   toIp4,
 } from '@cluster/subnet'
-import type { Backend, Peer, Surroundings } from '../backends/backend.ts'
+import type { Backend, LocalNode, Peer } from '../backends/backend.ts'
 import type { KnownLease } from '../leases/known-lease.ts'
 
 /** The `PublicIP` of a lease without an owner. */
 const unsetIp4 = toIp4(0)
 
 /** Why a lease does not become a peer. Log lines are rate-limited by cause. */
-export type Cause =
+export type RejectionCause =
   | 'backend'
   | 'data'
   | 'vni'
@@ -43,15 +43,15 @@ export type Cause =
   | 'claimed'
 
 /** The decision about another machine's lease. */
-export type Judgement =
+export type PeerDecision =
   | { readonly kind: 'peer'; readonly lease: KnownLease; readonly peer: Peer }
   /** The lease is harmless, but this backend cannot reach its machine. */
-  | { readonly kind: 'ignored'; readonly lease: KnownLease; readonly cause: Cause; readonly reason: string }
+  | { readonly kind: 'ignored'; readonly lease: KnownLease; readonly cause: RejectionCause; readonly reason: string }
   /** The lease is invalid, or its route would be harmful. */
-  | { readonly kind: 'refused'; readonly lease: KnownLease; readonly cause: Cause; readonly reason: string }
+  | { readonly kind: 'refused'; readonly lease: KnownLease; readonly cause: RejectionCause; readonly reason: string }
 
 /** The local facts that other machines' leases are checked against. */
-export type Standpoint = Surroundings & {
+export type LocalContext = LocalNode & {
   readonly backend: Backend
   /** The key of our own lease. */
   readonly ownKey: string
@@ -60,16 +60,16 @@ export type Standpoint = Surroundings & {
 }
 
 /** The machines that packets can be sent to. */
-export const peersOf = (judgements: Iterable<Judgement>): readonly Peer[] => {
+export const peersOf = (decisions: Iterable<PeerDecision>): readonly Peer[] => {
   const peers: Peer[] = []
-  for (const judgement of judgements) if (judgement.kind === 'peer') peers.push(judgement.peer)
+  for (const decision of decisions) if (decision.kind === 'peer') peers.push(decision.peer)
   return peers
 }
 
 /**
  * The local routes and addresses that leases must not conflict with. Computed once for each observation of the kernel.
  */
-export type Landscape = {
+export type LocalTopology = {
   /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]
   /** The device on whose link an address is; `undefined` if its best route has a gateway. */
@@ -83,11 +83,11 @@ export type Landscape = {
 }
 
 /** Extracts the local topology from the kernel state. Store addresses that are not IPv4 are ignored. */
-export function landscapeOf(
+export function topologyOf(
   state: NetworkState,
-  { network, devices }: Pick<Standpoint, 'network' | 'devices'>,
+  { network, devices }: Pick<LocalContext, 'network' | 'devices'>,
   storeAddresses: readonly string[],
-): Landscape {
+): LocalTopology {
   const outside: { readonly net: Net4; readonly route: Route }[] = []
   const connected: { readonly net: Net4; readonly route: Route }[] = []
   for (const route of state.routes) {
@@ -121,12 +121,16 @@ export function landscapeOf(
 }
 
 /** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
-export function judge(lease: KnownLease, standpoint: Standpoint, landscape: Landscape): Judgement | undefined {
-  if (lease.key === standpoint.ownKey) return undefined
-  const { network, own, external, backend } = standpoint
+export function evaluateLease(
+  lease: KnownLease,
+  local: LocalContext,
+  topology: LocalTopology,
+): PeerDecision | undefined {
+  if (lease.key === local.ownKey) return undefined
+  const { network, own, external, backend } = local
   const { attributes, publicIpText } = lease
   const net = lease.subnet.v4
-  const refused = (cause: Cause, reason: string): Judgement => ({ kind: 'refused', lease, cause, reason })
+  const refused = (cause: RejectionCause, reason: string): PeerDecision => ({ kind: 'refused', lease, cause, reason })
 
   if (net === undefined) return { kind: 'ignored', lease, cause: 'no-ipv4', reason: 'it has no IPv4 subnet' }
   if (attributes.publicIp === unsetIp4) return refused('no-owner', 'it names no owner')
@@ -144,25 +148,25 @@ export function judge(lease: KnownLease, standpoint: Standpoint, landscape: Land
     const reason = `it has our own public address ${publicIpText}: a former lease of this machine, or a second machine`
     return refused('own-address', reason)
   }
-  if (!isMachineAddress(attributes.publicIp) || landscape.notOthers.has(attributes.publicIp)) {
+  if (!isMachineAddress(attributes.publicIp) || topology.notOthers.has(attributes.publicIp)) {
     return refused('no-machine', `its public address ${publicIpText} is not that of another machine`)
   }
   if (contains4(network, attributes.publicIp)) {
     return refused('in-overlay', `its public address ${publicIpText} lies in the overlay`)
   }
-  const inTheWay = landscape.connected.find((other) => contains4(net, other.net.ip) && other.net.length >= net.length)
+  const inTheWay = topology.connected.find((other) => contains4(net, other.net.ip) && other.net.length >= net.length)
   if (inTheWay !== undefined) {
     const { destination, device } = inTheWay.route
     return refused('over-route', `it lies over the route ${destination} dev ${device} of this machine`)
   }
-  const store = landscape.stores.find((ip) => contains4(net, ip))
+  const store = topology.stores.find((ip) => contains4(net, ip))
   if (store !== undefined) return refused('over-store', `it lies over the store, which is at ${formatIp4(store)}`)
   const data = backend.read(attributes)
   if (data.kind === 'unusable') return { kind: 'ignored', lease, cause: data.cause, reason: data.reason }
-  if (data.mac !== undefined && data.mac === standpoint.mac) {
+  if (data.mac !== undefined && data.mac === local.mac) {
     return refused('own-mac', `it has the hardware address of this machine, ${data.mac}`)
   }
-  const direct = backend.direct(attributes.publicIp, external, landscape.linkTo)
+  const direct = backend.direct(attributes.publicIp, external, topology.linkTo)
   const peer: Peer = {
     subnet: formatNet4(net),
     gateway: formatIp4(net.ip),
@@ -182,10 +186,10 @@ const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
  */
 export function networkProblem(
   state: NetworkState,
-  { network, external, devices }: Pick<Standpoint, 'network' | 'external' | 'devices'>,
+  { network, external, devices }: Pick<LocalContext, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],
 ): { readonly message: string; readonly hint: string } | undefined {
-  const { connected, stores } = landscapeOf(state, { network, devices }, storeAddresses)
+  const { connected, stores } = topologyOf(state, { network, devices }, storeAddresses)
   const kindOf = (name: string | undefined): string => state.links.find((link) => link.name === name)?.kind ?? 'none'
   const routes = connected.flatMap(({ net, route: { device } }) =>
     device === external.device || outwardKinds.has(kindOf(device)) ? [{ destination: net, device: device ?? '?' }] : [],

@@ -7,13 +7,13 @@ import type { SubnetFile } from './subnet-file.ts'
 const mtuSmall = 576
 
 /** Writes the file for this MTU. Throws what the file throws. */
-export type TellSubnet = (mtu: number, signal: AbortSignal) => Promise<void>
+export type WriteSubnetFile = (mtu: number, signal: AbortSignal) => Promise<void>
 
-export function createTellSubnet(
+export function createSubnetFileWriter(
   file: Pick<SubnetFile, 'write'>,
   lease: { readonly network: Net4; readonly subnet: Net4; readonly ipMasq: boolean },
   events: Pick<FlannelEvents, 'mtuSmall' | 'subnetFileWritten'>,
-): TellSubnet {
+): WriteSubnetFile {
   let written: string | undefined
   return async (mtu, signal) => {
     const text = renderSubnetEnv({ ...lease, mtu })

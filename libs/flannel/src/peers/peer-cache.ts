@@ -1,0 +1,135 @@
+/**
+ * Caches the decision about each other machine's lease. A lease is checked again only when it changes, or when the
+ * local interface, devices or routes do. Each rejection is logged once.
+ */
+import { emptyState } from '@cluster/linux-net/state'
+import type { Peer } from '../backends/backend.ts'
+import type { FlannelEvents } from '../events.ts'
+import { addToScope, emptyScope, type Scope } from '../kernel/scope.ts'
+import type { KnownLease } from '../leases/known-lease.ts'
+import {
+  evaluateLease,
+  type LocalContext,
+  type LocalTopology,
+  type PeerDecision,
+  peersOf,
+  topologyOf,
+} from './evaluate-lease.ts'
+import { resolveConflicts } from './resolve-conflicts.ts'
+
+export type PeerCache = {
+  readonly decisions: () => readonly PeerDecision[]
+  /** The machines that packets can be sent to; the same list as long as nothing changed. */
+  readonly peers: () => readonly Peer[]
+  /** Checks the leases that have changed. */
+  readonly read: (leases: ReadonlyMap<string, KnownLease>, local: LocalContext) => void
+  /** The kernel objects affected by changes since the last call; `undefined` means all. */
+  readonly takeScope: () => Scope | undefined
+  /** Takes a new local topology. The cached decisions stay if it is unchanged. */
+  readonly look: (topology: LocalTopology) => void
+  /** Discards all decisions, after a change of the local interface or device. */
+  readonly invalidate: () => void
+}
+
+export function createPeerCache(
+  { network, backend }: Pick<LocalContext, 'network' | 'backend'>,
+  events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
+): PeerCache {
+  let topology = topologyOf(emptyState, { network, devices: new Set() }, [])
+  /** By key. */
+  const evaluated = new Map<string, { readonly lease: KnownLease; readonly decision: PeerDecision | undefined }>()
+  const told = new Map<string, string>()
+  let decisions: readonly PeerDecision[] = []
+  /** Peers that lost a conflict with an older lease, by lease key. */
+  let claimed: ReadonlyMap<string, Peer> = new Map()
+  let peers: readonly Peer[] = []
+  let scope: Scope | undefined
+
+  const touch = (decision: PeerDecision | undefined): void => {
+    if (scope !== undefined && decision?.kind === 'peer') addToScope(scope, decision.peer)
+  }
+
+  /** Updates the cached decisions, and returns whether any changed. */
+  function evaluateChanges(leases: ReadonlyMap<string, KnownLease>, local: LocalContext): boolean {
+    let changed = evaluated.size !== leases.size
+    for (const [key, lease] of leases) {
+      const before = evaluated.get(key)
+      if (before?.lease === lease) continue
+      const isSame = before !== undefined && before.lease.value === lease.value
+      const decision = isSame ? withLease(before.decision, lease) : evaluateLease(lease, local, topology)
+      evaluated.set(key, { lease, decision })
+      if (isSame) continue
+      changed = true
+      touch(before?.decision)
+      touch(decision)
+    }
+    // Every current lease is in the cache now, so any extra entries are deleted leases.
+    for (const [key, { decision }] of evaluated.size === leases.size ? [] : evaluated) {
+      if (leases.has(key)) continue
+      touch(decision)
+      evaluated.delete(key)
+      told.delete(key)
+    }
+    return changed
+  }
+
+  /** An unchanged lease can win or lose a conflict when another one changes, so add it to the scope, too. */
+  function noteClaims(before: readonly PeerDecision[]): void {
+    const now = new Map<string, Peer>()
+    for (const [index, decision] of before.entries())
+      if (decision.kind === 'peer' && decision !== decisions[index]) now.set(decision.lease.key, decision.peer)
+    for (const [one, other] of [
+      [claimed, now],
+      [now, claimed],
+    ] as const) {
+      for (const [key, peer] of one) if (scope !== undefined && !other.has(key)) addToScope(scope, peer)
+    }
+    claimed = now
+  }
+
+  function tell(decision: PeerDecision): void {
+    const { key, subnetText: subnet, publicIpText: publicIp } = decision.lease
+    if (decision.kind === 'peer') {
+      told.delete(key)
+    } else if (told.get(key) !== decision.reason) {
+      told.set(key, decision.reason)
+      const fields = { subnet, publicIp, reason: decision.reason }
+      if (decision.kind === 'refused') events.peerRefused(decision.cause, fields)
+      else if (backend.type !== 'alloc') events.peerIgnored(decision.cause, fields)
+    }
+  }
+
+  function invalidate(): void {
+    scope = undefined
+    evaluated.clear()
+  }
+
+  return {
+    decisions: () => decisions,
+    peers: () => peers,
+    read(leases, local) {
+      if (!evaluateChanges(leases, local)) return
+      const all: PeerDecision[] = []
+      for (const { decision } of evaluated.values()) if (decision !== undefined) all.push(decision)
+      decisions = resolveConflicts(all)
+      for (const decision of decisions) tell(decision)
+      noteClaims(all)
+      peers = peersOf(decisions)
+      events.peers({ usable: peers.length, known: decisions.length })
+    },
+    takeScope() {
+      const taken = scope
+      scope = emptyScope()
+      return taken
+    },
+    look(next) {
+      const isSame = next.fingerprint === topology.fingerprint
+      topology = next
+      if (!isSame) invalidate()
+    },
+    invalidate,
+  }
+}
+
+const withLease = (decision: PeerDecision | undefined, lease: KnownLease): PeerDecision | undefined =>
+  decision === undefined ? undefined : { ...decision, lease }
