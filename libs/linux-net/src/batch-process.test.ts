@@ -56,11 +56,11 @@ describe('a program in batch mode', () => {
     await using _ = batch
     const first = await batch.run(['ok', 'fail File exists', 'ok', 'fail No such device'])
     expect(first).toMatchObject({ kind: 'done' })
-    expect([...first.complaints]).toEqual([
+    expect([...first.errors]).toEqual([
       [1, 'RTNETLINK answers: File exists\n'],
       [3, 'RTNETLINK answers: No such device\n'],
     ])
-    expect([...(await batch.run(['fail again'])).complaints]).toEqual([[0, 'RTNETLINK answers: again\n']])
+    expect([...(await batch.run(['fail again'])).errors]).toEqual([[0, 'RTNETLINK answers: again\n']])
     expect(await batch.run([])).toMatchObject({ kind: 'done', output: [] })
   })
   it('waits for what is printed by the lines that succeed', async () => {
@@ -75,8 +75,8 @@ describe('a program in batch mode', () => {
     const { batch } = open()
     await using _ = batch
     const outcome = await batch.run(['fail one', 'ok', 'die RTNETLINK answers: No such file or directory', 'ok'])
-    expect(outcome).toMatchObject({ kind: 'died', lastWords: 'RTNETLINK answers: No such file or directory' })
-    expect([...outcome.complaints.keys()]).toEqual([0])
+    expect(outcome).toMatchObject({ kind: 'died', stderrTail: 'RTNETLINK answers: No such file or directory' })
+    expect([...outcome.errors.keys()]).toEqual([0])
     expect(await batch.run(['ok'])).toMatchObject({ kind: 'done' })
   })
   it('ends one that does not answer', async () => {

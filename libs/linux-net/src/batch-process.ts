@@ -1,65 +1,64 @@
 /**
- * A long-lived `ip -force -batch -` or `bridge -force -batch -`: commands without a process for each.
+ * A long-lived `ip -force -batch -` or `bridge -force -batch -`, which avoids one process for each command.
  *
- * A batch says nothing of commands that succeed, and `Command failed -:LINE` on its unbuffered standard error after the
- * complaint about one that fails. So each run ends with a line that must fail: when its number is heard of, all before it
- * have been done, and every complaint belongs to the number that follows it.
+ * A batch prints nothing on success. On failure it prints the error and then `Command failed -:LINE` to its unbuffered
+ * stderr. Each run therefore ends with a marker line that always fails: when its number appears, all earlier lines are
+ * done.
  */
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { programMissing } from './errors.ts'
-import { isMissing, type ProgramHost, startProgram, timeoutMsDefault, tooLate } from './run-program.ts'
+import { isMissing, type ProgramHost, startProgram, timeoutError, timeoutMsDefault } from './run-program.ts'
 
-/** What became of the lines of one run. */
+/** The result of one run. */
 export type BatchOutcome =
   | {
       readonly kind: 'done'
-      /** Complaints by index into the lines. */
-      readonly complaints: ReadonlyMap<number, string>
+      /** Error messages, by index of the line that failed. */
+      readonly errors: ReadonlyMap<number, string>
       /** What was printed, one element per line of output. */
       readonly output: readonly string[]
     }
-  /** The program ended on the way, as `ip` does when a neighbour cannot be changed: which line it was, nobody knows. */
+  /** The program exited during the run, as `ip` does when it cannot change a neighbour. The failing line is unknown. */
   | {
       readonly kind: 'died'
-      readonly complaints: ReadonlyMap<number, string>
-      /** The complaint that no number followed. */
-      readonly lastWords: string
+      readonly errors: ReadonlyMap<number, string>
+      /** The last stderr output, which had no line number. */
+      readonly stderrTail: string
     }
 
-/** A word that is no command of either program. */
+/** Not a valid command of either program, so it always fails. */
 const marker = 'end-of-batch'
 
 type Run = {
   readonly firstLine: number
   readonly markerLine: number
   readonly outputsExpected: boolean
-  readonly complaints: Map<number, string>
+  readonly errors: Map<number, string>
   readonly output: string[]
   marked: boolean
   readonly resolve: (outcome: BatchOutcome) => void
   readonly reject: (error: unknown) => void
 }
 
-/** One program in batch mode. Runs are one at a time: the caller waits for each. */
+/** One program in batch mode. The caller must wait for each run before it starts the next. */
 export class BatchProcess implements AsyncDisposable {
   readonly #words: readonly string[]
   readonly #host: ProgramHost
   #child: ChildProcessWithoutNullStreams | undefined
   #line = 0
-  #complaint = ''
+  #errorText = ''
   #partialOutput = ''
   #run: Run | undefined
 
-  /** @param words the program and its options but for those of batch mode: `['ip', '-N', '-json']` */
+  /** @param words the program and its options, without the batch options: `['ip', '-N', '-json']` */
   constructor(words: readonly string[], host: ProgramHost) {
     this.#words = words
     this.#host = host
   }
 
   /**
-   * Does the lines in their order.
-   *
-   * @param outputs whether each line that succeeds prints one line: then the outcome waits for all of them
+   * Runs the lines in order.
+   * @param outputs whether each successful line prints one line; the run then waits for all of that output
    * @throws LinuxNetError `linux-net/program-missing`, `linux-net/timeout`
    */
   async run(lines: readonly string[], { outputs = false } = {}): Promise<BatchOutcome> {
@@ -68,7 +67,7 @@ export class BatchProcess implements AsyncDisposable {
     const timeoutMs = (this.#host.timeoutMs ?? timeoutMsDefault) + lines.length
     void this.#host.clock.sleep(timeoutMs, ended.signal).then(() => {
       if (ended.signal.aborted) return
-      this.#run?.reject(tooLate(`${this.#words[0]} -batch`, timeoutMs))
+      this.#run?.reject(timeoutError(`${this.#words[0]} -batch`, timeoutMs))
       this.stop()
     })
     try {
@@ -77,7 +76,7 @@ export class BatchProcess implements AsyncDisposable {
           firstLine: this.#line + 1,
           markerLine: this.#line + lines.length + 1,
           outputsExpected: outputs,
-          complaints: new Map(),
+          errors: new Map(),
           output: [],
           marked: false,
           resolve,
@@ -110,14 +109,14 @@ export class BatchProcess implements AsyncDisposable {
   }
 
   /**
-   * Ends the program; the next run starts it anew. What it remembers of device numbers goes with it. A run that is on its
-   * way has died.
+   * Kills the program, which also clears its cache of interface indexes; the next run restarts it. A run in progress
+   * resolves as `died`.
    */
   stop(): void {
     const run = this.#run
     this.#child?.kill('SIGKILL')
     this.#forget()
-    run?.resolve({ kind: 'died', complaints: run.complaints, lastWords: 'it was stopped' })
+    run?.resolve({ kind: 'died', errors: run.errors, stderrTail: 'it was stopped' })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -135,7 +134,7 @@ export class BatchProcess implements AsyncDisposable {
     const isCurrent = (): boolean => this.#child === child
     child.stdin.on('error', () => undefined)
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => isCurrent() && this.#onOutput(chunk))
-    child.stderr.setEncoding('utf8').on('data', (chunk: string) => isCurrent() && this.#onComplaint(chunk))
+    child.stderr.setEncoding('utf8').on('data', (chunk: string) => isCurrent() && this.#onStderr(chunk))
     child.once('error', (error) => {
       if (isCurrent()) this.#fail(isMissing(error) ? programMissing(this.#words[0] ?? '', error) : error)
     })
@@ -152,18 +151,18 @@ export class BatchProcess implements AsyncDisposable {
     this.#settle()
   }
 
-  #onComplaint(chunk: string): void {
-    this.#complaint += chunk
+  #onStderr(chunk: string): void {
+    this.#errorText += chunk
     for (;;) {
-      const end = /Command failed -:(\d+)\n/.exec(this.#complaint)
+      const end = /Command failed -:(\d+)\n/.exec(this.#errorText)
       if (end === null) return
-      const text = this.#complaint.slice(0, end.index)
-      this.#complaint = this.#complaint.slice(end.index + end[0].length)
+      const text = this.#errorText.slice(0, end.index)
+      this.#errorText = this.#errorText.slice(end.index + end[0].length)
       const run = this.#run
       if (run === undefined) continue
       const line = Number(end[1])
       if (line === run.markerLine) run.marked = true
-      else run.complaints.set(line - run.firstLine, text)
+      else run.errors.set(line - run.firstLine, text)
       this.#settle()
     }
   }
@@ -171,19 +170,19 @@ export class BatchProcess implements AsyncDisposable {
   #settle(): void {
     const run = this.#run
     if (run === undefined || !run.marked) return
-    const expected = run.outputsExpected ? run.markerLine - run.firstLine - run.complaints.size : 0
+    const expected = run.outputsExpected ? run.markerLine - run.firstLine - run.errors.size : 0
     if (run.output.length < expected) return
     this.#run = undefined
-    run.resolve({ kind: 'done', complaints: run.complaints, output: run.output })
+    run.resolve({ kind: 'done', errors: run.errors, output: run.output })
   }
 
   #onDeath(): void {
-    const [run, lastWords] = [this.#run, this.#complaint.trim()]
+    const [run, stderrTail] = [this.#run, this.#errorText.trim()]
     this.#forget()
     if (run === undefined) return
-    const missing = /^exec of ".*" failed: No such file/m.test(lastWords)
+    const missing = /^exec of ".*" failed: No such file/m.test(stderrTail)
     if (missing) run.reject(programMissing(this.#words[0] ?? ''))
-    else run.resolve({ kind: 'died', complaints: run.complaints, lastWords })
+    else run.resolve({ kind: 'died', errors: run.errors, stderrTail })
   }
 
   #fail(error: unknown): void {
@@ -196,7 +195,7 @@ export class BatchProcess implements AsyncDisposable {
     this.#child = undefined
     this.#run = undefined
     this.#line = 0
-    this.#complaint = ''
+    this.#errorText = ''
     this.#partialOutput = ''
   }
 }

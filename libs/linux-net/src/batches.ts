@@ -1,4 +1,4 @@
-/** Commands through the long-lived programs: in order, as few waits as possible, and each failure with its command. */
+/** Applies commands in order through the `ip` and `bridge` batch processes, and maps each failure to its command. */
 import { BatchProcess } from './batch-process.ts'
 import { failureOf } from './errors.ts'
 import type { ProgramHost } from './run-program.ts'
@@ -6,24 +6,24 @@ import { batchLine, type NetworkCommand, programOf } from './state/command.ts'
 import type { Failure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
-/** The programs that change things. One call of `apply` at a time. */
+/** The two batch processes. Only one `apply` may run at a time. */
 export class Batches implements AsyncDisposable {
   readonly #programs: Readonly<Record<'ip' | 'bridge', BatchProcess>>
-  /** Devices that were named since the programs began to remember. */
+  /** Device names used since the processes started. They cache the interface index of each. */
   readonly #named = new Set<string>()
-  /** How to name devices whose own name cannot stand in a batch. */
+  /** `ifN` names for devices whose real name cannot appear in a batch. */
   #numbered: ReadonlyMap<string, string> = new Map()
 
   constructor(host: ProgramHost) {
     this.#programs = { ip: new BatchProcess(['ip'], host), bridge: new BatchProcess(['bridge'], host) }
   }
 
-  /** Starts `ip`, which every change needs. Its first answer is not waited for. */
+  /** Starts `ip`, which every change needs, without waiting for any output. */
   async start(): Promise<void> {
     await this.#programs.ip.start()
   }
 
-  /** Starts what does not run yet, so that the first command finds it running. */
+  /** Starts both processes ahead of the first command. */
   warm(): void {
     this.#programs.ip.warm()
     this.#programs.bridge.warm()
@@ -33,7 +33,9 @@ export class Batches implements AsyncDisposable {
     await Promise.all([this.#programs.ip[Symbol.asyncDispose](), this.#programs.bridge[Symbol.asyncDispose]()])
   }
 
-  /** Tells which devices there are: `#` begins a comment in a batch, so that a device `a#b` goes by its number. */
+  /**
+   * Records the current links. `#` starts a comment in a batch, so a device such as `a#b` must be named by its index.
+   */
   know(links: readonly Link[]): void {
     this.#numbered = new Map(
       links.flatMap(({ name, index }) => (name.includes('#') && index !== undefined ? [[name, `if${index}`]] : [])),
@@ -49,12 +51,14 @@ export class Batches implements AsyncDisposable {
       .join(' ')
   }
 
-  /** Whether the programs may have kept the number of the device of that name. */
+  /** Whether the processes may have cached the index of this device. */
   hasNamed(device: string): boolean {
     return this.#named.has(device)
   }
 
-  /** The programs keep numbers of devices by name: to be called when a device that was named has come or gone. */
+  /**
+   * Restarts the processes to clear their index caches. Call it when a device that they know was created or deleted.
+   */
   forgetDevices(): void {
     this.#named.clear()
     this.#programs.ip.stop()
@@ -62,9 +66,8 @@ export class Batches implements AsyncDisposable {
   }
 
   /**
-   * Does the commands in their order.
-   *
-   * @returns those that had no effect; a command whose device could not be made is not tried
+   * Runs the commands in order.
+   * @returns the commands that failed; a command whose device could not be created is skipped
    */
   async apply(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
     const failures: Failure[] = []
@@ -78,7 +81,7 @@ export class Batches implements AsyncDisposable {
       const failed = (await Promise.all(tried.map((run) => this.#run(run)))).flat()
       failures.push(...failed)
       for (const { command } of failed) if (command.kind === 'add-link') lost.add(command.link.name)
-      // a new name is looked up when it is first used
+      // Only a deletion makes the cache stale; a new name is looked up at its first use.
       if (runs.some((run) => run.some(({ kind }) => kind === 'delete-link'))) this.forgetDevices()
     }
     return failures
@@ -88,7 +91,7 @@ export class Batches implements AsyncDisposable {
     const failures = await this.#runOnce(commands)
     const again = failures.filter(({ reason }) => reason === 'no-device').map(({ command }) => command)
     if (again.length === 0) return failures
-    // the number of a device that somebody has made anew
+    // The cached index may be stale because another program recreated the device, so restart and retry.
     const [first] = commands
     if (first !== undefined) this.#programs[programOf(first)].stop()
     return [...failures.filter(({ reason }) => reason !== 'no-device'), ...(await this.#runOnce(again))]
@@ -100,9 +103,9 @@ export class Batches implements AsyncDisposable {
     for (const command of commands) this.#noteNames(command)
     const outcome = await this.#programs[programOf(first)].run(commands.map((command) => this.#lineOf(command)))
     if (outcome.kind === 'died') return this.#runOneByOne(commands)
-    return [...outcome.complaints].flatMap(([index, complaint]) => {
+    return [...outcome.errors].flatMap(([index, errorText]) => {
       const command = commands[index]
-      return (command && failureOf(command, complaint)) ?? []
+      return (command && failureOf(command, errorText)) ?? []
     })
   }
 
@@ -112,9 +115,9 @@ export class Batches implements AsyncDisposable {
   }
 
   /**
-   * `ip` ends at the first neighbour that it cannot change. Then all is done once more, each command followed by one that
-   * must fail: the first command that no such failure follows is the one. The commands may be repeated, all but the
-   * making of a device, which ends no program.
+   * Finds the command that killed the batch; `ip` exits at the first neighbour that it cannot change. All commands run
+   * again, each followed by a marker that fails, and the first one without its marker is the cause. Repeating is safe:
+   * only `add-link` is not idempotent, and it runs in a batch of its own.
    */
   async #runOneByOne(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
     const failures: Failure[] = []
@@ -125,19 +128,19 @@ export class Batches implements AsyncDisposable {
       const outcome = await this.#programs[programOf(first)].run(
         rest.flatMap((command) => [this.#lineOf(command), 'done']),
       )
-      const doneCount = outcome.kind === 'done' ? rest.length : countMarks(outcome.complaints, rest.length)
+      const doneCount = outcome.kind === 'done' ? rest.length : countMarks(outcome.errors, rest.length)
       for (const [at, command] of rest.slice(0, doneCount).entries()) {
-        const complaint = outcome.complaints.get(2 * at)
-        const failure = complaint === undefined ? undefined : failureOf(command, complaint)
+        const errorText = outcome.errors.get(2 * at)
+        const failure = errorText === undefined ? undefined : failureOf(command, errorText)
         if (failure !== undefined) failures.push(failure)
       }
       const culprit = rest[doneCount]
       rest = rest.slice(doneCount + 1)
       if (outcome.kind === 'done' || culprit === undefined) break
-      const failure = failureOf(culprit, outcome.lastWords)
+      const failure = failureOf(culprit, outcome.stderrTail)
       if (failure === undefined) continue
       failures.push(failure)
-      // what holds for one holds for all of them: no process for each
+      // Fail all commands with the same cause at once, instead of restarting the process for each.
       const alike = rest.filter((command) => sharesFate(command, failure))
       failures.push(...alike.map((command) => ({ ...failure, command })))
       rest = rest.filter((command) => !sharesFate(command, failure))
@@ -151,18 +154,18 @@ function sharesFate(command: NetworkCommand, { reason, command: failed }: Failur
   return reason === 'no-device' && !command.kind.startsWith('delete-') && deviceOf(command) === deviceOf(failed)
 }
 
-/** How many commands in a row were followed by the failure that must follow them. */
-function countMarks(complaints: ReadonlyMap<number, string>, limit: number): number {
+/** The number of leading commands whose marker was reached. */
+function countMarks(errors: ReadonlyMap<number, string>, limit: number): number {
   let count = 0
-  while (count < limit && complaints.has(2 * count + 1)) count += 1
+  while (count < limit && errors.has(2 * count + 1)) count += 1
   return count
 }
 
 type Run = readonly NetworkCommand[]
 
 /**
- * The runs of one program each, in steps: what is in one step may be done at once. New forwarding entries and new
- * neighbours need nothing of each other, and routes need both; with thousands of them, both programs work at the same time.
+ * Groups the runs into steps whose runs may execute in parallel. New FDB entries and new neighbours are independent, so
+ * `bridge` and `ip` add them at the same time; routes need both and come later.
  */
 function stepsOf(commands: readonly NetworkCommand[]): readonly (readonly Run[])[] {
   const steps: (readonly Run[])[] = []
@@ -185,7 +188,10 @@ function stepsOf(commands: readonly NetworkCommand[]): readonly (readonly Run[])
   return steps
 }
 
-/** Adjacent commands of one program; the making and deleting of devices by itself, because programs remember numbers. */
+/**
+ * Groups adjacent commands of the same program. Creating and deleting devices gets its own run, because the programs
+ * cache indexes.
+ */
 function runsOf(commands: readonly NetworkCommand[]): readonly Run[] {
   const runs: NetworkCommand[][] = []
   let before: NetworkCommand | undefined

@@ -1,4 +1,4 @@
-/** What can go wrong between us and the kernel, and how the words of `ip` and `bridge` become our reasons. */
+/** The errors of this library, and the mapping from the messages of `ip` and `bridge` to failure reasons. */
 import { ClusterError } from '@cluster/prelude'
 import type { NetworkCommand } from './state/command.ts'
 import type { Failure, FailureReason } from './state/kernel.ts'
@@ -7,30 +7,30 @@ import type { Failure, FailureReason } from './state/kernel.ts'
 export type LinuxNetErrorCode =
   /** `ip`, `bridge`, or both of `nft` and `iptables` are not installed. */
   | 'linux-net/program-missing'
-  /** The process may not look at or change the network. */
+  /** The process lacks permission to read or change the network. */
   | 'linux-net/no-permission'
-  /** A program failed, or printed what cannot be understood: nothing is known about the network. */
+  /** A program failed or its output could not be parsed, so the network state is unknown. */
   | 'linux-net/observation'
-  /** The packet filter did not take our rules. */
+  /** The packet filter rejected the rules. */
   | 'linux-net/filter'
   /** A program did not answer in time. */
   | 'linux-net/timeout'
-  /** A program of ours ended although its input was right. */
+  /** A helper process exited unexpectedly. */
   | 'linux-net/program-died'
-  /** No link answers to what the operator said, or there is no default route. */
+  /** No link matches the interface options, or there is no default route. */
   | 'linux-net/no-interface'
   /** This host cannot call into the C library: only the udp tunnel needs that. */
   | 'linux-net/ffi-unavailable'
-  /** No TUN device: rights, or the kernel's module. */
+  /** The TUN device cannot be created: a capability or the kernel module is missing. */
   | 'linux-net/tun-unavailable'
-  /** No UDP socket at that address and port. */
+  /** The UDP socket cannot be opened or bound. */
   | 'linux-net/udp-socket'
-  /** A subnet or address in the tunnel's table that is none. */
+  /** A subnet or address of a tunnel peer is invalid. */
   | 'linux-net/bad-tunnel-peer'
-  /** The tunnel ended by itself: its device was removed, or it has a fault. */
+  /** The tunnel stopped unexpectedly, for example because its device was removed. */
   | 'linux-net/tunnel-ended'
 
-/** The kernel or a program that talks to it failed us. */
+/** An error of the kernel or of a program that configures it. Recognise it by its code. */
 export class LinuxNetError extends ClusterError<LinuxNetErrorCode> {
   override readonly name = 'LinuxNetError'
 }
@@ -45,10 +45,10 @@ export function programMissing(program: string, cause?: unknown): LinuxNetError 
   })
 }
 
-/** What to do about a missing right. */
+/** The hint for a permission error. */
 export const permissionHint = 'run it as root, or with the capability CAP_NET_ADMIN'
 
-/** How the programs say why; the first that matches. */
+/** Maps error messages to reasons; the first match wins. */
 const wordings: readonly (readonly [RegExp, FailureReason])[] = [
   [/operation not permitted|permission denied/i, 'no-permission'],
   [/cannot find device|no such device|device not found|does not exist/i, 'no-device'],
@@ -57,17 +57,14 @@ const wordings: readonly (readonly [RegExp, FailureReason])[] = [
   [/file exists|already exists|address already in use/i, 'exists'],
 ]
 
-/** What the kernel says when that which is to go is not there. */
+/** The messages for deleting an object that does not exist. */
 const absent =
   /no such process|no such file or directory|cannot assign requested address|address not found|device not found|no such device|cannot find device/i
 
-/**
- * The failure that a program's complaint about a command means; `undefined` when the command's aim is reached all the
- * same: that which is to go is not there.
- */
-export function failureOf(command: NetworkCommand, complaint: string): Failure | undefined {
-  if (command.kind.startsWith('delete-') && absent.test(complaint)) return undefined
-  const text = complaint.trim()
+/** Converts a program's error message to a `Failure`; `undefined` for a delete whose object is already gone. */
+export function failureOf(command: NetworkCommand, errorText: string): Failure | undefined {
+  if (command.kind.startsWith('delete-') && absent.test(errorText)) return undefined
+  const text = errorText.trim()
   const reason = wordings.find(([words]) => words.test(text))?.[1] ?? 'other'
   const hint = hintOf(command, reason)
   return { command, reason, text: text === '' ? 'no reason given' : text, ...(hint === undefined ? {} : { hint }) }

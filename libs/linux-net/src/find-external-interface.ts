@@ -1,4 +1,4 @@
-/** The external interface of this machine: looks until there is one, or the time is over. */
+/** Finds this machine's external interface, retrying until a timeout. */
 import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
 import { observeNetwork } from './observe.ts'
@@ -10,19 +10,19 @@ import type { RouteLookup } from './state/kernel.ts'
 /** What to look for, and for how long. */
 export type FindInterfaceOptions = ProgramHost &
   InterfaceOptions & {
-    /** At boot the default route may come late: how long to wait for it, in milliseconds; default 0, one look. */
+    /** How long to retry, because the default route may appear late during boot. Default 0: one attempt. */
     readonly waitMs?: number
     readonly signal?: AbortSignal
     readonly log?: Logger
   }
 
-/** Pause between two looks, in milliseconds. */
+/** The delay between two attempts. */
 const pauseMs = 1000
 
 /**
- * The link towards the other machines: by name, address, pattern, or way to an address; else that of the default route.
- *
- * @throws LinuxNetError `linux-net/no-interface` when the time is over; its message is the original's
+ * Finds the interface that leads to the other machines: by name, address, pattern or route to an address, or else by
+ * the default route.
+ * @throws LinuxNetError `linux-net/no-interface` after the timeout, with the original flannel's message
  * @see docs/rules/flannel.md §6
  */
 export async function findExternalInterface(options: FindInterfaceOptions): Promise<ExternalInterface> {
@@ -34,7 +34,7 @@ export async function findExternalInterface(options: FindInterfaceOptions): Prom
     const state = await observeNetwork(options, { ipv6: family !== 'ipv4', forwarding: false, signal })
     lookups.forget()
     const ways = new Map<string, RouteLookup | undefined>()
-    for (const address of canReach) ways.set(address, await wayTo(lookups, address))
+    for (const address of canReach) ways.set(address, await routeTo(lookups, address))
     const chosen = chooseExternalInterface(options, state, ways)
     if (chosen.ok) {
       for (const warning of chosen.value.warnings) log.warn('several interfaces match', { warning })
@@ -52,8 +52,8 @@ export async function findExternalInterface(options: FindInterfaceOptions): Prom
   }
 }
 
-/** What is no address at all cannot be reached either, and is said so among the tries. */
-async function wayTo(lookups: RouteLookups, address: string): Promise<RouteLookup | undefined> {
+/** An invalid address counts as unreachable, and is reported with the other failed attempts. */
+async function routeTo(lookups: RouteLookups, address: string): Promise<RouteLookup | undefined> {
   try {
     return await lookups.find(address)
   } catch (error) {

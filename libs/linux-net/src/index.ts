@@ -1,6 +1,6 @@
 /**
- * What a Linux machine does with packets: links, addresses, routes, neighbours, filter rules, and a tunnel. What all of it
- * is as values, and the smallest change between two states, is `@cluster/linux-net/state`.
+ * Configures a Linux machine's network: links, addresses, routes, neighbours, filter rules and a UDP tunnel. The data
+ * types and the diff between two states are in `@cluster/linux-net/state`.
  * @packageDocumentation
  */
 export { LinuxNetError, type LinuxNetErrorCode } from './errors.ts'

@@ -1,4 +1,7 @@
-/** The filter's half of the kernel port: which packet filter, what is in it, and one transaction to make it right. */
+/**
+ * Implements `KernelFilter`: detects nftables or iptables, reads the overlay's rules, and corrects them in one
+ * transaction.
+ */
 import { isClusterError } from '@cluster/prelude'
 import { LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
 import { type ProgramHost, runProgram } from './run-program.ts'
@@ -22,9 +25,9 @@ class SystemFilter implements KernelFilter {
   readonly #host: ProgramHost
   #mode: FilterMode | undefined
   #detection: Promise<FilterMode> | undefined
-  /** Networks whose rules in the other packet filter have been taken away, left by a run in the other mode. */
+  /** Networks whose leftover rules in the other filter mode have already been removed. */
   readonly #tidied = new Set<string>()
-  /** What nft made of our words, by our words: some versions print them in their own way. */
+  /** nft's listing of each script that was loaded. Some versions print rules differently from how they were written. */
   readonly #printed = new Map<string, readonly string[]>()
 
   constructor(host: ProgramHost & { readonly filterMode?: FilterMode }) {
@@ -122,11 +125,11 @@ class SystemFilter implements KernelFilter {
   }
 }
 
-/** What a packet filter says, or `undefined` where its program is not installed. */
+/** The result, or `undefined` if the filter's program is not installed. */
 const unlessMissing = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
   unless(answer, ['linux-net/program-missing'])
 
-/** What a packet filter says, or `undefined` where its program is not installed or the kernel does not have it. */
+/** The result, or `undefined` if the filter's program is not installed or the kernel lacks support. */
 const ifUsable = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
   unless(answer, ['linux-net/program-missing', 'linux-net/filter'])
 

@@ -1,4 +1,4 @@
-/** What the kernel port knows between two looks: the last look, its own commands since, and whether others interfered. */
+/** The kernel port's cached state: the last observation plus its own commands since then. */
 import type { MonitorEvent } from './monitor-line.ts'
 import type { NetworkCommand } from './state/command.ts'
 import { ModelNetwork } from './state/model-network.ts'
@@ -6,7 +6,7 @@ import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
 import { containsPrefix, type Prefix, parsePrefix } from './state/prefix.ts'
 
-/** A look that follows commands, and judges whether an event is news. */
+/** Tracks the cached state, and decides whether a monitor event is an outside change. */
 export class KnownNetwork {
   readonly #model: ModelNetwork
   readonly #networks: readonly Prefix[]
@@ -24,12 +24,15 @@ export class KnownNetwork {
     return this.#model.state()
   }
 
-  /** A command that the kernel has done. */
+  /** Applies a command that the kernel has accepted. */
   follow(command: NetworkCommand): void {
     this.#model.apply(command)
   }
 
-  /** Whether an event can matter: our devices, the link below, destinations and addresses inside our networks. */
+  /**
+   * Whether an event is relevant: it concerns an owned device, the underlay link, or an address or route inside the
+   * networks.
+   */
   concerns(event: MonitorEvent): boolean {
     switch (event.kind) {
       case 'link':
@@ -48,8 +51,8 @@ export class KnownNetwork {
     }
   }
 
-  /** Whether an event says anything but what is known: the echo of an own command does not. */
-  isNews(event: MonitorEvent): boolean {
+  /** Whether an event differs from the cached state. The echo of this port's own command does not. */
+  isOutsideChange(event: MonitorEvent): boolean {
     switch (event.kind) {
       case 'link': {
         const link = this.#model.link(event.device)
@@ -68,7 +71,7 @@ export class KnownNetwork {
       }
       case 'neighbour': {
         const known = this.#model.neighbour(event.device, event.ip)
-        // what the kernel learns by itself is no change; a lost entry of ours is one
+        // Entries that the kernel learns are not changes, unless they replace a permanent entry.
         if (event.gone || !event.permanent) return known !== undefined
         return known?.mac !== event.mac
       }

@@ -90,7 +90,7 @@ describe('news', () => {
   })
   const judge = (line: string): readonly boolean[] => {
     const event = parseMonitorLine(line)
-    return event === undefined ? [] : [known.concerns(event), known.isNews(event)]
+    return event === undefined ? [] : [known.concerns(event), known.isOutsideChange(event)]
   }
   it.each([
     ['the echo of what was done', lines.route, [true, false]],

@@ -1,8 +1,8 @@
-/** A line of `ip -N -o monitor link address route neigh`, as far as it matters here. */
+/** Parses the relevant fields of a line of `ip -N -o monitor link address route neigh`. */
 import { protocolName } from './parse-ip.ts'
-import { wholeDestination } from './state/prefix.ts'
+import { normaliseDestination } from './state/prefix.ts'
 
-/** One thing that came, changed or went. */
+/** One object that was added, changed or deleted. */
 export type MonitorEvent = { readonly gone: boolean } & (
   | {
       readonly kind: 'link'
@@ -29,7 +29,7 @@ export type MonitorEvent = { readonly gone: boolean } & (
   | { readonly kind: 'forwarding'; readonly device: string; readonly mac: string; readonly remote: string }
 )
 
-/** What a line says; `undefined`: nothing about the main table, a link, an address or a neighbour. */
+/** Parses a line; `undefined` unless it is about a link, an address, a neighbour or a route in the main table. */
 export function parseMonitorLine(line: string): MonitorEvent | undefined {
   const gone = line.startsWith('Deleted ')
   const text = (gone ? line.slice('Deleted '.length) : line).trim()
@@ -41,7 +41,7 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   const address = /^\d+: (\S+)\s+inet6? (\S+)/.exec(text)
   if (address !== null) {
     const [, device = '', local = ''] = address
-    return { kind: 'address', gone, device, address: local.includes('/') ? local : wholeDestination(local, 4) }
+    return { kind: 'address', gone, device, address: local.includes('/') ? local : normaliseDestination(local, 4) }
   }
   const words = text.split(/\s+/)
   const after = (word: string): string | undefined => {
@@ -54,7 +54,7 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   const [, second = ''] = words
   // blackhole, unreachable … of the main table, as numbers with -N: the destination is the second word
   if (isDestination(second) && /^([a-z]+|\d+)$/.test(first)) {
-    return { kind: 'route', gone, destination: wholeDestination(second, familyOf(text)), protocol: 'unknown' }
+    return { kind: 'route', gone, destination: normaliseDestination(second, familyOf(text)), protocol: 'unknown' }
   }
   if (!isDestination(first)) return undefined
   const via = after('via')
@@ -62,7 +62,7 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   return {
     kind: 'route',
     gone,
-    destination: wholeDestination(first, familyOf(text)),
+    destination: normaliseDestination(first, familyOf(text)),
     gateway,
     device,
     protocol: protocolName(after('proto') ?? 'boot'),
@@ -94,7 +94,7 @@ function neighbourOf(
   const [device, mac] = [after('dev'), after('lladdr')]
   if (device === undefined) return undefined
   const permanent = words.includes('PERMANENT')
-  // An entry of a vxlan table is printed like a neighbour: its remote first, never asked for, permanent.
+  // A vxlan FDB entry is printed like a neighbour: the remote address first, with NOARP and PERMANENT.
   if (permanent && words.includes('NOARP')) {
     return mac === undefined ? undefined : { kind: 'forwarding', gone, device, mac, remote: ip }
   }

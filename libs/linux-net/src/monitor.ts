@@ -6,9 +6,9 @@ import { isMissing, type ProgramHost, startProgram } from './run-program.ts'
 /** Receives lines, and the moments after which lines may be missing. */
 export type MonitorListener = {
   readonly onLine: (line: string) => void
-  /** Lines may have been missed: the monitor has started, started anew, or the kernel's queue was full. */
+  /** Events may have been missed: the monitor started or restarted, or the netlink buffer overflowed. */
   readonly onGap: (why: string) => void
-  /** No lines come: the program cannot be started. It is tried again. */
+  /** The monitor could not be started. It is retried. */
   readonly onError: (error: unknown) => void
 }
 
@@ -20,7 +20,7 @@ export function startMonitor(host: ProgramHost, listener: MonitorListener): Asyn
   const stopped = new AbortController()
   let child: ChildProcessWithoutNullStreams | undefined
 
-  /** One life of the program. */
+  /** Runs the program once, until it exits. */
   const watch = async (): Promise<void> => {
     const one = startProgram(['ip', '-N', '-o', 'monitor', 'link', 'address', 'route', 'neigh'], host)
     child = one
@@ -42,7 +42,7 @@ export function startMonitor(host: ProgramHost, listener: MonitorListener): Asyn
 
   const done = (async () => {
     while (!stopped.signal.aborted) {
-      // Not for ever: a machine without memory or process numbers has some again later, an upgrade ends.
+      // Keep retrying: a lack of memory or PIDs, or a package upgrade, is temporary.
       await watch().catch(listener.onError)
       if (!stopped.signal.aborted) await host.clock.sleep(restartMs, stopped.signal)
     }

@@ -1,10 +1,10 @@
-/** One full look at a machine's network, by short-lived programs: they know no device numbers of yesterday. */
+/** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
 import { LinuxNetError, permissionHint } from './errors.ts'
 import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteShow } from './parse-ip.ts'
 import { type ProgramHost, runProgram } from './run-program.ts'
 import type { NetworkState } from './state/network-state.ts'
 
-export type LookOptions = {
+export type ObserveOptions = {
   /** Routes of IPv6, too. */
   readonly ipv6?: boolean
   /** Forwarding entries, too; default true. */
@@ -13,14 +13,14 @@ export type LookOptions = {
 }
 
 /**
- * All links, addresses, routes of the main table, permanent neighbours, and forwarding entries with a remote unless they
- * are not wanted: they take a program of their own.
- *
- * @throws LinuxNetError `linux-net/program-missing`, `linux-net/no-permission`, `linux-net/observation`, `linux-net/timeout`
+ * Reads all links, addresses, routes of the main table, permanent neighbours and, optionally, FDB entries, which need
+ * an extra process.
+ * @throws LinuxNetError `linux-net/program-missing`, `linux-net/no-permission`, `linux-net/observation`,
+ *   `linux-net/timeout`
  */
 export async function observeNetwork(
   host: ProgramHost,
-  { ipv6 = false, forwarding = true, signal }: LookOptions = {},
+  { ipv6 = false, forwarding = true, signal }: ObserveOptions = {},
 ): Promise<NetworkState> {
   const [general, entries, routes6] = await Promise.all([
     look(['ip', '-N', '-d', '-json', '-batch', '-'], host, {

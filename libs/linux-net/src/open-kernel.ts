@@ -22,13 +22,12 @@ export type KernelOptions = ProgramHost & {
   readonly filterMode?: FilterMode
 }
 
-/** Most lines of the monitor that wait while commands run or a look is taken. */
+/** The maximum number of monitor lines buffered during an `apply` or `observe`. */
 const linesMax = 50_000
 
 /**
- * Opens the kernel's network for one overlay: a port knows one ownership, that of its last look. The long-lived `ip`
- * starts at once, `bridge` and the monitor with the first `changes`.
- *
+ * Opens the kernel port for one overlay; it tracks only the ownership of its last `observe`. The `ip` batch process
+ * starts at once; `bridge` and the monitor start with the first `changes`.
  * @throws LinuxNetError `linux-net/program-missing`
  */
 export async function openKernel(options: KernelOptions): Promise<Kernel> {
@@ -48,12 +47,12 @@ class SystemKernel implements Kernel {
   readonly #batches: Batches
   readonly #lookups: RouteLookups
   readonly #listeners = new Set<PendingChange>()
-  /** The last of those who look or change; they take turns. */
+  /** The tail of the queue that serialises `observe` and `apply`. */
   #turn: Promise<unknown> = Promise.resolve()
   #busy = false
   #heard: string[] = []
   #known: KnownNetwork | undefined
-  /** The look before somebody interfered: still good to tell what concerns us. */
+  /** The last cached state, kept after an outside change to decide which events are relevant. */
   #before: KnownNetwork | undefined
   #devicesChanged = false
   #monitor: AsyncDisposable | undefined
@@ -71,9 +70,9 @@ class SystemKernel implements Kernel {
       const ipv6 = ownership.networks.some((network) => network.includes(':'))
       const forwarding = ownership.devices.some(({ kind }) => kind === 'vxlan')
       const state = await observeNetwork(this.#host, { ipv6, forwarding, signal })
-      // the programs keep the numbers of devices that may be others of the same name now
+      // If a device was recreated under the same name, the batch processes have a stale index.
       const before = new Map(this.#before?.state().links.map(({ name, index }) => [name, index]))
-      // without a number it is a device that the programs made and have looked up since
+      // A link without an index was created by this port, so the processes have its current index.
       if (state.links.some(({ name, index }) => ![undefined, index].includes(before.get(name))))
         this.#devicesChanged = true
       this.#batches.know(state.links)
@@ -101,7 +100,7 @@ class SystemKernel implements Kernel {
       for (const command of commands) {
         if (!failed.has(command)) this.#known?.follow(command)
       }
-      // a new device has a MAC, addresses and routes that only a look can tell
+      // After a link change or a failure, only a new observation gives the exact state.
       const certain = failures.length === 0 && !commands.some(({ kind }) => kind === 'add-link' || kind === 'set-link')
       if (!certain) this.#known = undefined
       return failures
@@ -112,14 +111,14 @@ class SystemKernel implements Kernel {
     try {
       return await this.#batches.apply(commands)
     } catch (error) {
-      // how far it came, nobody knows
+      // It is unknown which commands were applied.
       this.#known = undefined
       throw error
     }
   }
 
   async *changes(signal: AbortSignal): AsyncGenerator<KernelChange, void, undefined> {
-    // who waits for changes will soon have something to change
+    // A caller that watches for changes will soon apply some, so start the batch processes now.
     this.#batches.warm()
     this.#monitor ??= startMonitor(this.#host, {
       onLine: (line) => this.#onLine(line),
@@ -143,7 +142,7 @@ class SystemKernel implements Kernel {
 
   routeTo(address: string, signal?: AbortSignal): Promise<RouteLookup | undefined> {
     signal?.throwIfAborted()
-    // without a monitor nobody would say that an answer is out of date
+    // Without the monitor, nothing would invalidate cached lookups.
     if (this.#monitor === undefined) this.#lookups.forget()
     return this.#lookups.find(address)
   }
@@ -168,7 +167,10 @@ class SystemKernel implements Kernel {
     ])
   }
 
-  /** One at a time; what the monitor says meanwhile is judged afterwards, when it is known what we did ourselves. */
+  /**
+   * Runs operations one at a time. Monitor lines are held back meanwhile, so that the echoes of own commands can be
+   * recognised.
+   */
   #alone<Value>(work: () => Promise<Value>): Promise<Value> {
     const result = this.#turn.then(async () => {
       this.#busy = true
@@ -192,7 +194,7 @@ class SystemKernel implements Kernel {
       return
     }
     const event = parseMonitorLine(line)
-    if (event === undefined || this.#known?.isNews(event) === false) return
+    if (event === undefined || this.#known?.isOutsideChange(event) === false) return
     if (event.kind === 'link' && this.#isRemembered(event)) this.#devicesChanged = true
     const leadsElsewhere = event.kind === 'link' || event.kind === 'address' || event.kind === 'route'
     const answersMatter = leadsElsewhere && this.#lookups.inUse
@@ -201,8 +203,8 @@ class SystemKernel implements Kernel {
   }
 
   /**
-   * Whether a program may have kept the number of the link, under its name or under the one that it had. Containers come
-   * and go with links of their own: the programs are not started anew for each.
+   * Whether a process may have cached this link's index, under its current or previous name. Container links change
+   * often, and must not restart the processes each time.
    */
   #isRemembered({ device, index }: { readonly device: string; readonly index: number }): boolean {
     const before = this.#before?.state().links.find((link) => link.index === index)?.name

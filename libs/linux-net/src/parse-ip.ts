@@ -1,11 +1,11 @@
 /**
- * What `ip -N -json` and `bridge -json` print, as values. Written against iproute2 6.1; members that nobody here needs are
- * not looked at, and what has another form than expected is an error: half a picture must not be acted on.
+ * Parses the output of `ip -N -json` and `bridge -json`, as of iproute2 6.1. Unused fields are ignored. Unexpected
+ * output is an error, because acting on a partial state is unsafe.
  */
 import { LinuxNetError } from './errors.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import type { Address, ForwardingEntry, Link, Neighbour, Route, VxlanOptions } from './state/network-state.ts'
-import { wholeDestination } from './state/prefix.ts'
+import { normaliseDestination } from './state/prefix.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -93,7 +93,7 @@ function routeOf(row: Fields, family: 4 | 6): Route {
   const [metric, scope, type] = [numberIn(row, 'metric'), scopeOf(row), typeOf(row)]
   const onlink = Array.isArray(row['flags']) && row['flags'].includes('onlink')
   return {
-    destination: wholeDestination(required(row, 'dst', textIn), family),
+    destination: normaliseDestination(required(row, 'dst', textIn), family),
     gateway,
     device,
     ...(onlink ? { onlink } : {}),
@@ -105,13 +105,13 @@ function routeOf(row: Fields, family: 4 | 6): Route {
   }
 }
 
-/** A next hop of the other family is printed under another member. */
+/** A next hop of the other address family is printed under `via`. */
 function gatewayOf(row: Fields): string | undefined {
   const via = fieldsIn(row, 'via')
   return textIn(row, 'gateway') ?? (via && textIn(via, 'host'))
 }
 
-// Numbers because of -N, which keeps names that a machine gives to protocols out of the answers: linux/rtnetlink.h.
+// The numbers of linux/rtnetlink.h. `-N` makes `ip` print numbers, so local protocol names cannot interfere.
 const protocols: Readonly<Record<string, string>> = {
   1: 'redirect',
   2: 'kernel',
@@ -149,13 +149,13 @@ function typeOf(row: Fields): string | undefined {
 function parseRows(what: string, text: string): readonly Fields[] {
   let value: unknown
   try {
-    // nothing found is printed as nothing by some commands
+    // Some commands print nothing instead of an empty array.
     value = text.trim() === '' ? [] : JSON.parse(text)
   } catch (cause) {
     throw notUnderstood(what, text, cause)
   }
   if (!Array.isArray(value)) throw notUnderstood(what, text)
-  // an object without members stands for what was filtered out
+  // `ip` prints an empty object for a row that its filter removed.
   return value.filter(isFields).filter((row) => Object.keys(row).length > 0)
 }
 

@@ -1,4 +1,4 @@
-/** The way to an address, from one long-lived `ip -json -batch -`; answers are kept until something changes. */
+/** Runs `ip route get` through one long-lived batch process, and caches the results until something changes. */
 import { BatchProcess } from './batch-process.ts'
 import { LinuxNetError } from './errors.ts'
 import { parseRouteGet } from './parse-ip.ts'
@@ -6,7 +6,7 @@ import type { ProgramHost } from './run-program.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import { isAddress } from './state/prefix.ts'
 
-/** Most answers that are kept. */
+/** The maximum size of the cache. */
 const answersMax = 10_000
 
 type Question = {
@@ -26,22 +26,22 @@ export class RouteLookups implements AsyncDisposable {
     this.#program = new BatchProcess(['ip', '-N', '-json'], host)
   }
 
-  /** Whether the program may remember numbers of devices. */
+  /** Whether the process may have cached interface indexes. */
   get isStarted(): boolean {
     return this.#isStarted
   }
 
-  /** Whether anybody has asked since the last change. */
+  /** Whether the cache has any results. */
   get inUse(): boolean {
     return this.#answers.size > 0
   }
 
-  /** The answers so far may be wrong now. */
+  /** Clears the cached results. */
   forget(): void {
     this.#answers.clear()
   }
 
-  /** Device names may belong to other devices now: the program keeps their numbers. */
+  /** Also restarts the process, to clear its cache of interface indexes. */
   async forgetDevices(): Promise<void> {
     this.forget()
     await this.#asking
@@ -50,9 +50,8 @@ export class RouteLookups implements AsyncDisposable {
   }
 
   /**
-   * The way to an address; `undefined`: none. All who ask in one turn are answered by one batch.
-   *
-   * @throws LinuxNetError `linux-net/observation` for what is no address
+   * The route to an address; `undefined` if there is none. Lookups in the same tick share one batch.
+   * @throws LinuxNetError `linux-net/observation` for an invalid address
    */
   find(address: string): Promise<RouteLookup | undefined> {
     const known = this.#answers.get(address)
@@ -73,7 +72,7 @@ export class RouteLookups implements AsyncDisposable {
   }
 
   async #ask(): Promise<void> {
-    // the rest of this turn may ask more
+    // Let other lookups of this tick join the batch.
     await Promise.resolve()
     while (this.#waiting.length > 0) {
       const questions = this.#waiting
@@ -82,12 +81,12 @@ export class RouteLookups implements AsyncDisposable {
         this.#isStarted = true
         const lines = questions.map(({ address }) => `route get ${address}`)
         const outcome = await this.#program.run(lines, { outputs: true })
-        const complaints = outcome.complaints
+        const errors = outcome.errors
         if (outcome.kind === 'died')
-          throw new LinuxNetError('linux-net/program-died', `ip route get: ${outcome.lastWords}`)
+          throw new LinuxNetError('linux-net/program-died', `ip route get: ${outcome.stderrTail}`)
         const answers = outcome.output.values()
         for (const [index, { resolve }] of questions.entries()) {
-          resolve(complaints.has(index) ? undefined : parseRouteGet(answers.next().value ?? ''))
+          resolve(errors.has(index) ? undefined : parseRouteGet(answers.next().value ?? ''))
         }
       } catch (error) {
         for (const { reject } of questions) reject(error)

@@ -1,24 +1,24 @@
-/** One short-lived program: its input, its output, a limit of time. */
+/** Runs a short-lived program with input, captured output and a timeout. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import type { Clock } from '@cluster/prelude'
 import { LinuxNetError, programMissing } from './errors.ts'
 
 /** How to start programs here. */
 export type ProgramHost = {
-  /** Words in front of every command, such as `ip netns exec NAME`; default none. */
+  /** A prefix for every command, such as `ip netns exec NAME`; default none. */
   readonly prefix?: readonly string[]
   readonly clock: Clock
   /** How long a program may take, in milliseconds; default 10,000. */
   readonly timeoutMs?: number
 }
 
-/** What a program that has ended left. */
+/** The exit status and output of a program. */
 export type ProgramOutcome = { readonly status: number; readonly stdout: string; readonly stderr: string }
 
-/** Limit of time where none is said. */
+/** The default timeout of a program. */
 export const timeoutMsDefault = 10_000
 
-/** Names of programs in the folders of administrators too, which are not in every PATH; messages in English. */
+/** Adds the sbin directories, which not every PATH has, and selects English messages so that they can be parsed. */
 const environment = (): NodeJS.ProcessEnv => ({
   ...process.env,
   LC_ALL: 'C',
@@ -65,7 +65,7 @@ export async function runProgram(
   try {
     const status = await end
     signal?.throwIfAborted()
-    if (late) throw tooLate(words.join(' '), timeoutMs)
+    if (late) throw timeoutError(words.join(' '), timeoutMs)
     const outcome = { status, stdout: stdout(), stderr: stderr() }
     if (status !== 0 && /^exec of ".*" failed: No such file/m.test(outcome.stderr)) throw programMissing(words[0] ?? '')
     return outcome
@@ -76,7 +76,7 @@ export async function runProgram(
 }
 
 /** The error for a program that does not answer. */
-export const tooLate = (what: string, timeoutMs: number): LinuxNetError =>
+export const timeoutError = (what: string, timeoutMs: number): LinuxNetError =>
   new LinuxNetError('linux-net/timeout', `${what} did not end within ${timeoutMs} ms`, {
     hint: 'the machine is overloaded, or another program holds the lock of the kernel’s network tables',
   })

@@ -1,4 +1,4 @@
-/** Packets that the kernel drops on arrival without a word to anybody. */
+/** Reads the kernel's counters of silently dropped incoming packets. */
 import { isClusterError } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
 import { type ProgramHost, runProgram } from './run-program.ts'
@@ -27,7 +27,7 @@ export async function watchDrops(host: ProgramHost, signal?: AbortSignal): Promi
   }
 }
 
-/** Since the machine has started. */
+/** The totals since boot. */
 async function countDrops(host: ProgramHost, signal: AbortSignal | undefined): Promise<PacketDrops> {
   const names = ['UdpInCsumErrors', 'TcpInCsumErrors', 'TcpExtIPReversePathFilter']
   const { stdout, stderr } = await runProgram(['nstat', '-asz', ...names], host, { signal })

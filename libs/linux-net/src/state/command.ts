@@ -1,7 +1,7 @@
 /** One change of the kernel's state, and its text for `ip -batch`, `bridge -batch` and for people. */
 import type { Address, ForwardingEntry, Link, Neighbour, Route } from './network-state.ts'
 
-/** One change. All but `add-link` may be repeated without harm: taking away what is absent counts as done. */
+/** One change. All commands but `add-link` are idempotent; deleting a missing object succeeds. */
 export type NetworkCommand =
   | { readonly kind: 'add-link'; readonly link: Link }
   | { readonly kind: 'delete-link'; readonly device: string }
@@ -46,7 +46,7 @@ export function batchLine(command: NetworkCommand): string {
         command.up !== undefined && (command.up ? 'up' : 'down'),
       )
     case 'add-address':
-      // Where a prefix leads is said by a route of ours: the kernel need not add one of its own.
+      // `noprefixroute`: the overlay sets the route for the prefix itself.
       return words(
         `address replace ${command.address.address} dev ${command.address.device}`,
         !/\/(32|128)$/.test(command.address.address) && 'noprefixroute',

@@ -1,4 +1,4 @@
-/** The smallest change from one state to another that touches nothing but what is ours. */
+/** Computes the minimal commands from one network state to another, changing only owned objects. */
 import type { NetworkCommand } from './command.ts'
 import { Groups } from './groups.ts'
 import {
@@ -11,29 +11,30 @@ import {
   routeKey,
   type VxlanOptions,
 } from './network-state.ts'
-import { foreignBecause, isConnected, isOurRoute, type Ownership } from './ownership.ts'
+import { foreignDeviceReason, isConnected, isOurRoute, type Ownership } from './ownership.ts'
 import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
 
-/** Something desired that cannot be had without taking it from somebody else. */
+/** A desired object that is not created, because it would replace one that the overlay does not own. */
 export type Refusal =
-  /** A device of our name that is not ours. */
+  /** A device has the desired name, but the overlay does not own it. */
   | { readonly kind: 'foreign-device'; readonly link: Link; readonly why: string }
-  /** The destination belongs to a link of the machine, or to a route that refuses packets: replacing it would cut that off. */
+  /** The destination has a connected route or a blackhole-type route, which must not be replaced. */
   | { readonly kind: 'connected-route'; readonly route: Route; readonly existing: Route }
 
-/** What to do, in order, and what will not be done. */
+/** The commands to run, in order, and the refused changes. */
 export type NetworkPlan = { readonly commands: readonly NetworkCommand[]; readonly refusals: readonly Refusal[] }
 
 /**
- * What to do so that everything of ours in `observed` becomes `desired`.
+ * Plans the commands that turn the owned objects of `observed` into `desired`. Applying the plan and diffing again
+ * gives an empty plan.
  *
- * A plan applied to its state yields an empty plan. Order: links, addresses, forwarding entries, neighbours, routes, then
- * what goes, the other way round: packets never meet a route whose next hop is not known yet. Only addresses go before
- * routes are set: the kernel refuses a next hop that is still an address of the device, as a former one of ours is when
- * another machine has our former subnet. New addresses come first all the same: with its last one a device loses its routes.
+ * Additions come first, in the order links, addresses, FDB entries, neighbours, routes, so that no route has an unknown
+ * next hop. Deletions follow in reverse. Old addresses are an exception: they go before routes are set, because the
+ * kernel rejects a next hop that is a local address, and after new ones are added, because a device loses its routes
+ * with its last address.
  *
- * What is desired on a device that was refused, or on one of kind `tun` that is not there yet, is left out. Of two
- * desired things in one place (two neighbours of one address, two remotes of one MAC) the first counts.
+ * Objects on a refused device, or on a `tun` device that does not exist yet, are left out. Of two desired objects with
+ * the same key, the first wins.
  */
 export function diff(desired: NetworkState, observed: NetworkState, ownership: Ownership): NetworkPlan {
   const links = diffLinks(desired, observed, ownership)
@@ -58,18 +59,18 @@ export function diff(desired: NetworkState, observed: NetworkState, ownership: O
   }
 }
 
-/** What to do so that nothing of ours is left. */
+/** Plans the removal of all owned objects. */
 export const removal = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
   diff(emptyState, observed, ownership)
 
 type Changes = { readonly upsert: readonly NetworkCommand[]; readonly remove: readonly NetworkCommand[] }
 
 type LinkChanges = NetworkPlan & {
-  /** Our devices that are there and stay: what they carry is compared. */
+  /** Owned devices that exist and stay; their addresses and entries are compared. */
   readonly kept: ReadonlySet<string>
   /** Devices that routes can lead over once the link commands have run. */
   readonly usable: ReadonlySet<string>
-  /** Those of them that are ours: only they get addresses, neighbours and forwarding entries. */
+  /** The usable devices that are owned; only they get addresses, neighbours and FDB entries. */
   readonly ours: ReadonlySet<string>
   /** Devices whose routes, neighbours … vanish with them. */
   readonly vanishing: ReadonlySet<string>
@@ -98,7 +99,7 @@ function diffLinks(desired: NetworkState, observed: NetworkState, ownership: Own
       if (target !== undefined && owned.kind === 'vxlan') add(target)
       continue
     }
-    const why = foreignBecause(link, owned, observed, ownership)
+    const why = foreignDeviceReason(link, owned, observed, ownership)
     if (why !== undefined) {
       usable.delete(link.name)
       if (target !== undefined) refusals.push({ kind: 'foreign-device', link, why })
@@ -133,7 +134,7 @@ function setLink(target: Link, link: Link, { mark }: Ownership): readonly Networ
   return Object.keys(change).length === 0 ? [] : [{ kind: 'set-link', device: link.name, ...change }]
 }
 
-/** Whether a device can be used as it is, or must be made anew: the kernel changes none of these later. */
+/** Whether a device can stay. The kernel cannot change these options, so a difference means recreating it. */
 function sameDevice(target: Link, link: Link): boolean {
   const [a, b] = [target.vxlan, link.vxlan]
   if (target.kind !== link.kind || a === undefined || b === undefined) return target.kind === link.kind && a === b
@@ -243,7 +244,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
     // replace changes the first route of a destination and metric and leaves the others
     settled.set(key, match ?? first)
     if (match !== undefined) continue
-    // A delete takes the first route by that gateway, which after the replace would be the new one.
+    // Delete duplicates first: after the replace, a delete by this gateway would hit the new route.
     for (const twin of more.filter(
       (one) => one.gateway === route.gateway && isOurRoute(one, networks, kept, ownership),
     )) {
@@ -278,7 +279,7 @@ const isUntouchable = (route: Route, ourDevices: ReadonlySet<string>): boolean =
 
 type Connected = { readonly route: Route; readonly prefix: Prefix }
 
-/** The links of the machine that lie inside the networks: a subnet of another machine inside one would cut it off. */
+/** Connected routes of other devices inside the networks. A peer's subnet inside one would cut that link off. */
 function connectedInside(
   routes: readonly Route[],
   networks: readonly Prefix[],

@@ -1,10 +1,10 @@
-/** Which link and address a machine uses towards the others, docs/rules/flannel.md §6. */
+/** Chooses the interface and address that a machine uses to reach the others. docs/rules/flannel.md §6 */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RouteLookup } from './kernel.ts'
 import type { Link, NetworkState } from './network-state.ts'
 import { containsText, isAddress } from './prefix.ts'
 
-/** What the operator said; with none of it the link of the default route is taken. */
+/** The operator's interface options. Without any, the interface of the default route is used. */
 export type InterfaceOptions = {
   /** Names or addresses, tried in order. */
   readonly interfaces?: readonly string[]
@@ -24,17 +24,16 @@ export type ExternalInterface = {
   /** Absent only when the overlay runs over IPv6 alone. */
   readonly address?: string | undefined
   readonly addressV6?: string | undefined
-  /** What the operator should know: a pattern that several links match, and the like. */
+  /** Warnings for the operator, such as a pattern that matches several links. */
   readonly warnings: readonly string[]
 }
 
-/** Why there is none: one line per try, the wording of the original. */
+/** Why no interface was found: one line for each attempt, in the original flannel's wording. */
 export type NoInterface = { readonly message: string; readonly tries: readonly string[] }
 
 /**
- * The link of a machine towards the others.
- *
- * @param lookups the ways to the addresses of `canReach`; an address that is not in it cannot be reached
+ * Chooses the external interface.
+ * @param lookups the routes to the addresses of `canReach`; a missing address counts as unreachable
  */
 export function chooseExternalInterface(
   options: InterfaceOptions,
@@ -143,7 +142,7 @@ function complete(state: NetworkState, choice: Choice, family: Family): Result<E
   })
 }
 
-/** The first address that is valid everywhere, else the first link-local one, in the kernel's order. */
+/** The first global unicast address, or else the first link-local one, in the kernel's order. */
 function addressOf({ addresses }: NetworkState, { name }: Link, version: 4 | 6): string | undefined {
   const ours = addresses
     .filter(({ device, address }) => device === name && address.includes(':') === (version === 6))

@@ -1,13 +1,13 @@
 /**
- * The overlay's rules in the host's packet filter: who is masqueraded, and that the overlay is forwarded. A table of our
- * own (nft) or chains of our own (iptables), named after the network, so that several networks live on one machine.
- * Semantics: the original's, docs/rules/flannel.md §8.
+ * The overlay's masquerade and forward rules. They have their own table (nft) or chains (iptables), named after the
+ * network, so that several networks can share a machine. They behave like the original flannel's: docs/rules/flannel.md
+ * §8.
  */
 
 /** Which packet filter holds the rules: nft, or iptables where the host already uses that. */
 export type FilterMode = 'nft' | 'iptables'
 
-/** What the filter has to do for one network. With neither of the two it is empty, and everything of ours goes. */
+/** The desired rules of one network. With both options off, all of its rules are removed. */
 export type OverlayFilter = {
   /** The whole overlay: `10.5.0.0/16`. */
   readonly network: string
@@ -22,22 +22,22 @@ export type OverlayFilter = {
   readonly forward: boolean
 }
 
-/** What the packet filter holds of one network's rules: lines as `nft` and `iptables-save` print them. */
+/** The current rules of one network, as `nft` or `iptables-save` prints them. */
 export type ObservedFilter = {
   readonly mode: FilterMode
   /** nft: the table's lines. iptables: rules of our chains and jumps to them, each with its table in front. */
   readonly lines: readonly string[]
 }
 
-/** What to do about a filter: the lines that are missing (`+`) or too many (`-`), and the text that makes it right. */
+/** The missing (`+`) and surplus (`-`) rules, and the script that corrects them. */
 export type FilterPlan = {
-  /** Empty: all is as it should be, and there is no script. */
+  /** Empty if the rules are correct; the script is then empty, too. */
   readonly differences: readonly string[]
   /** For `nft -f -`, or for `iptables-restore --noflush`: one transaction per table. */
   readonly script: string
 }
 
-/** The names of what is ours in the packet filter, for one network. */
+/** The names of one network's table and chains. */
 export type FilterNames = {
   readonly family: 'ip' | 'ip6'
   readonly table: string
@@ -88,7 +88,7 @@ export function iptablesLinesOf(saved: string, network: string): readonly string
   return lines
 }
 
-/** Whether somebody filters with iptables here: any rule, chain of their own or closed policy in what `iptables-save` prints. */
+/** Whether the host uses iptables: `iptables-save` shows a rule, a custom chain, or a DROP or REJECT policy. */
 export const usesIptables = (saved: string): boolean =>
   saved.split('\n').some((line) => line.startsWith('-A ') || /^:\S+ (-|DROP|REJECT) /.test(line))
 
@@ -115,15 +115,15 @@ function nftLines({ network, subnet, masquerade, forward }: OverlayFilter): read
   return [`table ${family} ${table} {`, ...(masquerade ? masqueradeChain : []), ...(forward ? forwardChain : []), '}']
 }
 
-/** A table that exists cannot be replaced by its text: it is made if absent, deleted, and made, all in one transaction. */
+/** nft cannot replace a table, so one transaction creates it if needed, deletes it, and creates it again. */
 function nftScript({ network }: OverlayFilter, lines: readonly string[]): string {
   const { family, table } = filterNames(network)
   return [`table ${family} ${table} { }`, `delete table ${family} ${table}`, ...lines, ''].join('\n')
 }
 
 /**
- * In a chain of our own RETURN would go on with the rules of others: what is to be left alone is accepted, which ends the
- * nat table for the packet as the original's RETURN in POSTROUTING does.
+ * These rules use ACCEPT where the original flannel uses RETURN. It ends the nat table for the packet, as RETURN does
+ * in POSTROUTING; in a custom chain, RETURN would continue with other rules.
  */
 function iptablesLines({ network, subnet, masquerade, forward }: OverlayFilter): readonly string[] {
   const { family, masqueradeChain, forwardChain } = filterNames(network)
@@ -145,9 +145,8 @@ function iptablesLines({ network, subnet, masquerade, forward }: OverlayFilter):
 }
 
 /**
- * The jump to the masquerading goes to the front, ahead of Docker's own; the one to the forwarding to the end, so that an
- * administrator's rules still count and only the policy (DROP, where Docker runs) is overruled. A jump that is there once
- * stays where it is.
+ * The masquerade jump is inserted first, ahead of Docker's. The forward jump is appended, so that an administrator's
+ * rules still apply and only the policy (DROP with Docker) is overridden. An existing jump is not moved.
  */
 function iptablesScript(filter: OverlayFilter, { lines: observed }: ObservedFilter): string {
   const { masqueradeChain, forwardChain } = filterNames(filter.network)
@@ -163,7 +162,7 @@ function iptablesScript(filter: OverlayFilter, { lines: observed }: ObservedFilt
     const jumpsStay = target !== undefined && jumps.length === 1 && jumps[0] === target
     return [
       `*${table}`,
-      // declared anew, a chain is emptied
+      // Declaring a chain flushes it.
       `:${chain} - [0:0]`,
       ...rules.map((line) => line.slice(table.length + 1)),
       ...(jumpsStay ? [] : jumps.map((line) => line.slice(table.length + 1).replace(/^-A /, '-D '))),

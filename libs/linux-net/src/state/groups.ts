@@ -1,7 +1,4 @@
-/**
- * The values by key, each group in the given order. Made for thousands of values with a key each: what the first of a key
- * needs is one entry of a map, no array.
- */
+/** Groups values by key, keeping their order. Most keys have one value, so the first is stored without an array. */
 export class Groups<Value> {
   readonly #first = new Map<string, Value>()
   readonly #more = new Map<string, Value[]>()

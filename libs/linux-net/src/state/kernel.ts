@@ -1,4 +1,7 @@
-/** The port to a machine's kernel: look, change, hear of changes. The real one is `openKernel`, the fake `createModelKernel`. */
+/**
+ * The port to a machine's kernel: observe, apply, and watch for changes. `openKernel` is the real one and
+ * `createModelKernel` the fake.
+ */
 import type { NetworkCommand } from './command.ts'
 import type { FilterMode, ObservedFilter, OverlayFilter } from './filter.ts'
 import type { NetworkState } from './network-state.ts'
@@ -14,7 +17,7 @@ export type FailureReason =
   | 'no-device'
   /** The next hop is not on a link. */
   | 'unreachable'
-  /** Somebody else has this already. */
+  /** The object already exists. */
   | 'exists'
   /** Not tried, because making its device failed before. */
   | 'skipped'
@@ -24,21 +27,21 @@ export type FailureReason =
 export type Failure = {
   readonly command: NetworkCommand
   readonly reason: FailureReason
-  /** What the kernel or the program said. */
+  /** The error message of the kernel or the program. */
   readonly text: string
-  /** What to do, where we know. */
+  /** A remedy, if one is known. */
   readonly hint?: string
 }
 
-/** Packets that came to this machine and were dropped before anybody saw them. */
+/** Counts of incoming packets that the kernel dropped silently. */
 export type PacketDrops = {
-  /** Datagrams and segments to this machine itself, tunnelled ones included. */
+  /** UDP and TCP packets with a wrong checksum, including tunnelled ones. */
   readonly wrongChecksum: number
-  /** The way back to the sender leads over another link, and `rp_filter` is strict. */
+  /** Packets dropped by a strict `rp_filter`, because the route back to the sender uses another link. */
   readonly reversePath: number
 }
 
-/** The way to an address as the kernel would choose it now. */
+/** The result of `ip route get`. */
 export type RouteLookup = {
   /** Absent: the address is on the link itself, or is the machine's own. */
   readonly gateway?: string | undefined
@@ -46,53 +49,54 @@ export type RouteLookup = {
   readonly source?: string | undefined
 }
 
-/** Something changed that this kernel port did not do itself: look again. */
+/** A change that this port did not make. The caller should observe again. */
 export type KernelChange = {
   readonly kind: 'link' | 'address' | 'route' | 'neighbour' | 'forwarding' | 'unknown'
   /** What the monitor printed, for the log. */
   readonly text: string
 }
 
-/** The filter's half of the port. All of it is idempotent. */
+/** The packet filter part of the port. All methods are idempotent. */
 export interface KernelFilter {
   /** Which packet filter the rules go into; decided once, at the first use. */
   mode(signal?: AbortSignal): Promise<FilterMode>
-  /** What is there of the rules of one network. */
+  /** Reads the current rules of one network. */
   observe(network: string, signal?: AbortSignal): Promise<ObservedFilter>
   /**
-   * Makes the rules of one network what they should be, in one transaction; no effect when they are so already.
-   *
-   * @returns the lines that were missing or too many; empty when nothing had to be done
+   * Corrects the rules of one network in one transaction.
+   * @returns the missing and surplus lines; empty if the rules were already correct
    */
   sync(filter: OverlayFilter, signal?: AbortSignal): Promise<readonly string[]>
-  /** Takes away all rules of one network, in every packet filter there is. */
+  /** Removes all rules of one network, from both nftables and iptables. */
   remove(network: string, signal?: AbortSignal): Promise<void>
 }
 
 /**
- * A machine's kernel.
- *
- * Level-triggered: `changes` only says that a look is due. After a look, `known` follows the port's own commands, so
- * that a peer's change costs no look: `apply(diff(desired, kernel.known() ?? await kernel.observe(…), ownership).commands)`.
+ * A machine's kernel. It is level-triggered: `changes` only says that `observe` is due. Between observations, `known`
+ * tracks the port's own commands, so a peer's change needs no new one: `apply(diff(desired, kernel.known() ?? await
+ * kernel.observe(…), ownership).commands)`.
  */
 export interface Kernel extends AsyncDisposable {
   /**
-   * A full look: all links and addresses, the main table's routes, the neighbours and forwarding entries of the
-   * ownership's devices. Rejects rather than answer with less.
+   * Reads all links and addresses, the main table's routes, and the neighbours and FDB entries of the owned devices. It
+   * rejects instead of returning a partial state.
    */
   observe(ownership: Ownership, signal?: AbortSignal): Promise<NetworkState>
   /**
-   * The last look, and what was applied since. `undefined` before the first look, after a command failed, and after
-   * `changes` reported anything: then a look is due.
+   * The last observation plus the commands applied since. `undefined` before the first one, after a failed command, and
+   * after an outside change.
    */
   known(): NetworkState | undefined
   /** Applies the commands in their order; one that fails does not stop the others. */
   apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly Failure[]>
-  /** Changes by others, several at once as one. Ends when the signal fires; what was missed in between is said as `unknown`. */
+  /** Yields outside changes, coalesced, until the signal aborts. Missed events are reported as `unknown`. */
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
-  /** The way to an address; `undefined`: there is none. Answers are kept until a link, an address or a route changes. */
+  /**
+   * The route to an address; `undefined` if there is none. Results are cached until a link, an address or a route
+   * changes.
+   */
   routeTo(address: string, signal?: AbortSignal): Promise<RouteLookup | undefined>
-  /** Watches for a second what is dropped on arrival; `undefined`: this host cannot tell. */
+  /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
   /** Deletes everything that the ownership says is ours: devices, addresses, routes, neighbours, entries, and the networks' rules. */
   removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly Failure[]>

@@ -9,33 +9,33 @@ import type { Ownership } from './ownership.ts'
 import { PendingChange } from './pending-change.ts'
 import { containsPrefix, parsePrefix } from './prefix.ts'
 
-/** What a test sees and does beside the port. */
+/** The fake kernel, with extra methods for tests. */
 export interface ModelKernel extends Kernel {
-  /** Everything that is there. */
+  /** The whole current state. */
   state(): NetworkState
   /** The rules by network. */
   filters(): ReadonlyMap<string, OverlayFilter>
-  /** Somebody else changes something: an administrator, another program. `changes` tells. */
+  /** Simulates an outside change, which `changes` reports. */
   disturb(...commands: readonly NetworkCommand[]): void
-  /** Somebody else takes the rules of a network away. */
+  /** Simulates an outside removal of a network's rules. */
   dropFilter(network: string): void
   /** Every command that was applied, as the line it would be in a batch. */
   readonly applied: readonly string[]
 }
 
-/** Faults of the model: how it differs from a kernel that obeys. */
+/** The initial state of the fake kernel, and the faults to inject. */
 export type ModelKernelOptions = {
   readonly initial?: NetworkState
   readonly filterMode?: FilterMode
-  /** Commands that fail, and how; asked before each one. */
+  /** Called before each command; return a failure to make it fail. */
   readonly fail?: (command: NetworkCommand) => Omit<Failure, 'command'> | undefined
-  /** What is dropped in the second in which somebody watches; default nothing. */
+  /** The result of `watchDrops`; default none. */
   readonly drops?: PacketDrops
-  /** A rejection of the next look, such as a kernel that cannot be read. */
+  /** Called before each `observe`; return an error to make it reject. */
   readonly failObserve?: () => Error | undefined
 }
 
-/** A kernel in memory that obeys as the real one does. New devices get the MAC `02:00:00:00:00:NN`. */
+/** Creates an in-memory kernel that behaves like the real one. New devices get the MAC `02:00:00:00:00:NN`. */
 export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel {
   const network = new ModelNetwork(options.initial ?? emptyState)
   const filters = new Map<string, OverlayFilter>()

@@ -1,6 +1,5 @@
 /**
- * What the kernel does with our commands, as a model: the base of the fake kernel, and how the real port follows its own
- * commands between two looks.
+ * A model of how the kernel applies commands. The fake kernel uses it, and so does the real port for its cached state.
  */
 import type { NetworkCommand } from './command.ts'
 import type { FailureReason } from './kernel.ts'
@@ -28,7 +27,7 @@ export class ModelNetwork {
   readonly #neighbours = new Map<string, Neighbour>()
   readonly #forwarding = new Map<string, readonly ForwardingEntry[]>()
   #state: NetworkState | undefined
-  /** The links' own routes; we make none of them. */
+  /** A cache of the connected routes, which no command creates. */
   #connected: readonly { readonly device: string | undefined; readonly prefix: Prefix | undefined }[] | undefined
 
   constructor(state: NetworkState) {
@@ -39,7 +38,7 @@ export class ModelNetwork {
     for (const entry of state.forwarding) append(this.#forwarding, entryKey(entry), entry)
   }
 
-  /** What is there now. The same value until the next command that has an effect. */
+  /** The current state. The same object is returned until the next command. */
   state(): NetworkState {
     this.#state ??= {
       links: [...this.#links.values()],
@@ -137,7 +136,7 @@ export class ModelNetwork {
     }
   }
 
-  /** The kernel sends nothing to a device by way of the device's own address. */
+  /** The kernel rejects a gateway that is an address of the same device. */
   #isOwnAddress(device: string | undefined, gateway: string | undefined): boolean {
     if (gateway === undefined) return false
     for (const { device: of, address } of this.#addresses.values()) {
@@ -212,7 +211,7 @@ export class ModelNetwork {
 const neighbourKey = ({ device, ip }: Neighbour): string => `${device} ${ip}`
 const entryKey = ({ device, mac }: ForwardingEntry): string => `${device} ${mac}`
 
-/** Whether a route is meant by the words of a deletion, which may leave out some. */
+/** Whether a route matches a delete command, which may omit fields. */
 const sameTarget = (a: Route, b: Route): boolean =>
   (b.gateway === undefined || a.gateway === b.gateway) &&
   (b.device === undefined || a.device === b.device) &&

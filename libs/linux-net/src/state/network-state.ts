@@ -1,22 +1,21 @@
 /**
- * Links, addresses, routes, neighbours and forwarding entries as values: what `ip` and `bridge` print, without what
- * nobody here decides on. Addresses and prefixes are text as `ip` prints it: `10.5.34.0/24`, `10.78.0.2`,
- * `02:42:ac:11:00:02`.
+ * Links, addresses, routes, neighbours and FDB entries as values, with only the fields that the overlay needs.
+ * Addresses are strings as `ip` prints them: `10.5.34.0/24`, `10.78.0.2`, `02:42:ac:11:00:02`.
  */
 
-/** What makes two vxlan devices different ones; the kernel takes none of it as a change of an existing device. */
+/** The options of a vxlan device. Changing any of them means recreating the device. */
 export type VxlanOptions = {
   readonly vni: number
-  /** The link below, by name. */
+  /** The name of the underlay link. */
   readonly underlay?: string | undefined
   /** Source address of the outer packets. */
   readonly local?: string | undefined
-  /** UDP port; Linux takes 8472 where none is said. */
+  /** The UDP port; Linux's default is 8472. */
   readonly port: number
   readonly learning: boolean
   /** Group based policy. */
   readonly gbp: boolean
-  /** Multicast group, or the one remote: only devices that others made have it. */
+  /** The multicast group or default remote. The overlay never sets it. */
   readonly group?: string | undefined
 }
 
@@ -27,14 +26,14 @@ export type Link = {
   readonly kind: string
   readonly mtu: number
   readonly up: boolean
-  /** Of a desired link: absent means that any will do. */
+  /** In a desired link, absent means any address. */
   readonly mac?: string | undefined
   readonly vxlan?: VxlanOptions | undefined
-  /** Number in the kernel; of observed links only. */
+  /** The interface index; only on observed links. */
   readonly index?: number | undefined
-  /** The bridge or bond that it is a port of; of observed links only. */
+  /** The bridge or bond that the link is a port of; only on observed links. */
   readonly master?: string | undefined
-  /** The note that a device can carry (`ip link set alias`); of observed links only. */
+  /** The alias (`ip link set alias`); only on observed links. */
   readonly alias?: string | undefined
   /** Marks the loopback link; only on observed links. */
   readonly loopback?: boolean | undefined
@@ -47,14 +46,16 @@ export type Address = { readonly device: string; readonly address: string; reado
 export type Route = {
   /** `10.5.34.0/24`; `default` is `0.0.0.0/0` and `::/0`; one address is a `/32` or `/128`. */
   readonly destination: string
-  /** Of a desired route: at least one of gateway and device. Observed multipath routes have neither. */
+  /** A desired route has a gateway, a device or both. An observed multipath route has neither. */
   readonly gateway?: string | undefined
   readonly device?: string | undefined
-  /** The gateway is taken for a neighbour on the device although no prefix says so. */
+  /** Treat the gateway as directly reachable on the device, even without a matching prefix. */
   readonly onlink?: boolean | undefined
   /** Source address for packets of this host. */
   readonly source?: string | undefined
-  /** Number or one of the kernel's names: `kernel`, `boot`, `static`, `156`. Absent in a desired route: the ownership's. */
+  /**
+   * A number or a kernel name: `kernel`, `boot`, `static`, `156`. A desired route defaults to the ownership's protocol.
+   */
   readonly protocol?: string | undefined
   /** Absent: 0 (IPv6: 1024, which is what the kernel makes of 0). */
   readonly metric?: number | undefined
@@ -64,16 +65,16 @@ export type Route = {
   readonly type?: string | undefined
 }
 
-/** Which hardware address a next hop has. Desired ones are permanent. */
+/** An ARP or NDP entry. Desired entries are permanent. */
 export type Neighbour = {
   readonly device: string
   readonly ip: string
   readonly mac: string
-  /** Of observed ones: `false` for what the kernel found out by itself. Absent: permanent. */
+  /** `false` for an observed entry that the kernel learned. Absent means permanent. */
   readonly permanent?: boolean | undefined
 }
 
-/** An entry of a vxlan device's table: frames for `mac` go to the machine at `remote`. */
+/** An FDB entry of a vxlan device: frames for `mac` go to the machine at `remote`. */
 export type ForwardingEntry = { readonly device: string; readonly mac: string; readonly remote: string }
 
 /** What a machine's network looks like, or should look like; order has no meaning. */
@@ -85,12 +86,12 @@ export type NetworkState = {
   readonly forwarding: readonly ForwardingEntry[]
 }
 
-/** A state with nothing in it: as desired state it means "nothing of ours". */
+/** The empty state. As the desired state, it removes all owned objects. */
 export const emptyState: NetworkState = { links: [], addresses: [], routes: [], neighbours: [], forwarding: [] }
 
 /**
- * What tells two routes of a table apart in the kernel: destination and metric. The destination's own text where the metric
- * is the usual one: no text is made for most routes, of which there may be thousands.
+ * The kernel's key of a route: destination and metric. With the default metric it is the destination itself, which
+ * avoids building thousands of strings.
  */
 export const routeKey = ({ destination, metric }: Pick<Route, 'destination' | 'metric'>): string =>
   metric === undefined || metric === (destination.includes(':') ? 1024 : 0) ? destination : `${destination} ${metric}`

@@ -1,9 +1,9 @@
-/** Which of the things that a machine's network consists of are ours: everything else is never touched. */
+/** Defines which kernel objects the overlay owns. It never changes any other. */
 
 import type { Link, NetworkState, Route } from './network-state.ts'
 import { containsPrefix, containsText, type Prefix, parsePrefix } from './prefix.ts'
 
-/** A device that we make, or that the program next to us makes (`tun`: it is configured here, never made or deleted). */
+/** An owned device. A `vxlan` device is created and deleted here; a `tun` device is only configured. */
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
 
 /**
@@ -19,13 +19,13 @@ export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun
  */
 export type Ownership = {
   readonly devices: readonly OwnedDevice[]
-  /** The overlay's networks, also former ones whose remains are to go: `10.5.0.0/16`. */
+  /** The overlay's networks, including former ones whose leftovers must be removed: `10.5.0.0/16`. */
   readonly networks: readonly string[]
   /** Number that marks our routes, as text; see {@link routeProtocol}. */
   readonly routeProtocol: string
   /**
-   * More protocols whose routes inside `networks` are taken for ours if they are plain ways over `underlay`, to a gateway
-   * and without a metric or a source: `boot` for the routes that the original daemon left.
+   * More route protocols to treat as owned, for plain gateway routes over `underlay` inside `networks`: `boot` for the
+   * routes that the original flanneld left.
    */
   readonly adoptedProtocols?: readonly string[]
   /**
@@ -33,28 +33,28 @@ export type Ownership = {
    * `cluster-overlay:10.5.0.0/16`.
    */
   readonly mark?: string
-  /** The link that the overlay runs over, for `Kernel.changes`: its changes are told. It is never touched. */
+  /** The underlay link. `Kernel.changes` reports its changes, but it is never modified. */
   readonly underlay?: string
 }
 
 /** The protocol number of the overlay's routes. Free in iproute2's table and used by no routing daemon known to us. */
 export const routeProtocol = '156'
 
-/** Why a device of one of our names is somebody else's; `undefined`: it is ours. */
-export function foreignBecause(
+/** Why a device with an owned name belongs to another program; `undefined` if it is owned. */
+export function foreignDeviceReason(
   link: Link,
   owned: OwnedDevice,
   { addresses }: NetworkState,
   { mark, networks }: Ownership,
 ): string | undefined {
   if (link.kind !== owned.kind) return `it is of kind ${link.kind === '' ? 'hardware' : link.kind}, not ${owned.kind}`
-  // a tun device is made by the program that asks, under a name that the kernel chose for it
+  // This process created the tun device, under a name that the kernel chose.
   if (owned.kind === 'tun') return undefined
   if (link.master !== undefined) return `it is a port of ${link.master}`
   if (link.alias !== undefined && link.alias !== '') {
     return link.alias === mark ? undefined : `it is marked as that of "${link.alias}"`
   }
-  // The original calls its device after its VNI; whoever calls another one so is not the original, and not us.
+  // flannel names its device after the VNI, so a device with a different VNI belongs to another program.
   const named = /\.(\d+)$/.exec(link.name)?.[1]
   if (named !== undefined && link.vxlan !== undefined && link.vxlan.vni !== Number(named)) {
     return `its VNI is ${link.vxlan.vni}`
@@ -66,7 +66,7 @@ export function foreignBecause(
   return elsewhere && `it has the address ${elsewhere.address}, which is outside ${networks.join(', ')}`
 }
 
-/** Whether a route is that of a link itself: packets go to the neighbours on it without a next hop. */
+/** Whether a route is a connected route: it leads to a link, without a gateway. */
 export const isConnected = ({ gateway, device, protocol, scope, type }: Route): boolean =>
   type === undefined && gateway === undefined && device !== undefined && (protocol === 'kernel' || scope === 'link')
 
@@ -94,7 +94,9 @@ export function isOurRoute(
 const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string | undefined): boolean =>
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 
-/** The routes that are ours only because their protocol is adopted: worth a word before they are changed. */
+/**
+ * The routes that are owned only through `adoptedProtocols`, so that the caller can log them before it changes them.
+ */
 export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: Ownership): readonly Route[] {
   const networks = ownership.networks.flatMap((network) => parsePrefix(network) ?? [])
   const { adoptedProtocols: _, ...own } = ownership
@@ -105,10 +107,9 @@ export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownershi
 }
 
 /**
- * The links of the machine that lie inside the overlay's network: `10.78.0.0/24 dev eth0` inside `10.78.0.0/16`. A network
- * with such a link other than the own subnet's bridge must not be used: leases of other machines would cut the link off.
- *
- * @param except prefixes that may be there: this machine's own subnet, now and before
+ * The connected routes inside the overlay network, such as `10.78.0.0/24 dev eth0` inside `10.78.0.0/16`. Such a
+ * network is unusable, because a peer's lease could cut the link off.
+ * @param except allowed prefixes: this machine's current and former subnets
  */
 export function connectedRoutesInside(
   network: string,

@@ -1,7 +1,7 @@
-/** Changes on their way to the one who asked for them: at most one waits, however many come. */
+/** Coalesces change notifications for one consumer. */
 import type { KernelChange } from './kernel.ts'
 
-/** A box for one change; two changes in it become one, of the kind that both have, else `unknown`. */
+/** Holds at most one change. Two changes merge into one, of kind `unknown` if their kinds differ. */
 export class PendingChange {
   #waiting: KernelChange | undefined
   #wake: () => void = () => undefined

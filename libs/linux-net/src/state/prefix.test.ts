@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { containsText, isAddress, parsePrefix, wholeDestination } from './prefix.ts'
+import { containsText, isAddress, normaliseDestination, parsePrefix } from './prefix.ts'
 
 it.each([
   ['10.5.0.0/16', '10.5.34.0/24', true],
@@ -36,7 +36,7 @@ it.each([
   ['10.5.0.7', 4, '10.5.0.7/32'],
   ['fd00::7', 6, 'fd00::7/128'],
   ['10.5.0.0/24', 4, '10.5.0.0/24'],
-] as const)('%s of IPv%s is %s', (text, family, whole) => expect(wholeDestination(text, family)).toBe(whole))
+] as const)('%s of IPv%s is %s', (text, family, whole) => expect(normaliseDestination(text, family)).toBe(whole))
 
 it('any text is a prefix or none', () => {
   fc.assert(fc.property(fc.oneof(fc.string(), fc.ipV4Extended(), fc.ipV6()), (text) => void parsePrefix(text)))

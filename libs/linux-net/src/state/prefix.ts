@@ -3,7 +3,7 @@
 /** `10.5.34.0/24` taken apart: family, all bits of the address, and how many of them count. */
 export type Prefix = { readonly family: 4 | 6; readonly bits: bigint; readonly length: number }
 
-/** The prefix that a text says; an address alone is a prefix of one address. `undefined`: neither. Host bits are kept. */
+/** Parses a prefix, keeping host bits; a bare address is a /32 or /128. `undefined` for invalid text. */
 export function parsePrefix(text: string): Prefix | undefined {
   const slash = text.indexOf('/')
   const address = slash < 0 ? text : text.slice(0, slash)
@@ -22,7 +22,7 @@ export function containsPrefix(outer: Prefix, inner: Prefix): boolean {
   return outer.bits >> hostBits === inner.bits >> hostBits
 }
 
-/** {@link containsPrefix} of texts; a text that is no prefix contains nothing and lies in nothing. */
+/** {@link containsPrefix} for strings; false if either is invalid. */
 export function containsText(outer: string, inner: string): boolean {
   const [outerPrefix, innerPrefix] = [parsePrefix(outer), parsePrefix(inner)]
   return outerPrefix !== undefined && innerPrefix !== undefined && containsPrefix(outerPrefix, innerPrefix)
@@ -31,8 +31,8 @@ export function containsText(outer: string, inner: string): boolean {
 /** Whether a text is one address, of either family. */
 export const isAddress = (text: string): boolean => !text.includes('/') && parsePrefix(text) !== undefined
 
-/** How `ip` prints a destination, made whole: `default` and addresses without a length get one. */
-export function wholeDestination(destination: string, family: 4 | 6): string {
+/** Normalises a destination as `ip` prints it: `default` and bare addresses get a prefix length. */
+export function normaliseDestination(destination: string, family: 4 | 6): string {
   if (destination === 'default') return family === 4 ? '0.0.0.0/0' : '::/0'
   return destination.includes('/') ? destination : `${destination}/${destination.includes(':') ? 128 : 32}`
 }

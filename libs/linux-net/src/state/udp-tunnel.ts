@@ -1,10 +1,9 @@
 /**
- * The udp backend's data plane as the rest of us sees it: a TUN device whose packets travel as the bare content of UDP
- * datagrams, one packet each. Values and ports only, so that a service can name and fake them.
- * Rules: docs/rules/flannel.md §7.1.
+ * The interface of the udp backend's data plane: a TUN device whose packets are sent as the payload of UDP datagrams,
+ * one each. Types only, so that a service can fake it. Rules: docs/rules/flannel.md §7.1.
  */
 
-/** Another machine: whatever goes to `subnet` is sent to `publicIp`, and only it may send what comes from `subnet`. */
+/** A peer: packets for `subnet` are sent to `publicIp`, and packets from `subnet` are accepted only from it. */
 export type UdpTunnelPeer = {
   /** '10.5.34.0/24'. Subnets may overlap: the longest that contains an address is its peer. */
   readonly subnet: string
@@ -22,7 +21,7 @@ export type UdpTunnelDropReason =
   | 'not-ipv4'
   /** Time to live used up. */
   | 'ttl-expired'
-  /** From our side: no peer has this destination. Answered with "net unreachable" where the rules allow it. */
+  /** An outgoing packet matches no peer. It is answered with ICMP "net unreachable" where that is allowed. */
   | 'no-route'
   /** From a machine that is no peer. */
   | 'unknown-sender'
@@ -39,7 +38,7 @@ export type UdpTunnelCounters = {
   readonly sentBytes: number
   readonly receivedPackets: number
   readonly receivedBytes: number
-  /** "Net unreachable" answers given to our own side. */
+  /** ICMP "net unreachable" messages sent to local senders. */
   readonly unreachableAnswers: number
   readonly drops: Readonly<Record<UdpTunnelDropReason, number>>
   /** System calls that moved packets: with them one sees how many packets each one carried. */
@@ -50,17 +49,17 @@ export type UdpTunnelCounters = {
 }
 
 export type UdpTunnel = AsyncDisposable & {
-  /** The name that the kernel gave: 'flannel0'. Address, MTU, up and routes are set by whoever opened the tunnel. */
+  /** The name that the kernel assigned, such as 'flannel0'. The caller sets its address, MTU, state and routes. */
   readonly device: string
   /** The port that the socket is bound to; the one asked for, or the kernel's choice for 0. */
   readonly port: number
   /**
-   * Replaces the table as a whole; in effect before the next burst of packets (a burst is bounded).
-   * Throws `linux-net/bad-tunnel-peer` for a subnet or address that is none.
+   * Replaces all peers, with effect from the next burst of packets. Throws `linux-net/bad-tunnel-peer` for an invalid
+   * subnet or address.
    */
   readonly setPeers: (peers: readonly UdpTunnelPeer[]) => void
   readonly counters: () => UdpTunnelCounters
-  /** Settles when the data plane ended by itself, with why; never after it was disposed of. */
+  /** Resolves with the error if the data plane stops unexpectedly; never after disposal. */
   readonly failed: Promise<Error>
 }
 
@@ -73,9 +72,12 @@ export type UdpTunnelOptions = {
   readonly peers?: readonly UdpTunnelPeer[]
   /** Whether datagrams must come from a peer and carry a source in its subnet; default true. */
   readonly isSenderChecked?: boolean
-  /** Whether packets may cross the device in bundles of up to 64 KiB; default true. False: one system call per packet. */
+  /**
+   * Whether to use GSO and GRO, which pass bundles of up to 64 KiB through the device. Default true; false costs one
+   * system call for each packet.
+   */
   readonly isBundling?: boolean
 }
 
-/** Opens a tunnel: what a service is given, a worker file already chosen. */
+/** Opens a tunnel. The app supplies this function, bound to its worker file. */
 export type OpenUdpTunnel = (options: UdpTunnelOptions) => Promise<UdpTunnel>

@@ -1,4 +1,4 @@
-/** One piece of memory for packets and for the kernel's structures that point into it: given out once, used for ever. */
+/** A bump allocator for packet buffers and the kernel structures that point into them. Nothing is ever freed. */
 import { vectorBytes } from './system.ts'
 
 export class Arena {
@@ -12,7 +12,7 @@ export class Arena {
     this.base = base
   }
 
-  /** An offset at a multiple of 64 bytes. */
+  /** Allocates bytes, and returns their offset, aligned to 64. */
   take(bytes: number): number {
     const at = this.#used
     this.#used += (bytes + 63) & ~63
@@ -37,5 +37,5 @@ export class Arena {
   }
 }
 
-/** The vectors of one kernel structure. */
+/** The offset of an entry in an array of `struct iovec`. */
 export const vectorAt = (start: number, index: number): number => start + index * vectorBytes

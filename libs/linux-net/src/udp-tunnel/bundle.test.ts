@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { countedBytes, layOut, makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
 import { Bundle } from './bundle.ts'
 import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
-import { bundleKindOf, isChecksumOpen, offloadBytes, segmentBytesOf } from './offload.ts'
+import { bundleKindOf, isChecksumPartial, offloadBytes, segmentBytesOf } from './offload.ts'
 import { bundleHeaderBytes, completeChecksum, isTransportChecksumRight, writeSegmentHeader } from './segment.ts'
 
 /** What a bundle cut into packets gives, each as bytes of its own. */
@@ -73,7 +73,7 @@ describe('a bundle', () => {
   })
   it('has the header that the kernel asks for, its checksum open', () => {
     const view = viewOf(join(flow(3, 100, 40, { protocol: 'udp' })).bundle)
-    expect([isChecksumOpen(view, 0), bundleKindOf(view, 0), segmentBytesOf(view, 0)]).toEqual([true, 5, 100])
+    expect([isChecksumPartial(view, 0), bundleKindOf(view, 0), segmentBytesOf(view, 0)]).toEqual([true, 5, 100])
     expect([view.getUint16(2, true), view.getUint16(6, true), view.getUint16(8, true)]).toEqual([28, 20, 6])
     expect(view.getUint16(offloadBytes + 2)).toBe(28 + 240)
     expect(foldSum(sumWords(view, offloadBytes, offloadBytes + 20))).toBe(0xffff)

@@ -1,7 +1,7 @@
 /**
- * From what travelled to what the kernel takes in one go: packets that follow each other in one TCP connection or UDP flow
- * become a bundle of up to 64 KiB, which the kernel handles like one packet. Only what `segment.ts` would cut into the very
- * same packets is bundled; whatever is odd in any way stays by itself, in its order.
+ * Receive offload (GRO) in user space: merges consecutive packets of one TCP or UDP flow into a bundle of up to 64 KiB,
+ * which the kernel handles as one packet. Packets are merged only if `segment.ts` would split the bundle into exactly
+ * the same ones.
  */
 import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
 import { fragmentOf, headerBytesOf, protocolOf, protocolTcp, protocolUdp, totalBytesOf } from './ip-packet.ts'
@@ -15,7 +15,7 @@ const doNotFragment = 0x4000
 export const bundlePacketsMax = 64
 const totalBytesMax = 0xffff
 
-/** A bundle in the making; one is made and used again, for a packet costs nothing to look at. */
+/** The bundle being built. One instance is reused, so that packets cause no allocation. */
 export class Bundle {
   readonly #view: DataView
   #isUdpTaken: boolean
@@ -40,7 +40,7 @@ export class Bundle {
     return this.#headerBytes
   }
 
-  /** From now on UDP stays by itself: the kernel refused a bundle of it. */
+  /** Stops merging UDP packets, after the kernel rejected a UDP bundle. */
   refuseUdp(): void {
     this.#isUdpTaken = false
   }
@@ -49,7 +49,7 @@ export class Bundle {
     return this.#protocol === protocolUdp
   }
 
-  /** Begins anew with a whole packet; it may stand alone for ever. */
+  /** Starts a new bundle with this packet. */
   begin(at: number): void {
     const view = this.#view
     this.packets = 1
@@ -66,11 +66,11 @@ export class Bundle {
     if (!this.#isClosed && this.#protocol === protocolTcp) this.#note(view.getUint8(at + 33))
   }
 
-  /** Takes the packet as the bundle's next, or says that it does not belong. */
+  /** Appends a packet; false if it does not continue the bundle. */
   append(at: number): boolean {
     const view = this.#view
     if (this.#isClosed || this.packets === bundlePacketsMax || !this.#continues(at)) return false
-    // The kernel will not look at the checksums of a bundle, so a packet that was damaged on its way must stay outside.
+    // The kernel does not verify the checksums of a bundle, so a corrupted packet must not be merged.
     if (!this.#isFirstChecked) {
       this.#isFirstChecked = true
       if (!this.#isSound(this.#firstAt)) {

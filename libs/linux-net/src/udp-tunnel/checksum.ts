@@ -1,6 +1,6 @@
 /**
- * The Internet checksum (RFC 1071) over a `DataView`, and its small change when a packet's time to live goes down by one
- * (RFC 1624). Read through a `DataView` because packets lie at any address; it is also what the compiler makes fastest.
+ * The Internet checksum (RFC 1071), and its incremental update for a decremented TTL (RFC 1624). It uses a `DataView`,
+ * which handles unaligned packets and is fastest in V8.
  */
 
 /**
@@ -39,19 +39,17 @@ export const checksumOf = (sum: number): number => ~foldSum(sum) & 0xffff
 export const udpChecksumOf = (sum: number): number => checksumOf(sum) || 0xffff
 
 /**
- * What TCP and UDP put before their segment when they sum it up: both addresses, the protocol, the length.
- *
- * @param at where the IPv4 header begins
- * @param length of the segment, its header included
+ * The sum of the TCP or UDP pseudo header: both addresses, the protocol and the length.
+ * @param at the offset of the IPv4 header
+ * @param length the length of the segment, including its header
  */
 export function pseudoHeaderSum(view: DataView, at: number, protocol: number, length: number): number {
   return view.getUint32(at + 12) + view.getUint32(at + 16) + protocol + length
 }
 
 /**
- * Takes one from an IPv4 header's time to live and corrects the checksum for it.
- *
- * @returns whether the packet may live on; otherwise nothing is changed
+ * Decrements the TTL of an IPv4 header, and updates its checksum.
+ * @returns false, without a change, if the TTL has expired
  */
 export function decrementTimeToLive(view: DataView, at: number): boolean {
   const timeToLive = view.getUint8(at + 8)

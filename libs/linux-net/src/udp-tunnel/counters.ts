@@ -1,4 +1,4 @@
-/** The figures of a tunnel in memory that two threads see: one counts, the other reads. */
+/** The tunnel's counters, in shared memory: the worker thread writes them and the main thread reads them. */
 import type { UdpTunnelCounters, UdpTunnelDropReason } from '../state/udp-tunnel.ts'
 
 const places = {
@@ -24,7 +24,7 @@ const dropPlaces: Readonly<Record<UdpTunnelDropReason, number>> = {
   refused: 16,
 }
 
-/** Doubles: aligned, their eight bytes are written at once on every machine that we run on. */
+/** Aligned doubles, which all supported architectures write atomically. */
 export class CounterBlock {
   readonly memory: SharedArrayBuffer
   readonly #values: Float64Array

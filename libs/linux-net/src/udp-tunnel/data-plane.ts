@@ -1,8 +1,10 @@
 /**
- * The way of a packet: device → table → peers, and socket → checks → device, in bursts that end, so that a new table never
- * waits. One thread runs it and sleeps in `poll` as soon as nothing moves: to look again for 20 or 100 rounds first gained
- * nothing on two busy processors (round trip 150 µs, 200 and 400). After its making nothing is allocated per packet.
- * Rules: docs/rules/flannel.md §7.1; ours: longest prefix, senders checked, cut-off packets dropped.
+ * The packet loop: device → peer table → socket, and socket → checks → device. Bursts are bounded, so that a new table
+ * applies quickly. The thread blocks in `poll` as soon as it is idle; busy-polling for 20 or 100 rounds made a round
+ * trip slower on two busy cores (200 and 400 µs against 150). Nothing is allocated per packet.
+ *
+ * Rules: docs/rules/flannel.md §7.1. In addition it uses longest-prefix match, checks senders, and drops truncated
+ * packets.
  */
 import { Arena } from './arena.ts'
 import { decrementTimeToLive } from './checksum.ts'
@@ -15,7 +17,7 @@ import {
   bundleKindOf,
   checksumOffsetOf,
   checksumStartOf,
-  isChecksumOpen,
+  isChecksumPartial,
   offloadBytes,
   segmentBytesOf,
 } from './offload.ts'
@@ -42,7 +44,7 @@ import { unreachableBytesMax, writeUnreachable } from './unreachable.ts'
 export type DataPlaneOptions = {
   readonly device: number
   readonly socket: number
-  /** Readable when `control` should be looked at. */
+  /** An eventfd that becomes readable when `Control` has changed. */
   readonly wake: number
   /** The device's own address. */
   readonly address: number
@@ -51,16 +53,16 @@ export type DataPlaneOptions = {
   readonly isUdpBundled: boolean
 }
 
-/** What the outside wants, asked between two bursts. */
+/** Requests from the main thread, checked between bursts. */
 export type Control = {
-  /** A number that grows with every wish. */
+  /** Increases with every request. */
   readonly generation: () => number
   readonly isStopped: () => boolean
   /** The table that was set last. */
   readonly table: () => PeerTable
 }
 
-/** A packet of 64 KiB and what precedes it. */
+/** The offload header and a packet of 64 KiB. */
 const readBytesMax = offloadBytes + 0x10000
 const readAreaBytes = 8 * readBytesMax
 /** In one burst the device is read this often, unless the area is full before. */
@@ -89,7 +91,7 @@ export class DataPlane {
   readonly #controlsAt: number
   readonly #datagramsAt: number
   #table: PeerTable
-  /** Held because the kernel is given its address. */
+  /** Keeps the buffer alive, because the kernel is given its address. */
   #peerAddresses = new Uint8Array(0)
 
   constructor(system: System, counters: CounterBlock, table: PeerTable, options: DataPlaneOptions) {
@@ -145,7 +147,7 @@ export class DataPlane {
   /** Moves packets until it is stopped. Throws when the device is gone. */
   run(control: Control): void {
     const { view, base } = this.#arena
-    // Wishes may have come before we began.
+    // Start at 0, so that requests made before the loop started are seen.
     let seen = 0
     let isDeviceReady = true
     let isSocketReady = true
@@ -213,7 +215,8 @@ export class DataPlane {
       } else {
         const sender = view.getUint32(this.#namesAt + index * socketAddressBytes + 4)
         const size = this.#gatheredSize(index, message) || bytes
-        // Gathered datagrams are of one size, the last may be shorter. An empty one is a datagram, too.
+        // With UDP_GRO, all datagrams of a message have one size, except that the last may be shorter. An empty
+        // datagram counts, too.
         let offset = 0
         do {
           this.#receive(at + offset, Math.min(size, bytes - offset), sender)
@@ -246,7 +249,7 @@ export class DataPlane {
     const kind = bundleKindOf(view, offloadAt)
     if (kind === bundleKind.none) {
       if (
-        isChecksumOpen(view, offloadAt) &&
+        isChecksumPartial(view, offloadAt) &&
         !completeChecksum(view, at, checksumStartOf(view, offloadAt), checksumOffsetOf(view, offloadAt))
       ) {
         this.#counters.drop('truncated')
@@ -294,7 +297,7 @@ export class DataPlane {
     if (bytes > 0 && this.#writer.writeAlone(this.#answerAt, bytes)) this.#counters.add('unreachableAnswers', 1)
   }
 
-  /** The size of each datagram when the kernel gathered several into this message, else 0. */
+  /** The UDP_GRO segment size of a message; 0 if it holds a single datagram. */
   #gatheredSize(index: number, message: number): number {
     const { view } = this.#arena
     if (view.getUint32(message + messageField.controlBytes, true) < 20) return 0

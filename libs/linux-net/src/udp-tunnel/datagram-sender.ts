@@ -1,6 +1,6 @@
 /**
- * From packets to datagrams: collects packets for peers and sends them with one system call. Packets of equal length to
- * the same peer travel to the kernel as one message that it cuts itself (UDP_SEGMENT); on the wire each is a datagram.
+ * Batches outgoing packets into one `sendmmsg` call. Packets of equal length to one peer share a message, which the
+ * kernel splits into datagrams (UDP_SEGMENT).
  */
 import { type Arena, vectorAt } from './arena.ts'
 import type { CounterBlock } from './counters.ts'
@@ -30,7 +30,7 @@ const messagesMax = 128
 const vectorsMax = 2048
 const slotBytes = 128
 const slotsMax = 1024
-/** A full queue is waited for this often in one flush, this long each time; then what is left is dropped. */
+/** A flush waits this often, and this long each time, for a full socket buffer; then it drops the rest. */
 const waitsMax = 4
 const waitMs = 2
 
@@ -46,7 +46,7 @@ export class DatagramSender {
   readonly #pollAt: number
   readonly #segments = new Int32Array(messagesMax)
   readonly #bytes = new Int32Array(messagesMax)
-  #isCutting: boolean
+  #isSegmenting: boolean
   #peerAddresses = 0
   #messages = 0
   #vectors = 0
@@ -54,12 +54,12 @@ export class DatagramSender {
   #openPeer = -1
   #openSize = 0
 
-  constructor(system: System, arena: Arena, counters: CounterBlock, socket: number, isCutting: boolean) {
+  constructor(system: System, arena: Arena, counters: CounterBlock, socket: number, isSegmenting: boolean) {
     this.#system = system
     this.#arena = arena
     this.#counters = counters
     this.#socket = socket
-    this.#isCutting = isCutting
+    this.#isSegmenting = isSegmenting
     this.#messagesAt = arena.take(messagesMax * messageBytes)
     this.#vectorsAt = arena.take(vectorsMax * 16)
     this.#controlsAt = arena.take(messagesMax * controlBytes)
@@ -81,12 +81,12 @@ export class DatagramSender {
     return this.#messages
   }
 
-  /** Where the peers' socket addresses begin, as an address of memory. Nothing may be pending. */
+  /** Sets the memory address of the peers' `sockaddr_in` array. No messages may be pending. */
   usePeers(address: number): void {
     this.#peerAddresses = address
   }
 
-  /** A place for headers; whatever must be sent first to have one is sent. */
+  /** Allocates space for a packet's headers, flushing first if none is left. */
   headerSlot(): number {
     if (this.#slots === slotsMax || this.#vectors + 2 > vectorsMax) this.flush()
     const slot = this.#slotsAt + this.#slots * slotBytes
@@ -99,7 +99,7 @@ export class DatagramSender {
     const size = headerBytes + payloadBytes
     const last = this.#messages - 1
     const canJoin =
-      this.#isCutting &&
+      this.#isSegmenting &&
       peer === this.#openPeer &&
       size <= this.#openSize &&
       (this.#segments[last] ?? 0) < segmentsMax &&
@@ -111,7 +111,7 @@ export class DatagramSender {
     if (payloadBytes > 0) this.#push(payloadAt, payloadBytes)
     this.#segments[message] = (this.#segments[message] ?? 0) + 1
     this.#bytes[message] = (this.#bytes[message] ?? 0) + size
-    // A shorter one is the last of its message.
+    // UDP_SEGMENT allows a shorter packet only at the end of a message.
     if (size < this.#openSize) this.#openPeer = -1
   }
 
@@ -146,9 +146,10 @@ export class DatagramSender {
         break
       }
       const isCut = view.getUint32(this.#messagesAt + next * messageBytes + messageField.controlBytes, true) > 0
-      if (isCut && isAboutCutting(errno)) {
-        // No offload on the way out: from now on we send datagram by datagram. Too long for the path: only these.
-        if (errno === EIO || errno === EOPNOTSUPP) this.#isCutting = false
+      if (isCut && isSegmentationError(errno)) {
+        // If the device lacks segmentation offload, stop using it. For other errors, send only this message packet by
+        // packet.
+        if (errno === EIO || errno === EOPNOTSUPP) this.#isSegmenting = false
         this.#sendSingly(next)
       } else this.#counters.drop('refused', this.#segments[next] ?? 0)
       next += 1
@@ -173,11 +174,11 @@ export class DatagramSender {
     this.#messages = index + 1
     this.#openPeer = peer
     this.#openSize = size
-    // The size of the message's packets, for the moment it turns out to have more than one.
+    // Set the segment size now; it is used only if more packets join the message.
     arena.view.setUint16(this.#controlsAt + index * controlBytes + 16, size, true)
   }
 
-  /** The slot that was just given out holds the headers of the packet that is being added. */
+  /** Flushes without releasing the header slots, because the newest one belongs to the packet being added. */
   #flushKeepingSlots(): void {
     const slots = this.#slots
     this.flush()
@@ -232,5 +233,5 @@ export class DatagramSender {
   }
 }
 
-const isAboutCutting = (errno: number): boolean =>
+const isSegmentationError = (errno: number): boolean =>
   errno === EINVAL || errno === EMSGSIZE || errno === EIO || errno === EOPNOTSUPP

@@ -1,4 +1,4 @@
-/** From packets to the device: packets that continue each other are gathered and written as one bundle. */
+/** Writes received packets to the TUN device, merging consecutive packets of a flow into one bundle. */
 import { type Arena, vectorAt } from './arena.ts'
 import { Bundle, bundlePacketsMax } from './bundle.ts'
 import type { CounterBlock } from './counters.ts'
@@ -60,13 +60,13 @@ export class DeviceWriter {
     this.#packets[0] = at
   }
 
-  /** Writes what is still gathered; a new burst may wait again for a full queue. */
+  /** Writes the pending bundle, and resets the limit on waits for a full queue. */
   flush(): void {
     if (this.#bundle.packets > 0) this.#write()
     this.#waits = 0
   }
 
-  /** Writes one packet at once, past whatever is gathered. */
+  /** Writes one packet at once, bypassing the pending bundle. */
   writeAlone(at: number, bytes: number): boolean {
     this.#arena.setVector(this.#vectorsAt, this.#plainAt, offloadBytes)
     this.#arena.setVector(vectorAt(this.#vectorsAt, 1), at, bytes)
@@ -94,7 +94,7 @@ export class DeviceWriter {
       for (let index = 0; index < count; index += 1) bytes += totalBytesOf(arena.view, this.#packets[index] ?? 0)
       this.#countReceived(count, bytes)
     } else if (errno === EINVAL) {
-      // Not a bundle this kernel takes, whatever it promised; its packets are as good alone.
+      // The kernel rejected the bundle although it announced support, so write its packets one by one.
       if (bundle.isUdp) bundle.refuseUdp()
       for (let index = 0; index < count; index += 1) {
         const at = this.#packets[index] ?? 0
@@ -104,7 +104,7 @@ export class DeviceWriter {
     } else this.#counters.drop(errno === EAGAIN ? 'queue-full' : 'refused', count)
   }
 
-  /** @returns 0, or what the kernel said; `dropped` packets are counted then */
+  /** @returns 0, or the errno; on an error, `dropped` packets are counted as drops */
   #writeVectors(vectors: number, dropped: number): number {
     for (;;) {
       const written = this.#system.writev(this.#device, this.#arena.base + this.#vectorsAt, vectors)

@@ -5,7 +5,7 @@ export const protocolIcmp = 1
 export const protocolTcp = 6
 export const protocolUdp = 17
 
-/** No header is shorter; the original drops anything that is. */
+/** The minimum size of an IPv4 header. */
 export const ipHeaderBytesMin = 20
 
 export const headerBytesOf = (view: DataView, at: number): number => (view.getUint8(at) & 0x0f) * 4
@@ -16,7 +16,10 @@ export const destinationOf = (view: DataView, at: number): number => view.getUin
 /** Flags and offset: 0x4000 do not fragment, 0x2000 more fragments, the rest an offset in units of 8 bytes. */
 export const fragmentOf = (view: DataView, at: number): number => view.getUint16(at + 6)
 
-/** Why `length` bytes are no whole IPv4 packet, if so. After it every field up to the header's end can be read. */
+/**
+ * Validates an IPv4 packet, and returns the drop reason if it is invalid. After it passes, all header fields are in
+ * bounds.
+ */
 export function packetProblem(view: DataView, at: number, length: number): UdpTunnelDropReason | undefined {
   if (length < ipHeaderBytesMin) return 'truncated'
   if (view.getUint8(at) >>> 4 !== 4) return 'not-ipv4'

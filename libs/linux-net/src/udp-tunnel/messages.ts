@@ -1,4 +1,4 @@
-/** What the two threads of a tunnel tell each other. */
+/** The messages between the main thread and the tunnel's worker thread. */
 import type { LinuxNetErrorCode } from '../errors.ts'
 import type { PeerTable } from './peer-table.ts'
 
@@ -11,11 +11,11 @@ export type TunnelThreadData = {
   readonly isSenderChecked: boolean
   readonly isBundling: boolean
   readonly counters: SharedArrayBuffer
-  /** Two numbers of 32 bits: how many wishes there were, and 1 when the thread is to end. */
+  /** Two 32-bit integers: a counter of requests, and a stop flag. */
   readonly control: SharedArrayBuffer
 }
 
-/** What the thread tells. */
+/** A message from the worker thread. */
 export type TunnelThreadMessage =
   | { readonly type: 'opened'; readonly device: string; readonly port: number; readonly wake: number }
   | {
@@ -26,9 +26,9 @@ export type TunnelThreadMessage =
       readonly cause?: unknown
     }
 
-/** What the thread receives: the table, as a whole. */
+/** A message to the worker thread: the whole peer table. */
 export type TunnelTableMessage = { readonly type: 'peers'; readonly table: PeerTable }
 
-/** The places of the control numbers. */
-export const wishPlace = 0
-export const stopPlace = 1
+/** The indexes into `control`. */
+export const generationIndex = 0
+export const stopIndex = 1

@@ -1,10 +1,10 @@
 /**
- * What the kernel writes before each packet of a device opened with IFF_VNET_HDR: which checksum is still to be made and,
- * for a bundle of up to 64 KiB, where it is to be cut. Source: linux/virtio_net.h, `struct virtio_net_hdr`, in the host's
- * byte order; every host that we run on counts from the low end.
+ * `struct virtio_net_hdr` (linux/virtio_net.h), which precedes each packet of a device opened with IFF_VNET_HDR. It
+ * says which checksum is incomplete and where to split a GSO bundle. It is in host byte order; all supported hosts are
+ * little-endian.
  */
 
-/** The bytes before each packet. */
+/** The size of the header. */
 export const offloadBytes = 10
 
 const needsChecksum = 1
@@ -12,18 +12,18 @@ const needsChecksum = 1
 export const bundleKind = { none: 0, tcp: 1, udp: 5 } as const
 const ecnBit = 0x80
 
-/** Whether the checksum of TCP or UDP holds only the sum of the pseudo header yet. */
-export const isChecksumOpen = (view: DataView, at: number): boolean => (view.getUint8(at) & needsChecksum) !== 0
-/** One of `bundleKind`, or another number for what we never asked for. */
+/** Whether the TCP or UDP checksum is partial: it covers only the pseudo header. */
+export const isChecksumPartial = (view: DataView, at: number): boolean => (view.getUint8(at) & needsChecksum) !== 0
+/** The `gso_type`: one of `bundleKind`, or a type that was never enabled. */
 export const bundleKindOf = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
 /** The payload bytes of each packet of a bundle but the last. */
 export const segmentBytesOf = (view: DataView, at: number): number => view.getUint16(at + 4, true)
-/** Where the sum begins, counted from the packet. */
+/** `csum_start`: the offset in the packet at which the checksum starts. */
 export const checksumStartOf = (view: DataView, at: number): number => view.getUint16(at + 6, true)
-/** Where the checksum field is, counted from there. */
+/** `csum_offset`: the offset of the checksum field from `csum_start`. */
 export const checksumOffsetOf = (view: DataView, at: number): number => view.getUint16(at + 8, true)
 
-/** Writes the header of a bundle whose checksum is open. Lengths count from the packet's first byte. */
+/** Writes the header of a bundle with a partial checksum. Offsets count from the packet's first byte. */
 export function writeBundleOffload(
   view: DataView,
   at: number,

@@ -5,11 +5,11 @@ import { LinuxNetError } from '../errors.ts'
 import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
 import { CounterBlock } from './counters.ts'
 import {
-  stopPlace,
+  generationIndex,
+  stopIndex,
   type TunnelTableMessage,
   type TunnelThreadData,
   type TunnelThreadMessage,
-  wishPlace,
 } from './messages.ts'
 import { buildPeerTable, findBadPeer, parseAddress } from './peer-table.ts'
 
@@ -61,14 +61,14 @@ export async function openUdpTunnel(
 
   let isWakeOpen = true
   const wakeThread = (): void => {
-    Atomics.add(control, wishPlace, 1)
+    Atomics.add(control, generationIndex, 1)
     if (isWakeOpen) writeSync(wake, wakeBytes)
   }
   const stop = (): void => {
-    Atomics.store(control, stopPlace, 1)
+    Atomics.store(control, stopIndex, 1)
     wakeThread()
   }
-  // The thread sleeps in the kernel, where the end of the process would wait for it without end.
+  // The thread blocks in `poll`, so without this the process would hang on exit.
   process.once('exit', stop)
   const afterExit = exited.then(() => {
     process.off('exit', stop)
@@ -96,7 +96,7 @@ export async function openUdpTunnel(
   }
 }
 
-/** What an eventfd takes: how much to add, as eight bytes. */
+/** The eight-byte value that increments an eventfd by one. */
 const wakeBytes = new Uint8Array(new BigUint64Array([1n]).buffer)
 
 function refuseBadPeers(peers: readonly UdpTunnelPeer[]): void {

@@ -1,6 +1,6 @@
 /**
- * Which peer has an address: the longest prefix that contains it. Prefixes may contain each other, so they are cut into
- * ranges that do not, and a search halves them; flat arrays, which pass to another thread as they are.
+ * Longest-prefix match from an address to a peer. Nested prefixes are flattened into disjoint ranges for a binary
+ * search. The table consists of typed arrays, which are cheap to send to the worker thread.
  */
 import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
@@ -25,7 +25,7 @@ export function parseAddress(text: string): number | undefined {
 
 type Prefix = { readonly first: number; readonly length: number }
 
-/** '10.5.34.0/24'; bits of the host part are taken for 0, as a route would refuse and a lease never has them. */
+/** Parses a prefix such as '10.5.34.0/24', and clears its host bits. */
 export function parsePrefix(text: string): Prefix | undefined {
   const [, addressText = '', lengthText = ''] = /^([\d.]+)\/(\d{1,2})$/.exec(text) ?? []
   const address = parseAddress(addressText)
@@ -36,7 +36,7 @@ export function parsePrefix(text: string): Prefix | undefined {
 
 const sizeOf = (length: number): number => 2 ** (32 - length)
 
-/** The first peer whose texts are no subnet or address, if one is. */
+/** The first peer with an invalid subnet or address, if any. */
 export const findBadPeer = (peers: readonly UdpTunnelPeer[]): UdpTunnelPeer | undefined =>
   peers.find(({ subnet, publicIp }) => parsePrefix(subnet) === undefined || parseAddress(publicIp) === undefined)
 
@@ -46,7 +46,7 @@ export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: num
     const prefix = parsePrefix(subnet)
     return prefix === undefined ? [] : [{ ...prefix, peer }]
   })
-  // The wider comes before the narrower inside it, so that the stack holds what contains the present place.
+  // Sort enclosing prefixes first, so that the stack always holds the prefixes that contain the current address.
   prefixes.sort((one, other) => one.first - other.first || one.length - other.length)
   const ranges: { start: number; peer: number }[] = [{ start: 0, peer: -1 }]
   const begin = (start: number, peer: number): void => {
@@ -88,7 +88,7 @@ export function isSender({ senders }: PeerTable, address: number): boolean {
   return senders[lastAtMost(senders, address)] === address
 }
 
-/** The place of the last value that is not above `wanted`; 0 also where the first is above it. */
+/** Binary search: the index of the last value that is at most `wanted`, or 0 if there is none. */
 function lastAtMost(ascending: Uint32Array, wanted: number): number {
   let low = 0
   let high = ascending.length - 1

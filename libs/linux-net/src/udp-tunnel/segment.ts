@@ -1,7 +1,7 @@
 /**
- * From what the kernel hands over to what travels: a bundle of up to 64 KiB is cut into the packets that it stands for,
- * an open checksum is made. The payload stays where it is: only headers are written.
- * Rules: the kernel's own tcp_gso_segment and udp segmentation; RFC 9293, RFC 768.
+ * Segmentation offload (GSO) in user space: splits a bundle of up to 64 KiB into packets, and completes partial
+ * checksums. Only headers are written; the payload is not copied. Rules: the kernel's tcp_gso_segment and UDP
+ * segmentation; RFC 9293, RFC 768.
  */
 import { checksumOf, foldSum, pseudoHeaderSum, sumWords, udpChecksumOf } from './checksum.ts'
 import { headerBytesOf, protocolOf, protocolTcp, protocolUdp, totalBytesOf } from './ip-packet.ts'
@@ -59,7 +59,7 @@ export function writeSegmentHeader(
   if (protocol === protocolTcp) {
     target.setUint32(transport + 4, target.getUint32(transport + 4) + payloadAt)
     let flags = target.getUint8(transport + 13)
-    // What asks for an end stands at the end, what tells of a reduction is told once.
+    // FIN and PSH belong only on the last segment, and CWR only on the first.
     if (payloadBytes < payloadLeft) flags &= ~(tcpFin | tcpPush)
     if (payloadAt > 0) flags &= ~tcpCongestionWindowReduced
     target.setUint8(transport + 13, flags)
@@ -73,7 +73,7 @@ export function writeSegmentHeader(
   return payloadBytes
 }
 
-/** Makes the checksum of a single packet whose field holds the sum of the pseudo header; `false` where it lies outside. */
+/** Completes the partial checksum of a single packet; `false` if the checksum field is out of bounds. */
 export function completeChecksum(view: DataView, at: number, start: number, offset: number): boolean {
   const end = at + totalBytesOf(view, at)
   const from = at + start
@@ -84,7 +84,7 @@ export function completeChecksum(view: DataView, at: number, start: number, offs
   return true
 }
 
-/** Whether an unfragmented TCP or UDP packet holds a right checksum; of UDP none counts as wrong. */
+/** Verifies the checksum of an unfragmented TCP or UDP packet. A UDP packet without a checksum fails. */
 export function isTransportChecksumRight(view: DataView, at: number): boolean {
   const ipBytes = headerBytesOf(view, at)
   const length = totalBytesOf(view, at) - ipBytes

@@ -1,8 +1,7 @@
 /**
- * The system calls of the tunnel, by foreign function calls into the C library that the process has loaded already: Node
- * itself can neither open a TUN device nor receive several datagrams at once. Pointers are plain numbers (an address of
- * user space fits a double): a call with one measured 0.6 µs, with a buffer 1.1.
- * Constants and layouts: Linux on 64-bit machines that count from the low end.
+ * The tunnel's system calls, through FFI into libc, because Node has neither TUN devices nor `recvmmsg`. Pointers are
+ * plain numbers, since a user-space address fits a double: a call takes 0.6 µs that way and 1.1 µs with a buffer.
+ * Constants and layouts are those of 64-bit little-endian Linux.
  */
 import { constants } from 'node:os'
 import { LinuxNetError, type LinuxNetErrorCode } from '../errors.ts'
@@ -19,7 +18,7 @@ export const messageField = {
   control: 32,
   controlBytes: 40,
   flags: 48,
-  /** Of `mmsghdr`: what was moved. */
+  /** `msg_len`: the number of bytes sent or received. */
   moved: 56,
 } as const
 /** The bytes of a `struct iovec`: pointer, then length. */
@@ -27,7 +26,7 @@ export const vectorBytes = 16
 /** The bytes of a `struct sockaddr_in`: family, port, address. */
 export const socketAddressBytes = 16
 export const familyIpv4 = 2
-/** A control message with one number: length, level, type, number, filled up. */
+/** The padded size of a `struct cmsghdr` with one integer. */
 export const controlBytes = 24
 export const levelUdp = 17
 export const udpSegment = 103
@@ -50,9 +49,9 @@ export type System = {
   readonly sendmmsg: (descriptor: number, messages: number, count: number, flags: number) => number
 }
 
-/** All of it: what is needed once to open things, and what moves packets. */
+/** The data plane's system calls, plus those that open its descriptors. */
 export type TunnelSystem = System & {
-  /** A descriptor that is readable when somebody wrote eight bytes to it. */
+  /** Creates an eventfd. */
   readonly createWake: () => number
   readonly openDevice: (name: string, isBundling: boolean) => Device
   readonly openSocket: (address: number, port: number, isBundling: boolean) => { descriptor: number; port: number }
@@ -123,7 +122,7 @@ export async function loadSystem(): Promise<TunnelSystem> {
     const name = Object.entries(constants.errno).find(([, value]) => value === number)?.[0] ?? `error ${number}`
     return new LinuxNetError(code, `${what}: ${name}`, { hint })
   }
-  // Belongs to the functions below, so it lives as long as they may be called.
+  // Scratch memory for integer arguments. The closures below keep it alive.
   const number = new Int32Array(1)
   const numberAddress = Number(koffi.address(number))
   const addressOfNumber = (value: number): number => {
@@ -171,7 +170,8 @@ export async function loadSystem(): Promise<TunnelSystem> {
       const hint = 'choose another port for all machines of the network, or stop what listens there'
       const descriptor = socket(familyIpv4, socketDatagram | openNonBlocking | openCloseOnExec, 0)
       if (descriptor < 0) throw failure('linux-net/udp-socket', 'cannot open a UDP socket', hint)
-      // A larger queue bridges the moments in which another thread has the processor; refused, the smaller one serves.
+      // Large buffers absorb packets while the thread is not scheduled. If the kernel refuses, the default size is
+      // used.
       for (const option of [sendBufferForced, receiveBufferForced]) {
         setOption(descriptor, levelSocket, option, addressOfNumber(socketBufferBytes), 4)
       }

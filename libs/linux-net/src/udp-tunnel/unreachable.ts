@@ -1,4 +1,4 @@
-/** The answer to a packet that no peer takes: ICMP "net unreachable" (RFC 792), as flannel's proxy makes it. */
+/** Builds the ICMP "net unreachable" reply (RFC 792) to a packet that matches no peer, as flannel's proxy does. */
 import { checksumOf, sumWords } from './checksum.ts'
 import {
   destinationOf,
@@ -18,11 +18,10 @@ const typeUnreachable = 3
 const multicastFirst = 0xe0000000
 
 /**
- * Writes the answer to the packet at `at`.
- *
- * @param address our own, the answer's source
- * @returns its length; 0 where none may be given: to ICMP, to a fragment that is not the first, to a header of 60 bytes
- *   (these as the original), to or from many (RFC 1812 §4.3.2.7)
+ * Writes the reply to the packet at `at`.
+ * @param address the source address of the reply
+ * @returns its length, or 0 if no reply is allowed: for ICMP, a later fragment or a 60-byte header (as in flannel), and
+ *   for multicast or broadcast (RFC 1812 §4.3.2.7)
  */
 export function writeUnreachable(
   target: DataView,

@@ -1,17 +1,17 @@
 /**
- * The thread that moves a tunnel's packets; a program bundles it as a file beside itself. It opens the device and the
- * socket, says so, and from then on never returns to its event loop: it sleeps in the kernel, and an eventfd wakes it.
+ * The tunnel's worker thread, which a program bundles as a separate file. It opens the device and the socket, reports
+ * that, and never returns to its event loop: it blocks in `poll`, and an eventfd wakes it.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { LinuxNetError } from '../errors.ts'
 import { CounterBlock } from './counters.ts'
 import { DataPlane } from './data-plane.ts'
 import {
-  stopPlace,
+  generationIndex,
+  stopIndex,
   type TunnelTableMessage,
   type TunnelThreadData,
   type TunnelThreadMessage,
-  wishPlace,
 } from './messages.ts'
 import { buildPeerTable, type PeerTable } from './peer-table.ts'
 import { loadSystem } from './system.ts'
@@ -38,8 +38,8 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
       // The main thread closes the eventfd: it is the one that may still write to it.
       say({ type: 'opened', device: device.name, port: socket.port, wake })
       plane.run({
-        generation: () => Atomics.load(control, wishPlace),
-        isStopped: () => Atomics.load(control, stopPlace) === 1,
+        generation: () => Atomics.load(control, generationIndex),
+        isStopped: () => Atomics.load(control, stopIndex) === 1,
         table: () => {
           table = lastTable() ?? table
           return table
@@ -53,7 +53,7 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
   }
 }
 
-/** The newest table that waits; the ones before it are of no use any more. */
+/** Drains the message queue, and returns the newest peer table. */
 function lastTable(): PeerTable | undefined {
   let table: PeerTable | undefined
   for (;;) {
