@@ -47,7 +47,7 @@ export type InvalidResponse = { readonly found: string }
 /**
  * Decodes a response. A 5xx without etcd's error JSON is invalid, too.
  *
- * @param defaultIndex used if the response has no index; without it, such a response is invalid
+ * @param defaultIndex used for each index that the response or a node lacks; without it, such a response is invalid
  */
 export function decodeKeysResponse(
   status: number,
@@ -63,11 +63,12 @@ export function decodeKeysResponse(
     if (status >= 200 && status < 300) {
       const index = indexHeader(headers) ?? defaultIndex
       if (index === undefined) return err({ found: 'an answer without a valid X-Etcd-Index' })
-      const previous = answer['prevNode'] === undefined ? undefined : nodeOf(answer['prevNode'], 'prevNode')
+      const previous =
+        answer['prevNode'] === undefined ? undefined : nodeOf(answer['prevNode'], 'prevNode', defaultIndex)
       return ok({
         kind: 'done',
         action: textAt(answer, 'action', ''),
-        node: nodeOf(answer['node'], 'node'),
+        node: nodeOf(answer['node'], 'node', defaultIndex),
         previous,
         index,
       })
@@ -98,14 +99,14 @@ class Mismatch extends Error {}
 type JsonObject = Readonly<Record<string, unknown>>
 
 /** Decodes a node and its descendants. No recursion: any client of the store can create a very deep tree. */
-function nodeOf(top: unknown, topPath: string): V2Node {
+function nodeOf(top: unknown, topPath: string, defaultIndex: number | undefined): V2Node {
   const tops: V2Node[] = []
   const open: Open[] = [{ value: top, path: topPath, below: undefined, into: tops }]
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     const { value, path, below, into } = next
     if (!isObject(value)) throw new Mismatch(`${path}: expected an object, found ${kindOf(value)}`)
     const nodes: V2Node[] = []
-    const node = plainNodeOf(value, path, nodes)
+    const node = plainNodeOf(value, path, nodes, defaultIndex)
     if (below !== undefined && !isBelow(below, node.key))
       throw new Mismatch(`${path}.key: expected one below its parent`)
     into.push(node)
@@ -127,12 +128,17 @@ type Open = {
 }
 
 /** One node; `nodes` is filled later. */
-function plainNodeOf(value: JsonObject, path: string, nodes: readonly V2Node[]): V2Node {
+function plainNodeOf(
+  value: JsonObject,
+  path: string,
+  nodes: readonly V2Node[],
+  defaultIndex: number | undefined,
+): V2Node {
   const isDirectory = optionalAt(value, 'dir', path, 'a truth value', isBoolean) ?? false
   const key = optionalTextAt(value, 'key', path) ?? ''
   if (key !== '' && !key.startsWith('/'))
     throw new Mismatch(`${path}.key: expected a path, found ${JSON.stringify(key.slice(0, 100))}`)
-  const modifiedIndex = wholeAt(value, 'modifiedIndex', path, key === '' || key === '/' ? 0 : undefined)
+  const modifiedIndex = wholeAt(value, 'modifiedIndex', path, key === '' || key === '/' ? 0 : defaultIndex)
   return {
     key,
     value: optionalTextAt(value, 'value', path),
