@@ -349,7 +349,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const isNewLeader = role.leader !== this.#leadership.role?.leader
     this.#leadership = { role, sinceMs: clock.nowMs(), followers: {} }
     if (this.#state === 'serving' && role.leader !== undefined)
-      log.info('the store has a leader', { member: role.leader, term: role.term })
+      log.info('the cluster has a leader', { member: role.leader, term: role.term })
     this.#parts.timeExchange.noteNewLeader()
     if (isNewLeader) this.#announce(this.#options.onLeaderChange, role.leader)
   }
@@ -455,7 +455,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const wasStarting = this.#state === 'starting'
     this.#state = 'failed'
     // A failed start is reported by its rejection.
-    if (!wasStarting) log.error('the store has failed', { reason: describeError(error).join('; ') })
+    if (!wasStarting) log.error('this member has failed', { reason: describeError(error).join('; ') })
     this.#stopComponents()
     void this.#parts.snapshots.stopWriting()
     this.#closeWait?.resolve()

@@ -130,7 +130,7 @@ function fromFailure(name: string, { code, message, hint, cause }: WorkerFailure
 }
 
 const threadDied = (name: string, cause?: Error): ReplicaError =>
-  new ReplicaError('replica/thread-died', `the ${name} thread of the store ended`, {
+  new ReplicaError('replica/thread-died', `the ${name} thread of this member ended`, {
     hint: 'end the process and start it again: what was acknowledged is in the log',
     cause,
   })
