@@ -30,6 +30,7 @@ import {
 } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
+  checkClusterIsLost,
   type ElectionTiming,
   encodeFounders,
   entryBytesMaxOf,
@@ -179,6 +180,8 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       storeOptions: { codec: createBufferLatin1(), hashSeed: randomInt(2 ** 32) },
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
+      beforeForcing: (view) =>
+        checkClusterIsLost(view, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
       proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
       signal: options.signal,
       loopDelaySeconds: loopDelay.takeSeconds,

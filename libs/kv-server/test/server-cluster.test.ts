@@ -167,3 +167,17 @@ it('the first member of a grown cluster ends when it comes back with an empty di
   expect(await second.kv.put('/after', 'x')).toMatchObject({ ok: true })
   expect(await third.kv.get('/old')).toMatchObject({ value: 'x' })
 })
+
+it('a forced new cluster is refused while the other members run, and the member then rejoins with all writes', async () => {
+  const { urls, start } = await openTrio('forced')
+  const founding = { founders: urls.map((url) => [url]) }
+  const [stopped, ...others] = await Promise.all([0, 1, 2].map((at) => start(at, founding)))
+  await stopped?.close(100)
+  await others[0]?.kv.put('/meanwhile', 'x')
+  await expect(start(0, { ...founding, isForcedNewCluster: true })).rejects.toMatchObject({
+    code: 'replica/cluster-alive',
+  })
+  await using again = await start(0, founding)
+  expect(await again.kv.get('/meanwhile')).toMatchObject({ value: 'x' })
+  await Promise.all(others.map((server) => server.close(100)))
+})

@@ -28,6 +28,8 @@ export type ReplicaErrorCode =
   | 'replica/invalid-member'
   /** A removal was refused, because the remaining members that answer would be no majority. */
   | 'replica/quorum-at-risk'
+  /** A forced new cluster was refused, because the other members still have a leader or a majority. */
+  | 'replica/cluster-alive'
 
 /** A failure of a member. Recognise it by its code. */
 export class ReplicaError extends ClusterError<ReplicaErrorCode> {

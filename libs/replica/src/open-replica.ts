@@ -19,6 +19,7 @@ import { type ChangeOptions, type ReplicaStatus, recordForcedCluster } from './r
 import type { StateMachine } from './state-machine.ts'
 import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
 import { processTimers } from './timers.ts'
+import { checkClusterIsLost } from './transport/probe-cluster.ts'
 import {
   type Codec,
   type Envelope,
@@ -176,6 +177,7 @@ async function start<Command, Outcome>(
     entryBytesMax: entryBytesMaxOf(segmentSizeBytes),
     proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
     isForcedNewCluster: options.isForcedNewCluster,
+    beforeForcing: (view) => checkClusterIsLost(view, options.tls),
     signal: options.signal,
     clock: systemClock,
     timers: processTimers,

@@ -339,8 +339,21 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   #onRecovered(): void {
     const { membership } = this.#parts
-    if (this.#options.isForcedNewCluster) membership.forceNewCluster()
-    else checkRecoveredMembership(membership.view, membership.members, this.#options)
+    if (this.#options.isForcedNewCluster) {
+      this.#forceNewCluster().catch((error: unknown) => this.#fail(toError(error)))
+      return
+    }
+    checkRecoveredMembership(membership.view, membership.members, this.#options)
+    membership.finishRecovery()
+  }
+
+  /** The consensus thread is idle meanwhile, because Raft does not start before `finishRecovery`. */
+  async #forceNewCluster(): Promise<void> {
+    const { beforeForcing, log } = this.#options
+    const { membership } = this.#parts
+    await beforeForcing?.(membership.view)
+    membership.forceNewCluster()
+    log.warn('forcing a new cluster of this member alone', { dropped: membership.forgotten.join(', ') || 'none' })
     membership.finishRecovery()
   }
 

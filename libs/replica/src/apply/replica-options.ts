@@ -6,6 +6,7 @@ import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
 import type { Opened } from '../threads/messages.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
+import type { MembershipView } from '../transport/peers.ts'
 import type { ExpectedIdentity } from './identity.ts'
 import type { WaitingLimits } from './proposals.ts'
 import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
@@ -30,6 +31,8 @@ export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
   readonly entryBytesMax: number
   /** Makes this member the only one, whatever the log says. */
   readonly isForcedNewCluster?: boolean | undefined
+  /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
+  readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
   /** Aborts the start. */
   readonly signal?: AbortSignal | undefined
   /** How long a proposal waits for its commit before it fails. */

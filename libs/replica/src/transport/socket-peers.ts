@@ -56,8 +56,9 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
 
   const answer = (path: string) => {
     if (known === undefined) return undefined
-    const { headers = {}, rendered } = known.view
-    if (path === '/members') return { headers, body: rendered }
+    const { clusterId, rendered } = known.view
+    if (path === '/members') return { headers: known.view.headers ?? {}, body: rendered }
+    const headers = { ...known.view.headers, 'X-Cluster': clusterId }
     return path === '/status' ? { headers, body: JSON.stringify(known.status()) } : undefined
   }
 
