@@ -213,7 +213,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     observed,
     units,
     runtimeCache,
-    known: agent.known,
+    summaries: agent.summaries,
     events,
     clock,
     random,

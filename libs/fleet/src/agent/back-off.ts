@@ -1,25 +1,24 @@
 /**
- * After a failed task, a unit waits before the next try; other units do not (docs/rules/fleet.md trap 11). A new text
- * or target state is tried at once. Pure.
+ * Per-unit back-off: after a failed task only that unit waits for the retry (docs/rules/fleet.md trap 11). A new text or
+ * target state is tried at once. Pure.
  */
-import { jitteredBackoffMs, type Random } from '@cluster/prelude'
+import { jitteredBackoffMs } from '@cluster/prelude'
 
-export type BackOff = { readonly wanted: string; readonly failures: number; readonly untilMs: number }
+/** Consecutive failures for one `key`, and the time of the next try. */
+export type BackOff = { readonly key: string; readonly failures: number; readonly untilMs: number }
 
 const backoff = { initialMs: 500, maxMs: 30_000 }
 
-/** The wait after one more failure of what is wanted. */
-export function backOffAfterFailure(
-  before: BackOff | undefined,
-  wanted: string,
-  nowMs: number,
-  random: Random,
-): BackOff {
-  const failures = (before?.wanted === wanted ? before.failures : 0) + 1
-  const waitMs = jitteredBackoffMs(backoff, failures - 1, random)
-  return { wanted, failures, untilMs: nowMs + waitMs }
+/**
+ * The back-off after one more failure. The count starts again if the key has changed.
+ *
+ * @param jitter a random number in [0, 1)
+ */
+export function backOffAfterFailure(before: BackOff | undefined, key: string, nowMs: number, jitter: number): BackOff {
+  const failures = (before?.key === key ? before.failures : 0) + 1
+  return { key, failures, untilMs: nowMs + jitteredBackoffMs(backoff, failures - 1, { next: () => jitter }) }
 }
 
-/** How long there is still to wait; 0: try. */
-export const remainingMs = (wait: BackOff | undefined, wanted: string, nowMs: number): number =>
-  wait === undefined || wait.wanted !== wanted ? 0 : Math.max(0, wait.untilMs - nowMs)
+/** Time until the next try for this key; 0 means now. */
+export const remainingMs = (backOff: BackOff | undefined, key: string, nowMs: number): number =>
+  backOff?.key === key ? Math.max(0, backOff.untilMs - nowMs) : 0

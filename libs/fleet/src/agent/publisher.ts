@@ -2,24 +2,21 @@
  * Publishes the states of this machine's units, and their reasons: reads them, compares them with what was published,
  * and writes the difference.
  */
-import type { UnitReason } from '@cluster/fleet-api'
 import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import { diagnose, type UnitManager, type UnitRuntime, withContainerError } from '@cluster/unit-manager'
+import type { UnitManager } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { AgentWrites } from '../registry/agent-writes.ts'
-import type { ClusterView } from '../registry/cluster-view.ts'
-import { type EndedRun, encodeEndedRun, type UnitState } from '../registry/codec.ts'
-import { endedRunOf, type MachineBoot } from './ended-runs.ts'
-import { failedRuns } from './failed-runs.ts'
+import { type EndedRun, encodeEndedRun } from '../registry/codec.ts'
+import type { MachineBoot } from './ended-runs.ts'
 import { createLogTails } from './log-tails.ts'
+import type { UnitSummary } from './managed-units.ts'
 import {
   afterChange,
   isSameState,
   nextChangeAtMs,
-  type PublicationInput,
   type PublicationTask,
   type Published,
   planPublication,
@@ -27,11 +24,8 @@ import {
   stopDelayMs,
 } from './publication-plan.ts'
 import type { RegistrationStatus } from './registration.ts'
-import { stateOf, withStart } from './report.ts'
+import { createReporter } from './reporter.ts'
 import type { RuntimeCache } from './runtime-cache.ts'
-import { checkStart, type StartCheck } from './start-check.ts'
-import { mayBelongHere } from './target.ts'
-import type { KnownUnit } from './unit-record.ts'
 
 export type Publisher = {
   readonly run: (signal: AbortSignal) => Promise<void>
@@ -48,7 +42,7 @@ export type PublisherOptions = {
   readonly observed: ObservedCluster
   readonly units: Pick<UnitManager, 'lastLines'>
   readonly runtimeCache: RuntimeCache
-  readonly known: () => ReadonlyMap<string, KnownUnit>
+  readonly summaries: () => ReadonlyMap<string, UnitSummary>
   readonly events: FleetEvents
   readonly clock: Clock
   readonly random: Random
@@ -64,13 +58,12 @@ const retryAfterMs = 1000
 const stateTtlSeconds = 120
 
 export function createPublisher(options: PublisherOptions): Publisher {
-  const { here, registrationStatus, registry, observed, units, runtimeCache, known, events, clock, random } = options
+  const { here, registrationStatus, registry, observed, units, runtimeCache, summaries, events, clock, random } =
+    options
   const { machine } = here
   const trigger = createTrigger(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
-  const logTails = createLogTails(units, clock, trigger.notify)
-  let failed: ReadonlyMap<string, UnitRuntime> = new Map()
-  let startChecks: ReadonlyMap<string, StartCheck> = new Map()
+  const report = createReporter(here, createLogTails(units, clock, trigger.notify))
   const published = new Map<string, Published>()
   /** Ends as they were last written here, until the registry shows them. */
   const writtenEnds = new Map<string, string>()
@@ -154,79 +147,6 @@ export function createPublisher(options: PublisherOptions): Publisher {
     }
   }
 
-  /** What is wrong with a unit, with its last words; `undefined` while those are being read. */
-  const diagnosed = (
-    unit: string,
-    runtime: UnitRuntime,
-    view: ClusterView,
-    order: string | undefined,
-  ): { readonly reason?: UnitReason } | undefined => {
-    const text = view.units.get(unit)?.text ?? ''
-    const reason = diagnose(unit, text, runtime)
-    if (reason === undefined) return {}
-    const { invocationId, activeState, exit, wasStopped } = runtime
-    const hasLogTail = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
-    if (invocationId === undefined || !hasLogTail) return { reason }
-    const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
-    if (log === undefined) return undefined
-    return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
-  }
-
-  /** Everything that is to be said of this machine's units now. */
-  const picture = (
-    view: ClusterView,
-    runtimes: ReadonlyMap<string, UnitRuntime>,
-    all: ReadonlyMap<string, KnownUnit>,
-    nowMs: number,
-  ): Picture => {
-    const states = new Map<string, UnitState>()
-    const undecided = new Set<string>()
-    const checks = new Map<string, StartCheck>()
-    const ends = new Map<string, EndedRun | undefined>()
-    for (const unit of new Set([...runtimes.keys(), ...all.keys()])) {
-      const runtime = runtimes.get(unit)
-      const stored = view.units.get(unit)
-      const knownUnit = all.get(unit)
-      const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
-      const diagnosis = run === undefined ? {} : diagnosed(unit, run, view, knownUnit?.order)
-      if (diagnosis === undefined) {
-        undecided.add(unit)
-        const check = startChecks.get(unit)
-        if (check !== undefined) checks.set(unit, check)
-        continue
-      }
-      const isLaunched = knownUnit?.isLaunched === true
-      const end =
-        runtime === undefined || stored?.machine !== machine
-          ? 'as-is'
-          : endedRunOf({
-              unit: stored,
-              runtime,
-              isLaunched,
-              reason: diagnosis.reason,
-              order: knownUnit?.order,
-              here,
-            })
-      if (end !== 'as-is') ends.set(unit, end)
-      const hasEnded = typeof end === 'object'
-      const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
-      const state = stateOf({ machine, runtime, known: knownUnit, diagnosis: reason, hasEnded, nowMs })
-      if (state === undefined) continue
-      const check = checkStart(startChecks.get(unit), {
-        state,
-        options: stored?.options ?? [],
-        isTargetLaunched: stored?.targetState === 'launched' && mayBelongHere(stored, machine),
-        launchedHash: knownUnit?.launchedHash,
-        startId: knownUnit?.startId,
-        hasStepFailed: knownUnit?.hasStepFailed === true,
-        nowMs,
-      })
-      if (check !== undefined) checks.set(unit, check)
-      states.set(unit, check === undefined ? state : withStart(state, check.start))
-    }
-    return { states, undecided, ends, checks }
-  }
-
   const keepEnd = async (unit: string, end: EndedRun | undefined, signal: AbortSignal): Promise<void> => {
     await registry.keepEnd(unit, end, signal)
     writtenEnds.set(unit, textOfEnd(end))
@@ -237,17 +157,11 @@ export function createPublisher(options: PublisherOptions): Publisher {
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
     if (view === undefined || registrationStatus() !== 'registered') return retryAfterMs
-    // Asked ahead of the look: an order counts as taken only together with what became of it.
-    const all = known()
+    // Read before systemd's state, so that an order is never reported as taken ahead of its job.
+    const all = summaries()
     const runtimes = await runtimeCache.list()
-    logTails.keepOnly(runtimes)
-    failed = failedRuns(failed, runtimes)
     const nowMs = clock.monotonicMs()
-    const { states, undecided, ends, checks } = picture(view, runtimes, all, nowMs)
-    startChecks = checks
-    const launched = new Set(
-      [...all].flatMap(([unit, { isLaunched }]) => (isLaunched && runtimes.has(unit) ? [unit] : [])),
-    )
+    const { states, undecided, launched, ends, changesAtMs } = report(view, runtimes, all, nowMs)
     const plan = planPublication({ states, undecided, launched, published, nowMs, refreshMs })
     let didFail = false
     const attempt = async (unit: string, work: () => Promise<void>): Promise<void> => {
@@ -269,13 +183,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
         nextChangeAtMs(published.get(unit) ?? {}) <= nowMs,
     )
     await forEachLimited(changedEnds, writesAtOnce, ([unit, end]) => attempt(unit, () => keepEnd(unit, end, signal)))
-    let nextMs = refreshMs
-    for (const { pendingUntilMs = 0 } of all.values()) {
-      if (pendingUntilMs > nowMs) nextMs = Math.min(nextMs, pendingUntilMs - nowMs)
-    }
-    for (const { recheckAtMs = 0 } of checks.values()) {
-      if (recheckAtMs > nowMs) nextMs = Math.min(nextMs, recheckAtMs - nowMs)
-    }
+    let nextMs = Math.min(refreshMs, changesAtMs - nowMs)
     for (const [unit, last] of published) {
       if (last.state === undefined && last.heartbeatAtMs === undefined) published.delete(unit)
       const oldestMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs)
@@ -298,12 +206,6 @@ export function createPublisher(options: PublisherOptions): Publisher {
       published.clear()
     },
   }
-}
-
-type Picture = Pick<PublicationInput, 'states' | 'undecided'> & {
-  /** Ends to keep, and units that have none. */
-  readonly ends: ReadonlyMap<string, EndedRun | undefined>
-  readonly checks: ReadonlyMap<string, StartCheck>
 }
 
 const textOfEnd = (end: EndedRun | undefined): string => (end === undefined ? '' : encodeEndedRun(end))

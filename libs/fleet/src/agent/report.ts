@@ -2,12 +2,12 @@
 import type { UnitReason, UnitReport, UnitStart } from '@cluster/fleet-api'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
-import type { KnownUnit } from './unit-record.ts'
+import type { UnitSummary } from './managed-units.ts'
 
 export type ReportInput = {
   readonly machine: string
   readonly runtime: UnitRuntime | undefined
-  readonly known: KnownUnit | undefined
+  readonly summary: UnitSummary | undefined
   /** What the run came to, if it is not as it should be. */
   readonly diagnosis: UnitReason | undefined
   readonly hasEnded: boolean
@@ -16,18 +16,18 @@ export type ReportInput = {
 
 /** What is published of a unit; nothing while its text cannot be read, as in fleet. */
 export function stateOf(input: ReportInput): UnitState | undefined {
-  const { machine, runtime, known, diagnosis, hasEnded, nowMs } = input
-  const hash = runtime?.hash ?? (runtime === undefined ? known?.hash : undefined)
-  if (hash === undefined || (runtime === undefined && known?.trouble === undefined)) return undefined
+  const { machine, runtime, summary, diagnosis, hasEnded, nowMs } = input
+  const hash = runtime?.hash ?? (runtime === undefined ? summary?.hash : undefined)
+  if (hash === undefined || (runtime === undefined && summary?.problem === undefined)) return undefined
   const { loadState, activeState, subState } = runtime ?? notLoaded
   const { invocationId: invocation } = runtime ?? {}
-  const isPending = nowMs < (known?.pendingUntilMs ?? 0)
-  const job = isPending ? ({ kind: 'start', result: 'running' } as const) : (known?.trouble?.job ?? runtime?.job)
-  const reason = isPending ? undefined : (known?.trouble?.reason ?? diagnosis)
+  const isPending = nowMs < (summary?.pendingUntilMs ?? 0)
+  const job = isPending ? ({ kind: 'start', result: 'running' } as const) : (summary?.problem?.job ?? runtime?.job)
+  const reason = isPending ? undefined : (summary?.problem?.reason ?? diagnosis)
   const report: UnitReport = {
     invocation,
     job: job && { kind: job.kind, result: job.result },
-    order: known?.order,
+    order: summary?.order,
     hasEnded: hasEnded || undefined,
     reason,
   }

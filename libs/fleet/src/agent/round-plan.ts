@@ -90,7 +90,8 @@ export function planRound(input: RoundInput): RoundPlan {
   return { steps, held }
 }
 
-const isStart = ({ kind }: Step): boolean => kind === 'start' || kind === 'restart'
+/** Whether a step starts or restarts its unit. */
+export const isStart = ({ kind }: Step): boolean => kind === 'start' || kind === 'restart'
 
 const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean =>
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')

@@ -4,6 +4,7 @@ import type { UnitRuntime } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { wasRefused } from './unit-dependencies.ts'
+import { hashOf, type Lifecycle, launchedHashOf, type ManagedUnit } from './unit-fsm.ts'
 
 export type OwnMachineInput = {
   readonly id: string
@@ -27,54 +28,51 @@ export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineI
   return targetUnits({ machines: [], units }, own, policy)
 }
 
-/** How far a unit is known to have been brought. */
-export type Progress = {
-  readonly state: AgentState
-  /** Of the text on disk, as it was last read or written there. */
-  readonly hash: string | undefined
-  /** Of the text that the unit was launched with. */
-  readonly launchedHash?: string | undefined
-}
-
 /**
- * How far a unit that this process did not load itself was brought by an earlier life of it. What runs without having
- * been launched was started by somebody else (a timer, a socket, another unit, a person) and is left alone.
+ * The lifecycle of a unit that an earlier fleetd process has loaded. A unit that runs but is not in the checkpoint was
+ * started from outside (by a timer, a socket, another unit or a person), so it counts as only loaded.
  *
- * @param hasEnded it is wanted launched, and its run is over
+ * @param hasEnded the target state is `launched`, and the unit has already run to its end
  */
-export function adoptedProgress(
+export function adoptedLifecycle(
   unit: string,
   runtime: UnitRuntime,
   { launched, starting }: Pick<Checkpoint, 'launched' | 'starting'>,
   hasEnded: boolean,
-): Progress {
+): Lifecycle {
   const launchedHash = launched[unit]
   const hash = runtime.hash ?? launchedHash
-  // Whether an interrupted start came to pass, only a unit that runs can tell.
+  // If fleetd crashed during the start, only a unit that is not inactive proves that systemd received it.
   if (launchedHash !== undefined && (!starting.includes(unit) || runtime.activeState !== 'inactive')) {
-    return { state: 'launched', hash, launchedHash }
+    return { kind: 'launched', hash, launchedHash }
   }
-  if (hasEnded && hash !== undefined) return { state: 'launched', hash, launchedHash: hash }
-  // A file without a link behind it is what a crash in the middle of a load leaves.
-  return { state: runtime.loadState === 'not-found' ? 'inactive' : 'loaded', hash }
+  if (hasEnded && hash !== undefined) return { kind: 'launched', hash, launchedHash: hash }
+  return { kind: runtime.loadState === 'not-found' ? 'unlinked' : 'loaded', hash }
 }
 
 /**
- * The units that are there. A file that cannot be read now is taken for what was last read or written there: a unit that
- * runs is not stopped for want of data. What systemd refused to start was not launched.
+ * The units that systemd has, as input for the planner. An unreadable file keeps its last known hash, so that a read
+ * error stops no unit. A unit that systemd refused to start counts as only loaded.
  */
 export function currentUnitsOf(
   runtimes: ReadonlyMap<string, UnitRuntime>,
-  progressOf: (unit: string) => Progress | undefined,
+  managedUnit: (unit: string) => ManagedUnit,
 ): readonly CurrentUnit[] {
   return [...runtimes].map(([name, runtime]) => {
-    const { state = 'inactive', hash: knownHash, launchedHash } = progressOf(name) ?? {}
-    const hash = runtime.hash ?? knownHash
+    const unit = managedUnit(name)
+    const state = agentStates[unit.lifecycle.kind]
     return {
       name,
       state: state === 'launched' && wasRefused(name, runtime) ? 'loaded' : state,
-      hash,
-      launchedHash,
+      hash: runtime.hash ?? hashOf(unit),
+      launchedHash: launchedHashOf(unit),
     }
   })
+}
+
+const agentStates: Readonly<Record<Lifecycle['kind'], AgentState>> = {
+  absent: 'inactive',
+  unlinked: 'inactive',
+  loaded: 'loaded',
+  launched: 'launched',
 }

@@ -1,0 +1,75 @@
+/** Holds the state machine (`unit-fsm.ts`) of every unit that the agent knows, and summarises it for the publisher. */
+import type { UnitReason, UnitReport } from '@cluster/fleet-api'
+import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, next, type UnitEvent } from './unit-fsm.ts'
+
+/** The states of all units of this machine, by unit name. */
+export type ManagedUnits = {
+  /** Returns `initialUnit` for an unknown name. */
+  readonly get: (unit: string) => ManagedUnit
+  /** Applies an event and returns the new state. */
+  readonly dispatch: (unit: string, event: UnitEvent) => ManagedUnit
+  /** A copy of all entries, so the caller may dispatch while it iterates. */
+  readonly entries: () => readonly (readonly [unit: string, state: ManagedUnit])[]
+}
+
+/** @param takenOrders by unit, the ID of the last order that an earlier fleetd process carried out */
+export function createManagedUnits(takenOrders: Readonly<Record<string, string>>): ManagedUnits {
+  const units = new Map<string, ManagedUnit>()
+  const get = (unit: string): ManagedUnit => units.get(unit) ?? initialUnit
+  const dispatch = (unit: string, event: UnitEvent): ManagedUnit => {
+    const state = next(get(unit), event)
+    if (isInitial(state)) units.delete(unit)
+    else units.set(unit, state)
+    return state
+  }
+  for (const [unit, order] of Object.entries(takenOrders)) dispatch(unit, { type: 'order-inherited', order })
+  return { get, dispatch, entries: () => [...units] }
+}
+
+const isInitial = ({ lifecycle, activity, startJob, ...rest }: ManagedUnit): boolean =>
+  lifecycle.kind === 'absent' &&
+  activity.kind === 'idle' &&
+  startJob.kind === 'none' &&
+  Object.values(rest).every((value) => value === undefined)
+
+/** Whether this machine has the unit, or has failed to load it. */
+export const isKnownHere = ({ lifecycle, failure }: ManagedUnit): boolean =>
+  lifecycle.kind !== 'absent' || failure !== undefined
+
+/** The part of a unit's state that the publisher needs. */
+export type UnitSummary = {
+  /** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+  readonly launchedHash: string | undefined
+  /** Changes with every start that systemd accepts. */
+  readonly startId: number | undefined
+  /** Whether the last call to systemd for this unit has failed. */
+  readonly hasStepFailed: boolean
+  /** Hash of the text on disk, or of the text in the registry if the unit could not be loaded. */
+  readonly hash: string | undefined
+  /** ID of the last order that the agent carried out or tried. */
+  readonly order: string | undefined
+  /** The step that failed, or the start that is held, with the reason. */
+  readonly problem: (Pick<UnitReport, 'job'> & { readonly reason: UnitReason }) | undefined
+  /** Until this time a refused start is reported as still running: a missing dependency may be about to arrive. */
+  readonly pendingUntilMs: number | undefined
+}
+
+/** How far apart the units of one command may arrive on a machine. */
+export const arrivalWindowMs = 1000
+
+/** @param registryHash hash of the unit's text in the registry */
+export function summarize(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
+  const { activity, startJob, failure, refusal } = unit
+  return {
+    launchedHash: launchedHashOf(unit),
+    startId: startJob.kind === 'none' ? undefined : startJob.id,
+    hasStepFailed: failure !== undefined,
+    hash: hashOf(unit) ?? registryHash,
+    order: unit.takenOrder,
+    // To a waiting client, a held start is a job that still runs.
+    problem:
+      activity.kind === 'held' ? { reason: activity.reason, job: { kind: 'start', result: 'running' } } : failure,
+    pendingUntilMs:
+      activity.kind === 'starting' ? Number.POSITIVE_INFINITY : refusal && refusal.sinceMs + arrivalWindowMs,
+  }
+}

@@ -1,0 +1,104 @@
+/** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start verdict. */
+import type { UnitReason } from '@cluster/fleet-api'
+import { diagnose, type UnitRuntime, withContainerError } from '@cluster/unit-manager'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import type { EndedRun, UnitState } from '../registry/codec.ts'
+import { endedRunOf, type MachineBoot } from './ended-runs.ts'
+import { failedRuns } from './failed-runs.ts'
+import type { LogTails } from './log-tails.ts'
+import type { UnitSummary } from './managed-units.ts'
+import type { PublicationInput } from './publication-plan.ts'
+import { stateOf, withStart } from './report.ts'
+import { checkStart, type StartCheck } from './start-check.ts'
+import { mayBelongHere } from './target.ts'
+
+/** Everything that this machine has to publish about its units at one moment. */
+export type MachineReport = Pick<PublicationInput, 'states' | 'undecided' | 'launched'> & {
+  /** The value for each unit's `ended` key; `undefined` deletes it. Units that are absent keep theirs. */
+  readonly ends: ReadonlyMap<string, EndedRun | undefined>
+  /** Monotonic time at which the report changes without any event; `Infinity` if it does not. */
+  readonly changesAtMs: number
+}
+
+/** Makes the report. It remembers failed runs and start checks from one call to the next. */
+export type Reporter = (
+  view: ClusterView,
+  runtimes: ReadonlyMap<string, UnitRuntime>,
+  summaries: ReadonlyMap<string, UnitSummary>,
+  nowMs: number,
+) => MachineReport
+
+export function createReporter(here: MachineBoot, logTails: LogTails): Reporter {
+  const { machine } = here
+  let failed: ReadonlyMap<string, UnitRuntime> = new Map()
+  let startChecks: ReadonlyMap<string, StartCheck> = new Map()
+
+  /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
+  const diagnosisOf = (
+    unit: string,
+    runtime: UnitRuntime,
+    text: string,
+    order: string | undefined,
+  ): { readonly reason?: UnitReason } | undefined => {
+    const reason = diagnose(unit, text, runtime)
+    if (reason === undefined) return {}
+    const { invocationId, activeState, exit, wasStopped } = runtime
+    const hasLogTail = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
+    if (invocationId === undefined || !hasLogTail) return { reason }
+    const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
+    if (log === undefined) return undefined
+    return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
+  }
+
+  return (view, runtimes, summaries, nowMs) => {
+    logTails.keepOnly(runtimes)
+    failed = failedRuns(failed, runtimes)
+    const states = new Map<string, UnitState>()
+    const undecided = new Set<string>()
+    const launched = new Set<string>()
+    const ends = new Map<string, EndedRun | undefined>()
+    const checks = new Map<string, StartCheck>()
+    for (const unit of new Set([...runtimes.keys(), ...summaries.keys()])) {
+      const [runtime, stored, summary] = [runtimes.get(unit), view.units.get(unit), summaries.get(unit)]
+      const { order, launchedHash, startId, hasStepFailed = false } = summary ?? {}
+      const isLaunched = launchedHash !== undefined
+      if (isLaunched && runtime !== undefined) launched.add(unit)
+      const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
+      const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', order)
+      const lastCheck = startChecks.get(unit)
+      if (diagnosis === undefined) {
+        undecided.add(unit)
+        if (lastCheck !== undefined) checks.set(unit, lastCheck)
+        continue
+      }
+      const end =
+        runtime === undefined || stored?.machine !== machine
+          ? 'as-is'
+          : endedRunOf({ unit: stored, runtime, isLaunched, reason: diagnosis.reason, order, here })
+      if (end !== 'as-is') ends.set(unit, end)
+      const hasEnded = typeof end === 'object'
+      const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
+      const state = stateOf({ machine, runtime, summary, diagnosis: reason, hasEnded, nowMs })
+      if (state === undefined) continue
+      const options = stored?.options ?? []
+      const isTargetLaunched = stored?.targetState === 'launched' && mayBelongHere(stored, machine)
+      const check = checkStart(lastCheck, {
+        state,
+        options,
+        isTargetLaunched,
+        launchedHash,
+        startId,
+        hasStepFailed,
+        nowMs,
+      })
+      if (check !== undefined) checks.set(unit, check)
+      states.set(unit, check === undefined ? state : withStart(state, check.start))
+    }
+    startChecks = checks
+    const deadlines = [
+      ...Array.from(summaries.values(), ({ pendingUntilMs = 0 }) => pendingUntilMs),
+      ...Array.from(checks.values(), ({ recheckAtMs = 0 }) => recheckAtMs),
+    ]
+    return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * The last phase of a round: skips steps that are in back-off, writes the checkpoint, executes the rest, and feeds the
+ * results into each unit's state machine.
+ */
+import type { Clock, Random } from '@cluster/prelude'
+import type { TargetUnit } from '@cluster/scheduler'
+import { diagnoseError, type UnitManager } from '@cluster/unit-manager'
+import { match, P } from 'ts-pattern'
+import type { FleetEvents } from '../events.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { type BackOff, backOffAfterFailure, remainingMs } from './back-off.ts'
+import type { Checkpointer } from './checkpoint.ts'
+import { executeSteps } from './execute.ts'
+import type { ManagedUnits } from './managed-units.ts'
+import { targetKeyOf } from './observe.ts'
+import { retryDelaysOf } from './retry-delays.ts'
+import { isStart, type Step } from './round-plan.ts'
+import type { RuntimeCache } from './runtime-cache.ts'
+import { backOffKeyOf, type UnitEvent } from './unit-fsm.ts'
+
+/** Runs the steps of one round. Resolves to the time until the earliest retry, or `Infinity` if there is none. */
+export type StepRunner = (
+  steps: readonly Step[],
+  view: ClusterView,
+  targets: ReadonlyMap<string, TargetUnit>,
+) => Promise<number>
+
+export type StepRunnerOptions = {
+  readonly units: UnitManager
+  readonly managed: ManagedUnits
+  readonly runtimeCache: RuntimeCache
+  readonly checkpointer: Checkpointer
+  readonly events: FleetEvents
+  /** Called after every step, because the state to publish may have changed. */
+  readonly onActed: () => void
+  /** Called when an unload has ended that outlasted its round. */
+  readonly onSlowUnloadEnded: () => void
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** Pairs of a unit name and a hash or an order ID. */
+type ByUnit = readonly (readonly [unit: string, value: string])[]
+
+export function createStepRunner(options: StepRunnerOptions): StepRunner {
+  const { units, managed, runtimeCache, checkpointer, events, onActed, onSlowUnloadEnded, clock, random } = options
+  let jobIds = 0
+  let isReloadPending = true
+  let reloadBackOff: BackOff | undefined
+
+  /** The arguments are the starts and orders that are about to be sent to systemd. */
+  const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = []): void => {
+    const all = managed.entries()
+    const launched = all.flatMap(([unit, { lifecycle, refusal }]) =>
+      lifecycle.kind === 'launched' && refusal === undefined ? [[unit, lifecycle.launchedHash] as const] : [],
+    )
+    const taken = all.flatMap(([unit, { takenOrder }]) =>
+      takenOrder === undefined ? [] : [[unit, takenOrder] as const],
+    )
+    checkpointer.update({
+      launched: Object.fromEntries([...launched, ...starts]),
+      starting: starts.map(([unit]) => unit),
+      orders: Object.fromEntries([...taken, ...orders]),
+    })
+  }
+
+  const backOffReload = (nowMs: number): BackOff => {
+    reloadBackOff = backOffAfterFailure(reloadBackOff, 'reload', nowMs, random.next())
+    return reloadBackOff
+  }
+  const backOffUnit = (step: Step, error: unknown, view: ClusterView, nowMs: number): BackOff | undefined => {
+    const { unit } = step
+    const reason = diagnoseError(unit, view.units.get(unit)?.text ?? '', error)
+    const target = targetKeyOf(view, unit)
+    return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
+  }
+
+  return async (steps, view, targets) => {
+    const nowMs = clock.monotonicMs()
+    const delays = retryDelaysOf(steps, {
+      remainingMs: (step) =>
+        remainingMs(managed.get(step.unit).backOff, backOffKeyOf(step, targetKeyOf(view, step.unit)), nowMs),
+      reloadRemainingMs: isReloadPending ? remainingMs(reloadBackOff, 'reload', nowMs) : 0,
+    })
+    let retryInMs = Math.min(...delays.values())
+    const ready = steps.filter(({ unit }) => !delays.has(unit))
+    if (ready.length === 0) return retryInMs
+
+    const starts = ready.flatMap((step) => {
+      const target = targets.get(step.unit)
+      return isStart(step) && target?.targetState === 'launched' ? [[step.unit, target.hash] as const] : []
+    })
+    const orders = ready.flatMap(({ unit, order }) => (order === undefined ? [] : [[unit, order] as const]))
+    if (starts.length > 0 || orders.length > 0) {
+      // Write ahead: if fleetd crashes now, its successor still stops these units when asked to, and repeats no order.
+      writeCheckpoint(starts, orders)
+      await checkpointer.flushed()
+    }
+    for (const [unit] of starts) managed.dispatch(unit, { type: 'starting' })
+    const outcome = await executeSteps(ready, {
+      units,
+      content: (unit) => view.units.get(unit),
+      onDone(step) {
+        if (step.kind === 'reload') reloadBackOff = undefined
+        else {
+          const { unit } = step
+          managed.dispatch(unit, doneEvent(step, targets.get(unit), view.units.get(unit)?.hash, ++jobIds))
+        }
+        runtimeCache.invalidate()
+        events.agentTask(step)
+        onActed()
+      },
+      onFailed(step, error) {
+        const failedAtMs = clock.monotonicMs()
+        const backOff = step.kind === 'reload' ? backOffReload(failedAtMs) : backOffUnit(step, error, view, failedAtMs)
+        const delayMs = (backOff?.untilMs ?? failedAtMs) - failedAtMs
+        runtimeCache.invalidate()
+        retryInMs = Math.min(retryInMs, delayMs)
+        events.agentTaskFailed(step, error, Math.round(delayMs))
+        onActed()
+      },
+      onSlow(unit, ended) {
+        managed.dispatch(unit, { type: 'unload-slow' })
+        void ended.then(() => {
+          managed.dispatch(unit, { type: 'slow-unload-ended' })
+          writeCheckpoint()
+          onSlowUnloadEnded()
+        })
+      },
+      isReloadPending,
+      clock,
+    })
+    isReloadPending = outcome.isReloadPending
+    for (const [unit] of starts) managed.dispatch(unit, { type: 'round-ended' })
+    writeCheckpoint()
+    return retryInMs
+  }
+}
+
+/** @param hash hash of the unit's text in the registry */
+function doneEvent(
+  { kind, order }: Step,
+  target: TargetUnit | undefined,
+  hash: string | undefined,
+  jobId: number,
+): UnitEvent {
+  const launchedHash = target?.targetState === 'launched' ? target.hash : undefined
+  return match(kind)
+    .returnType<UnitEvent>()
+    .with('load', () => ({ type: 'loaded', hash, hasEndedElsewhere: target?.hasEnded === true }))
+    .with('unload', () => ({ type: 'unloaded' }))
+    .with('stop', () => ({ type: 'stopped', isTargetLaunched: launchedHash !== undefined, order }))
+    .with(P.union('start', 'restart'), () => ({ type: 'started', jobId, launchedHash, order }))
+    .exhaustive()
+}

@@ -1,0 +1,124 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { createManagedUnits } from './managed-units.ts'
+import { awaitsFollower, type Step } from './round-plan.ts'
+import { initialUnit, type ManagedUnit, next, type UnitEvent } from './unit-fsm.ts'
+
+const after = (...events: readonly UnitEvent[]): ManagedUnit => events.reduce(next, initialUnit)
+
+const target = 'h1 launched'
+const reason = { kind: 'refused', text: 'systemd refused' }
+const loaded: UnitEvent = { type: 'loaded', hash: 'h1', hasEndedElsewhere: false }
+const started: UnitEvent = { type: 'started', jobId: 1, launchedHash: 'h1' }
+const jobEnded: UnitEvent = { type: 'start-job-ended' }
+const refused = (nowMs: number): UnitEvent => ({ type: 'start-job-refused', target, nowMs, jitter: 0 })
+const failed = (step: Partial<Step>): UnitEvent => ({
+  type: 'step-failed',
+  step: { kind: 'start', unit: 'a.service', reason: '', ...step },
+  reason,
+  target,
+  nowMs: 0,
+  jitter: 0,
+})
+const observed = (change: Partial<Extract<UnitEvent, { type: 'observed' }>> = {}): UnitEvent => ({
+  type: 'observed',
+  runtime: {},
+  target,
+  placement: 'here',
+  hasOrders: false,
+  ...change,
+})
+const held = (kind: string, nowMs: number): UnitEvent => ({ type: 'held', reason: { kind, text: kind }, nowMs })
+
+it.each<[string, string, readonly UnitEvent[]]>([
+  ['a load', 'loaded', [loaded]],
+  ['a start', 'launched', [loaded, started]],
+  [
+    'an ordered start of a unit that should only be loaded',
+    'loaded',
+    [loaded, { type: 'started', jobId: 1, order: '1' }],
+  ],
+  ['a load of a service that ended elsewhere', 'launched', [{ ...loaded, hasEndedElsewhere: true }]],
+  ['a stop', 'loaded', [loaded, started, { type: 'stopped', isTargetLaunched: false }]],
+  ['an ordered stop', 'launched', [loaded, started, { type: 'stopped', isTargetLaunched: true, order: '1' }]],
+  ['an interruption', 'loaded', [loaded, started, jobEnded, { type: 'interrupted' }]],
+  ['an interruption while the start job runs', 'launched', [loaded, started, { type: 'interrupted' }]],
+  ['an unload', 'absent', [loaded, started, { type: 'unloaded' }]],
+  ['its removal from systemd', 'absent', [loaded, started, observed({ runtime: undefined })]],
+  ['a second adoption', 'loaded', [loaded, { type: 'adopted', lifecycle: { kind: 'unlinked', hash: 'h0' } }]],
+])('after %s a unit is %s', (_what, kind, events) => expect(after(...events).lifecycle.kind).toBe(kind))
+
+it('a new text does not change the hash that the unit was launched with', () => {
+  expect(after(loaded, started, { ...loaded, hash: 'h2' }).lifecycle).toEqual({
+    kind: 'launched',
+    hash: 'h2',
+    launchedHash: 'h1',
+  })
+})
+
+it('refused starts back off exponentially, and count as one refusal until a job ends otherwise', () => {
+  const twice = [loaded, started, refused(100), started, refused(400)]
+  expect(after(...twice)).toMatchObject({ refusal: { sinceMs: 100 }, backOff: { failures: 2, untilMs: 900 } })
+  expect(after(...twice, started, jobEnded)).toMatchObject({ refusal: undefined, backOff: undefined })
+})
+
+it('an order that fails counts as taken, and is no refusal', () => {
+  const unit = after(loaded, failed({ kind: 'restart', order: '7' }))
+  expect(unit).toMatchObject({ takenOrder: '7', failure: { reason, job: { kind: 'restart', result: 'failed' } } })
+  expect(unit.refusal).toBeUndefined()
+})
+
+it.each<[string, boolean, UnitEvent]>([
+  ['nothing changes', true, observed()],
+  ['the target changes', false, observed({ target: 'h2 launched' })],
+  ['the unit runs again', false, observed({ runtime: { invocationId: 'i2' } })],
+  ['the unit is not loaded but belongs here', true, observed({ runtime: undefined })],
+  ['the unit has moved away', false, observed({ runtime: undefined, placement: 'elsewhere' })],
+  ['a step succeeds', false, started],
+])('when %s, a failure is still reported: %s', (_when, isKept, event) => {
+  expect(after(loaded, failed({}), event).failure !== undefined).toBe(isKept)
+})
+
+it('a hold ends the back-off, and the wait for a follower counts from its first hold', () => {
+  const unit = after(loaded, failed({}), held('at-most-one', 1), held(awaitsFollower, 2), held(awaitsFollower, 3))
+  expect(unit).toMatchObject({ activity: { kind: 'held', followerWaitSinceMs: 2 }, backOff: undefined })
+  expect(next(unit, { type: 'released' }).activity).toEqual({ kind: 'idle' })
+})
+
+it('a slow unload outlasts its round', () => {
+  const unit = after(
+    loaded,
+    { type: 'starting' },
+    { type: 'unload-slow' },
+    { type: 'round-ended' },
+    { type: 'released' },
+  )
+  expect(unit.activity).toEqual({ kind: 'unloading' })
+  expect(next(unit, { type: 'slow-unload-ended' }).activity).toEqual({ kind: 'idle' })
+})
+
+it('an inherited order never replaces a later one', () => {
+  expect(after({ ...started, order: '5' }, { type: 'order-inherited', order: '4' }).takenOrder).toBe('5')
+})
+
+it('whatever happened to a unit, it is forgotten once it is destroyed and unloaded', () => {
+  const event = fc.constantFrom<UnitEvent>(
+    ...[loaded, started, jobEnded, refused(0), observed({ runtime: { invocationId: 'i1' } }), held(awaitsFollower, 0)],
+    ...[failed({}), failed({ kind: 'load' }), failed({ kind: 'stop', order: '3' })],
+    { type: 'interrupted' },
+    { type: 'permit-checked', isResumed: true },
+    { type: 'stopped', isTargetLaunched: true, order: '2' },
+    { type: 'unloaded' },
+  )
+  const end: readonly UnitEvent[] = [
+    { type: 'released' },
+    observed({ runtime: undefined, placement: 'destroyed', target: 'undefined undefined' }),
+  ]
+  fc.assert(
+    fc.property(fc.array(event), (events) => {
+      const managed = createManagedUnits({})
+      for (const each of [...events, ...end]) managed.dispatch('a.service', each)
+      expect(managed.entries()).toEqual([])
+    }),
+  )
+})

@@ -1,0 +1,252 @@
+/**
+ * The agent's state machine for one unit: what the agent knows beyond what systemd reports. `next` is the only function
+ * that changes this state. Pure: time and jitter arrive in the events.
+ *
+ * Three parts of the state change independently:
+ *
+ *     lifecycle   absent ─loaded→ loaded ─started→ launched      stopped, interrupted: back to loaded
+ *                                                                unloaded, or gone from systemd: back to absent
+ *     activity    idle ⇄ held      idle ⇄ starting      idle ⇄ unloading
+ *     startJob    none ─started→ queued ─start-job-ended, start-job-refused→ finished      stopped, unloaded: back to none
+ */
+import type { UnitReason, UnitReport } from '@cluster/fleet-api'
+import type { UnitRuntime } from '@cluster/unit-manager'
+import { match, P } from 'ts-pattern'
+import { type BackOff, backOffAfterFailure } from './back-off.ts'
+import { awaitsFollower, type DueOrder, isStart, type Step } from './round-plan.ts'
+
+/** How far the agent has brought the unit. `hash` is the hash of the file on disk, as last read or written. */
+export type Lifecycle =
+  | { readonly kind: 'absent' }
+  /** The file exists but systemd does not find it: the agent crashed in the middle of a load. */
+  | { readonly kind: 'unlinked'; readonly hash: string | undefined }
+  | { readonly kind: 'loaded'; readonly hash: string | undefined }
+  /** Started with the text `launchedHash`, and not stopped since. The run itself may have ended. */
+  | { readonly kind: 'launched'; readonly hash: string | undefined; readonly launchedHash: string }
+
+/** What the agent is doing with the unit right now. */
+export type Activity =
+  | { readonly kind: 'idle' }
+  /** The start is postponed. `followerWaitSinceMs`: since when it has waited for a unit that follows it by `MachineOf=`. */
+  | { readonly kind: 'held'; readonly reason: UnitReason; readonly followerWaitSinceMs: number | undefined }
+  /** The current round is about to ask systemd for the start. */
+  | { readonly kind: 'starting' }
+  /** A slow unload continues in the background. Rounds skip the unit until it ends. */
+  | { readonly kind: 'unloading' }
+
+/** The last start job that systemd accepted from this process. `id` differs for each one. */
+export type StartJob = { readonly kind: 'none' } | { readonly kind: 'queued' | 'finished'; readonly id: number }
+
+/** A step that failed. It is reported until the target or the invocation changes. */
+export type StepFailure = Pick<UnitReport, 'job'> & {
+  readonly reason: UnitReason
+  readonly target: string
+  readonly invocation: string | undefined
+}
+
+/** The state of one unit. Wherever a `target` appears, it is a value of `targetKeyOf`. */
+export type ManagedUnit = {
+  readonly lifecycle: Lifecycle
+  readonly activity: Activity
+  readonly startJob: StartJob
+  readonly failure?: StepFailure | undefined
+  readonly backOff?: BackOff | undefined
+  /** Since when systemd has refused to start this target. */
+  readonly refusal?: { readonly target: string; readonly sinceMs: number } | undefined
+  /** systemd's InvocationID, as last observed. */
+  readonly invocation?: string | undefined
+  /** ID of the last order that the agent carried out or tried. */
+  readonly takenOrder?: string | undefined
+  /** An order that is not carried out yet. It is kept here because its key may expire first. */
+  readonly dueOrder?: DueOrder | undefined
+  /** The unit has its permit back after an interruption, and its dependents were already marked for a restart. */
+  readonly isResumed?: true | undefined
+}
+
+/** The inputs of a back-off. `jitter` is a random number in [0, 1). */
+type Retry = { readonly target: string; readonly nowMs: number; readonly jitter: number }
+
+type Observed = {
+  readonly type: 'observed'
+  /** `undefined`: systemd does not have the unit. */
+  readonly runtime: Pick<UnitRuntime, 'invocationId' | 'takenBy'> | undefined
+  readonly target: string
+  /** `here`: scheduled on this machine, or global. */
+  readonly placement: 'here' | 'elsewhere' | 'destroyed'
+  readonly hasOrders: boolean
+}
+
+type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: Step; readonly reason: UnitReason }
+
+/** Everything that can happen to a unit. `order` is the ID of the order that a step carried out. */
+export type UnitEvent =
+  // Observations of systemd and the registry.
+  | { readonly type: 'adopted'; readonly lifecycle: Lifecycle }
+  | Observed
+  | { readonly type: 'start-job-ended' }
+  | (Retry & { readonly type: 'start-job-refused' })
+  | { readonly type: 'interrupted' }
+  | { readonly type: 'permit-checked'; readonly isResumed: boolean }
+  | { readonly type: 'order-inherited'; readonly order: string }
+  // Decisions of a round.
+  | { readonly type: 'order-due'; readonly order: DueOrder | undefined }
+  | { readonly type: 'held'; readonly reason: UnitReason; readonly nowMs: number }
+  | { readonly type: 'released' }
+  | { readonly type: 'starting' }
+  | { readonly type: 'round-ended' }
+  // Results of steps.
+  | { readonly type: 'loaded'; readonly hash: string | undefined; readonly hasEndedElsewhere: boolean }
+  /** `launchedHash` is absent if the target state is only `loaded`, and an order started the unit. */
+  | {
+      readonly type: 'started'
+      readonly jobId: number
+      readonly launchedHash?: string | undefined
+      readonly order?: string | undefined
+    }
+  | { readonly type: 'stopped'; readonly isTargetLaunched: boolean; readonly order?: string | undefined }
+  | { readonly type: 'unloaded' }
+  | { readonly type: 'unload-slow' }
+  | { readonly type: 'slow-unload-ended' }
+  | StepFailed
+
+const absent: Lifecycle = { kind: 'absent' }
+const idle: Activity = { kind: 'idle' }
+const noJob: StartJob = { kind: 'none' }
+
+/** The state of a unit that the agent knows nothing about. */
+export const initialUnit: ManagedUnit = { lifecycle: absent, activity: idle, startJob: noJob }
+
+/** The state after an event. An event that does not apply in the current state leaves it unchanged. */
+export const next = (unit: ManagedUnit, event: UnitEvent): ManagedUnit =>
+  match(event)
+    .returnType<ManagedUnit>()
+    .with({ type: 'observed' }, (observed) => afterObservation(unit, observed))
+    .with({ type: 'adopted' }, ({ lifecycle }) => (unit.lifecycle.kind === 'absent' ? { ...unit, lifecycle } : unit))
+    .with({ type: 'start-job-ended' }, () =>
+      unit.startJob.kind === 'queued'
+        ? { ...unit, startJob: { ...unit.startJob, kind: 'finished' }, backOff: undefined, refusal: undefined }
+        : unit,
+    )
+    .with({ type: 'start-job-refused' }, (retry) =>
+      unit.startJob.kind === 'queued'
+        ? { ...afterRefusal(unit, retry), startJob: { ...unit.startJob, kind: 'finished' } }
+        : unit,
+    )
+    // The planner starts every unit that should be launched and is only loaded.
+    .with({ type: 'interrupted' }, () =>
+      unit.lifecycle.kind === 'launched' && unit.startJob.kind !== 'queued'
+        ? { ...unit, lifecycle: { kind: 'loaded', hash: unit.lifecycle.hash } }
+        : unit,
+    )
+    .with({ type: 'permit-checked' }, ({ isResumed }) => ({ ...unit, isResumed: isResumed || undefined }))
+    .with({ type: 'order-inherited' }, ({ order }) =>
+      order > (unit.takenOrder ?? '') ? { ...unit, takenOrder: order } : unit,
+    )
+    .with({ type: 'order-due' }, ({ order }) => ({ ...unit, dueOrder: order }))
+    .with({ type: 'held' }, ({ reason, nowMs }) => {
+      const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
+      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitsFollower ? nowMs : undefined)
+      // Waiting for another unit is not a failure of this one, so the back-off ends.
+      return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
+    })
+    .with({ type: 'released' }, () => leave(unit, 'held'))
+    .with({ type: 'starting' }, () => ({ ...unit, activity: { kind: 'starting' } }))
+    .with({ type: 'round-ended' }, () => leave(unit, 'starting'))
+    .with({ type: 'loaded' }, (loaded) => ({
+      ...unit,
+      lifecycle: afterLoad(unit.lifecycle, loaded),
+      failure: undefined,
+    }))
+    .with({ type: 'started' }, ({ jobId, launchedHash, order = unit.takenOrder }) => ({
+      ...leave(unit, 'starting'),
+      lifecycle: launchedHash === undefined ? unit.lifecycle : { kind: 'launched', hash: hashOf(unit), launchedHash },
+      startJob: { kind: 'queued', id: jobId },
+      takenOrder: order,
+      failure: undefined,
+    }))
+    .with({ type: 'stopped' }, ({ isTargetLaunched, order }) => ({
+      ...afterStop(unit),
+      // A stop order does not change the target state. The unit stays `launched`, or the planner would start it again.
+      lifecycle: order !== undefined && isTargetLaunched ? unit.lifecycle : { kind: 'loaded', hash: hashOf(unit) },
+      takenOrder: order ?? unit.takenOrder,
+    }))
+    .with({ type: 'unloaded' }, () => ({ ...afterStop(unit), lifecycle: absent }))
+    .with({ type: 'unload-slow' }, () => ({ ...unit, activity: { kind: 'unloading' } }))
+    .with({ type: 'slow-unload-ended' }, () => leave(unit, 'unloading'))
+    .with({ type: 'step-failed' }, (failed) => afterFailure(leave(unit, 'starting'), failed))
+    .exhaustive()
+
+/** Hash of the unit's file on disk, as last read or written. */
+export const hashOf = ({ lifecycle }: ManagedUnit): string | undefined =>
+  lifecycle.kind === 'absent' ? undefined : lifecycle.hash
+
+/** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+export const launchedHashOf = ({ lifecycle }: ManagedUnit): string | undefined =>
+  lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
+
+/** The key that a back-off counts failures for. An unload has its own, so that a unit that cannot start leaves at once. */
+export const backOffKeyOf = ({ kind }: Pick<Step, 'kind'>, target: string): string =>
+  kind === 'unload' ? kind : target
+
+const leave = (unit: ManagedUnit, activity: Activity['kind']): ManagedUnit =>
+  unit.activity.kind === activity ? { ...unit, activity: idle } : unit
+
+const afterLoad = (before: Lifecycle, { hash, hasEndedElsewhere }: Extract<UnitEvent, { type: 'loaded' }>): Lifecycle =>
+  match({ before, hash, hasEndedElsewhere })
+    .returnType<Lifecycle>()
+    // A service that ended on another machine is loaded but not run again.
+    .with({ hasEndedElsewhere: true, hash: P.string }, (load) => ({ kind: 'launched', hash, launchedHash: load.hash }))
+    // New text for a running unit: `launchedHash` now differs, so the planner restarts it.
+    .with({ before: { kind: 'launched' } }, (load) => ({ ...load.before, hash }))
+    .otherwise(() => ({ kind: 'loaded', hash }))
+
+/** A stop cancels a queued start job, and with it the refusal that the job was a retry of. */
+const afterStop = (unit: ManagedUnit): ManagedUnit => ({
+  ...unit,
+  startJob: noJob,
+  failure: undefined,
+  backOff: undefined,
+  refusal: unit.startJob.kind === 'queued' ? undefined : unit.refusal,
+})
+
+function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
+  const { runtime, placement, hasOrders } = observed
+  const isDestroyed = placement === 'destroyed'
+  const updated = {
+    ...unit,
+    invocation: runtime?.invocationId,
+    refusal: isDestroyed ? undefined : unit.refusal,
+    failure: unit.failure !== undefined && stillApplies(unit.failure, observed) ? unit.failure : undefined,
+  }
+  if (runtime !== undefined) return updated
+  return {
+    ...updated,
+    lifecycle: absent,
+    startJob: noJob,
+    isResumed: undefined,
+    takenOrder: hasOrders ? unit.takenOrder : undefined,
+    backOff: isDestroyed ? undefined : unit.backOff,
+  }
+}
+
+function stillApplies(failure: StepFailure, { runtime, target, placement }: Observed): boolean {
+  if (failure.target !== target || failure.invocation !== runtime?.invocationId) return false
+  if (runtime === undefined) return placement === 'here'
+  return failure.reason.kind !== 'name-taken' || runtime.takenBy !== undefined
+}
+
+function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
+  const { step, reason, target, nowMs, jitter } = failed
+  const job: UnitReport['job'] =
+    step.kind === 'load' ? undefined : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
+  const failure = { reason, job, target, invocation: unit.invocation }
+  if (isStart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
+  const backOff = backOffAfterFailure(unit.backOff, backOffKeyOf(step, target), nowMs, jitter)
+  return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }
+}
+
+const afterRefusal = (unit: ManagedUnit, { target, nowMs, jitter }: Retry): ManagedUnit => ({
+  ...unit,
+  refusal: unit.refusal?.target === target ? unit.refusal : { target, sinceMs: nowMs },
+  backOff: backOffAfterFailure(unit.backOff, target, nowMs, jitter),
+})
