@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Metrics } from '@cluster/daemon'
-import { createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
+import { agentRights, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
 import { createHttpClient } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
@@ -73,7 +73,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     serve: listen,
     tls,
     access: browserAccessOf(config),
-    gate: createAgentGate({ fleetPrefix, overlayPrefix, clock: systemClock, audit }),
+    gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix, clock: systemClock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,

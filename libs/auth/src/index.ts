@@ -12,7 +12,13 @@ export { createFailedLogins, type FailedLogins, rateLimitKeyOf } from './failed-
 export { type FleetAccess, fleetRoleProblem, fleetRules } from './fleet.ts'
 export type { KeyAccess, Patterns, Permissions } from './permission.ts'
 export { type Role, type RoleChange, type RoleRefusal, updateRole } from './role.ts'
-export { type AgentFacts, type AgentRight, agentRights, decideForAgent, type StoreRequest } from './store.ts'
+export {
+  type AgentFacts,
+  type AgentRight,
+  agentRightsOutsideFleet,
+  decideForAgent,
+  type StoreRequest,
+} from './store.ts'
 export { type User, type UserChange, type UserRefusal, updateUser } from './user.ts'
 
 // For servers that store users and roles as etcd does.

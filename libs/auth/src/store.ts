@@ -60,58 +60,13 @@ export type AgentRight = {
   readonly only?: string
 }
 
-/** The longest TTL that an agent may set, so that its keys disappear soon after it is revoked. */
-const ttlSecondsMax = 300
-/** The longest TTL of a claim, which must cover the stop timeout of its unit. */
-const claimSecondsMax = 3600
 /** In bytes. Large enough for the longest response to a log request. */
 const valueLengthMax = 1024 * 1024
 /** Also applies to reads, because a read with `quorum=true` is written to the Raft log. */
 const keyLengthMax = 1024
 
-const always = (): boolean => true
-const endsWithin = ({ ttlSeconds = 0 }: StorePut, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
-const expires = (put: StorePut): boolean => endsWithin(put, ttlSecondsMax)
-const expiring = `with a TTL of at most ${ttlSecondsMax} s`
-
-const isPlacedHere: Condition<unknown> = (_, { fleet, machine, valueAt }, unit) =>
-  valueAt(`${fleet}/job/${unit}/target`) === machine
-
-/** Whether a unit exists and is not placed on another machine. Global units have no target machine. */
-const mayRunHere = ({ fleet, machine, valueAt }: AgentFacts, unit: string): boolean =>
-  valueAt(`${fleet}/job/${unit}/object`) !== undefined &&
-  (valueAt(`${fleet}/job/${unit}/target`) ?? machine) === machine
-
-export const agentRights: readonly AgentRight[] = [
-  { key: 'FLEET/**', read: true },
-  { key: 'FLEET/machines/ID/object', put: expires, delete: always, only: expiring },
-  { key: 'FLEET/states/*/ID', put: expires, delete: always, only: expiring },
-  {
-    key: 'FLEET/job/*/job-state',
-    put: (put, facts, unit) =>
-      expires(put) && put.value === facts.machine && (put.replaces === facts.machine || mayRunHere(facts, unit)),
-    delete: ({ replaces }, { machine }) => replaces === machine,
-    only: `with its own ID, for a unit that is not placed elsewhere, ${expiring}`,
-  },
-  { key: 'FLEET/job/*/ended', put: isPlacedHere, delete: isPlacedHere, only: 'for a unit that is placed on it' },
-  {
-    key: 'FLEET/claims/*/ID',
-    put: (put, facts, unit) =>
-      endsWithin(put, claimSecondsMax) && (put.replaces !== undefined || isPlacedHere(put, facts, unit)),
-    delete: always,
-    only: `for a unit that is placed on it or that it has claimed, with a TTL of at most ${claimSecondsMax} s`,
-  },
-  { key: 'FLEET/cordon/ID', put: always, delete: always },
-  {
-    key: 'FLEET-answers/*',
-    put: (put, { fleet, machine, valueAt }, id) =>
-      expires(put) && valueAt(`${fleet}/log/${machine}/${id}`) !== undefined,
-    only: `when it was asked for a log, ${expiring}`,
-  },
-  { key: 'FLEET-slices/ID/**', read: true },
-  { key: 'FLEET-trust/**', read: true },
-  { key: 'FLEET-trust/news/certificate-ID', delete: always },
-  { key: 'FLEET-trust/machines/ID', put: always },
+/** The rights of an agent beside fleet's registry. `agentRights` of `@cluster/fleet` includes them. */
+export const agentRightsOutsideFleet: readonly AgentRight[] = [
   { key: 'OVERLAY/**', read: true },
   {
     key: 'OVERLAY/subnets/*',
@@ -131,7 +86,7 @@ const openRoutes = ['GET /version', 'GET /health', 'GET /v2/members']
  * Decides whether an agent may make a store request. The returned rule never quotes the agent's input, so it is safe to
  * log.
  */
-export function decideForAgent(request: StoreRequest, facts: AgentFacts): Decision {
+export function decideForAgent(rights: readonly AgentRight[], request: StoreRequest, facts: AgentFacts): Decision {
   if (request.kind === 'route') {
     const isOpen = openRoutes.includes(`${request.method} ${request.path}`)
     return { kind: isOpen ? 'allow' : 'deny', rule: `beside keys, an agent may only ${openRoutes.join(', ')}` }
@@ -142,7 +97,7 @@ export function decideForAgent(request: StoreRequest, facts: AgentFacts): Decisi
   if (request.key.length > keyLengthMax)
     return { kind: 'deny', rule: `an agent may use keys of at most ${keyLengthMax} bytes` }
   const parts = request.key.split('/')
-  for (const right of agentRights) {
+  for (const right of rights) {
     const name = right[request.kind] === undefined ? undefined : nameIn(parts, right.key, facts)
     if (name === undefined) continue
     const rule = `an agent may ${request.kind} ${right.key}`

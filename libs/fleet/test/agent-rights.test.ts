@@ -1,16 +1,16 @@
-/** An honest agent needs no more than `agentRights`. If this fails after a new key was added, the table needs a row for it. */
+/** An honest agent needs no more than `agentRights`. If this fails after a new key was added, its declaration needs `agentMay`. */
 import { decideForAgent, type StoreRequest } from '@cluster/auth'
 import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
 import { service, startCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
-import { defaultPrefix as fleet } from '../src/index.ts'
+import { agentRights, defaultPrefix as fleet } from '../src/index.ts'
 
 /** A connection to the store that notes what the table refuses. */
 function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {
   const kv = store.connect()
   const judge = (request: StoreRequest, valueAt: (key: string) => string | undefined = () => undefined): void => {
-    const { kind, rule } = decideForAgent(request, {
+    const { kind, rule } = decideForAgent(agentRights, request, {
       machine,
       fleet,
       overlay: '/net',

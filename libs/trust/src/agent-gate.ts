@@ -1,11 +1,13 @@
 /** Authorizes the store requests of clients that have an agent certificate, with the rules and the quota of `@cluster/auth`. */
-import { createAgentQuota, decideForAgent, type StoreRequest } from '@cluster/auth'
+import { type AgentRight, createAgentQuota, decideForAgent, type StoreRequest } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import { type ByteString, byteStringOf, type Clock, textOf } from '@cluster/prelude'
 import { formatIp4, parseAttributes } from '@cluster/subnet'
 import type { TrustAuditEntry } from './audit.ts'
 
 export type AgentGateOptions = {
+  /** What an agent may read and write: `agentRights` of `@cluster/fleet`. */
+  readonly rights: readonly AgentRight[]
   /** The key prefixes of fleet's registry and of the overlay network. */
   readonly fleetPrefix: string
   readonly overlayPrefix: string
@@ -19,6 +21,7 @@ type Authorize = (request: StoreRequest, valueAt: (key: ByteString) => ByteStrin
 
 /** The `gate` option of `@cluster/kv-server`. It returns undefined for clients that are not agents. */
 export function createAgentGate({
+  rights,
   fleetPrefix,
   overlayPrefix,
   clock,
@@ -36,7 +39,7 @@ export function createAgentGate({
     }
     return (request, valueAt) => {
       const facts = { machine: byteStringOf(role.holder), fleet, overlay: overlayPrefix, valueAt, isOwnLease }
-      const right = decideForAgent(request, facts)
+      const right = decideForAgent(rights, request, facts)
       const { kind, rule } = right.kind === 'allow' ? quota(request, facts, clock.monotonicMs()) : right
       if (kind === 'allow') return undefined
       const path = textOf(request.kind === 'route' ? request.path : `/v2/keys${request.key}`)

@@ -1,6 +1,7 @@
 /** Does a change of the registry concern this machine? The agent wakes only for those that do. Pure. */
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { wakes } from '../registry/keys.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
 import { mayBelongHere } from './target.ts'
 
@@ -16,25 +17,13 @@ export type ChangeFilterInput = {
 export function affectsMachine({ units, keys, resync }: RegistryChange, input: ChangeFilterInput): boolean {
   const { view, ownId, isKnownHere, isWaiting } = input
   const isOurs = (unit: string): boolean => isKnownHere(unit) || mayBelongHere(view.units.get(unit), ownId)
-  const isRelevant = (meaning: ParsedKey): boolean => {
-    switch (meaning.kind) {
-      case 'job-object':
-      case 'target-state':
-      case 'target':
-      case 'order':
-        return isOurs(meaning.unit)
-      case 'unit-text':
-        // One that could not be read before, and some unit of ours refers to.
-        return [...units].some(isOurs)
-      case 'machine':
-        return meaning.machine === ownId || isWaiting
-      case 'machine-metadata':
-        return meaning.machine === ownId
-      case 'unit-state':
-        return isWaiting
-      default:
-        return false
-    }
+  const isRelevant = (key: ParsedKey): boolean => {
+    if (isWaiting && wakes(key, 'waiting-agent')) return true
+    if (!wakes(key, 'agent')) return false
+    // A text that arrives late makes the units readable that refer to it.
+    if (key.kind === 'unit-text') return [...units].some(isOurs)
+    if ('unit' in key) return isOurs(key.unit)
+    return !('machine' in key) || key.machine === ownId
   }
   return resync || keys.some(isRelevant)
 }

@@ -12,6 +12,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
+import { wakes } from '../registry/keys.ts'
 
 export type AssignmentsOptions = {
   readonly machine: string
@@ -98,29 +99,15 @@ function newsOfResync(change: RegistryChange, before: ClusterView['states'], { s
 function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
-  for (const meaning of keys) {
-    switch (meaning.kind) {
-      case 'job-object':
-      case 'target-state':
-      case 'target':
-      case 'order':
-      case 'ended':
-        units.add(meaning.unit)
-        break
-      case 'unit-state': {
-        // A machine knows what it has published, and nobody waits for a global unit.
-        const unit = view.units.get(meaning.unit)
-        const isOwn = unit?.machine === meaning.machine && view.states.get(meaning.unit)?.has(meaning.machine) === true
-        if (!isOwn && unit?.requirements.global !== true) units.add(meaning.unit)
-        break
-      }
-      case 'machine':
-      case 'machine-metadata':
-      case 'log-question':
-        machines.add(meaning.machine)
-        break
-      default:
-    }
+  for (const key of keys) {
+    if (!wakes(key, 'assignments')) continue
+    if (key.kind === 'unit-state') {
+      // A machine knows the states that it has published, and no start waits for a global unit.
+      const unit = view.units.get(key.unit)
+      const isOwn = unit?.machine === key.machine && view.states.get(key.unit)?.has(key.machine) === true
+      if (!isOwn && unit?.requirements.global !== true) units.add(key.unit)
+    } else if ('unit' in key) units.add(key.unit)
+    else if ('machine' in key) machines.add(key.machine)
   }
   for (const unit of units) {
     if (view.units.has(unit)) changes.units.set(unit, view.revision)

@@ -11,7 +11,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BrakeRecord, encodeBrakeRecord, engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
-import type { ParsedKey } from '../registry/keyspace.ts'
+import { wakes } from '../registry/keys.ts'
 import type { StoreHealth } from '../store-health.ts'
 import { runYielding } from '../yielding.ts'
 import { type BrakeVerdict, createBrakeTracker } from './brake-tracker.ts'
@@ -42,21 +42,6 @@ export type Engine = {
   readonly release: (signal: AbortSignal) => Promise<void>
 }
 
-/** Changes of these keys can change a placement. States, heartbeats and texts cannot. */
-const relevant: ReadonlySet<ParsedKey['kind']> = new Set<ParsedKey['kind']>([
-  'job-object',
-  'target-state',
-  'target',
-  'unit-text',
-  'machine',
-  'machine-metadata',
-  'engine-lease',
-  'engine-version',
-  'cordon',
-  'brake',
-  'brake-release',
-])
-
 const textGraceMs = 10 * 60_000
 const leftoverGraceMs = 60_000
 /** How long the engine waits for its own last write to come back to it before it plans again. */
@@ -66,7 +51,7 @@ export function createEngine(options: EngineOptions): Engine {
   const { machine, registry, observed, health, policy, intervalMs, events, clock, random } = options
   const trigger = createTrigger(clock)
   observed.onChange(({ keys, resync }) => {
-    if (resync || keys.some(({ kind }) => relevant.has(kind))) trigger.notify()
+    if (resync || keys.some((key) => wakes(key, 'engine'))) trigger.notify()
   })
   const changeBuffer = createChangeBuffer(observed)
   const election = createLeaderElection({

@@ -2,17 +2,10 @@
  * What a machine writes about itself and its units. All of it expires, so it is written again and again. If it has not
  * changed, this is a refresh, which wakes no other machine. Source: docs/rules/fleet.md §6.4, §7.
  */
-import type { Conflict, Key, Kv, Precondition, Revision } from '@cluster/kv'
+import type { Conflict, Kv, Precondition, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
-import {
-  decodeUnitState,
-  type EndedRun,
-  encodeEndedRun,
-  encodeMachine,
-  encodeUnitState,
-  type MachineObject,
-  type UnitState,
-} from './codec.ts'
+import { decodeUnitState, type EndedRun, type MachineObject, type UnitState } from './codec.ts'
+import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type AgentWrites = {
@@ -53,62 +46,50 @@ export type AgentWrites = {
 }
 
 export function createAgentWrites(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): AgentWrites {
-  const refresh = (
-    key: Key,
-    value: string,
-    ttlSeconds: number,
-    signal: AbortSignal | undefined,
-  ): Promise<Result<Revision, Conflict>> =>
-    kv.put(key, value, { isRefresh: true, onlyIf: { kind: 'value', value }, ttlSeconds, signal })
-
-  /** The state as original readers know it: one for the unit, of whichever machine wrote last. */
-  const legacyValue = ({ report: _, ...state }: UnitState): string => encodeUnitState(state)
+  const keys = createKeyClient(kv, keyspace, 'agent')
+  const withoutReport = ({ report: _, ...state }: UnitState): UnitState => state
 
   return {
     writeMachine: (machine, ttlSeconds, onlyIf, signal) =>
-      kv.put(keyspace.machine(machine.id), encodeMachine(machine), { onlyIf, ttlSeconds, signal }),
-    refreshMachine: (machine, ttlSeconds, signal) =>
-      refresh(keyspace.machine(machine.id), encodeMachine(machine), ttlSeconds, signal),
+      keys.machine(machine.id).put(machine, { onlyIf, ttlSeconds, signal }),
+    refreshMachine: (machine, ttlSeconds, signal) => keys.machine(machine.id).refresh(machine, ttlSeconds, signal),
     async removeMachine(machine, signal) {
-      await kv.delete(keyspace.machine(machine), { signal })
+      await keys.machine(machine).delete({ signal })
     },
 
     async startHeartbeat(unit, machine, ttlSeconds, signal) {
-      await kv.put(keyspace.heartbeat(unit), machine, { ttlSeconds, signal })
+      await keys.heartbeat(unit).put(machine, { ttlSeconds, signal })
     },
-    refreshHeartbeat: (unit, machine, ttlSeconds, signal) =>
-      refresh(keyspace.heartbeat(unit), machine, ttlSeconds, signal),
+    refreshHeartbeat: (unit, machine, ttlSeconds, signal) => keys.heartbeat(unit).refresh(machine, ttlSeconds, signal),
     async stopHeartbeat(unit, machine, signal) {
-      await kv.delete(keyspace.heartbeat(unit), { onlyIf: { kind: 'value', value: machine }, signal })
+      const key = keys.heartbeat(unit)
+      await key.delete({ onlyIf: key.holds(machine), signal })
     },
 
     async publishState(unit, state, ttlSeconds, signal) {
-      if (hasLegacyStates) await kv.put(keyspace.legacyUnitState(unit), legacyValue(state), { ttlSeconds, signal })
-      await kv.put(keyspace.unitState(unit, state.machine), encodeUnitState(state), { ttlSeconds, signal })
+      if (hasLegacyStates) await keys.legacyUnitState(unit).put(withoutReport(state), { ttlSeconds, signal })
+      await keys.unitState(unit, state.machine).put(state, { ttlSeconds, signal })
     },
     async refreshState(unit, state, ttlSeconds, signal) {
-      const legacy = keyspace.legacyUnitState(unit)
-      const own = keyspace.unitState(unit, state.machine)
-      // Where another machine has written since, that stands until it expires.
-      if (hasLegacyStates && !(await refresh(legacy, legacyValue(state), ttlSeconds, signal)).ok) {
-        await kv.put(legacy, legacyValue(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
+      const legacy = keys.legacyUnitState(unit)
+      const own = keys.unitState(unit, state.machine)
+      // If another machine has overwritten the shared key, its value stays until it expires.
+      if (hasLegacyStates && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
+        await legacy.put(withoutReport(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }
-      if (!(await refresh(own, encodeUnitState(state), ttlSeconds, signal)).ok) {
-        await kv.put(own, encodeUnitState(state), { ttlSeconds, signal })
-      }
+      if (!(await own.refresh(state, ttlSeconds, signal)).ok) await own.put(state, { ttlSeconds, signal })
     },
     async removeState(unit, machine, signal) {
       const legacy = hasLegacyStates ? await kv.get(keyspace.legacyUnitState(unit), signal) : undefined
       const state = legacy === undefined ? undefined : decodeUnitState(legacy.value)
       if (legacy !== undefined && state?.ok === true && state.value.machine === machine) {
-        const onlyIf = { kind: 'value', value: legacy.value } as const
-        await kv.delete(keyspace.legacyUnitState(unit), { onlyIf, signal })
+        await keys.legacyUnitState(unit).delete({ onlyIf: { kind: 'value', value: legacy.value }, signal })
       }
-      await kv.delete(keyspace.unitState(unit, machine), { signal })
+      await keys.unitState(unit, machine).delete({ signal })
     },
     async keepEnd(unit, end, signal) {
-      if (end === undefined) await kv.delete(keyspace.ended(unit), { signal })
-      else await kv.put(keyspace.ended(unit), encodeEndedRun(end), { signal })
+      if (end === undefined) await keys.ended(unit).delete({ signal })
+      else await keys.ended(unit).put(end, { signal })
     },
   }
 }

@@ -6,23 +6,15 @@ import type { Conflict, Kv, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import type { RegistryOrder } from './cluster-view.ts'
-import {
-  type AccessRules,
-  type Cordon,
-  decodeAccess,
-  encodeAccess,
-  encodeBrakeRelease,
-  encodeCordon,
-  encodeJobObject,
-  encodeOrder,
-  encodeUnitText,
-  type StoredOrder,
-} from './codec.ts'
+import { type AccessRules, type Cordon, decodeAccess, type StoredOrder } from './codec.ts'
+import { createKeyClient, type KeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type UnitContent = { readonly name: string /** 40 hex digits. */; readonly hash: string; readonly text: string }
 
 export type ApiWrites = {
+  /** Single keys, for reads and writes that need no particular order. */
+  readonly keys: KeyClient<'api'>
   /** A new unit. Its object comes last: readers see nothing of it before. */
   readonly createUnit: (content: UnitContent, targetState: TargetState, signal?: AbortSignal) => Promise<void>
   /** New content for a unit that is there. */
@@ -65,20 +57,21 @@ export const releaseTtlSeconds = 600
 const orderTtlSeconds = 30
 
 export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
+  const keys = createKeyClient(kv, keyspace, 'api')
   /** The text under its hash. There already: nothing happens; the same hash is the same text. */
   const writeText = (content: UnitContent, signal: AbortSignal | undefined): Promise<Result<Revision, Conflict>> =>
-    kv.put(keyspace.unitText(content.hash), encodeUnitText(content.text), { onlyIf: { kind: 'absent' }, signal })
+    keys.unitText(content.hash).put(content.text, { onlyIf: { kind: 'absent' }, signal })
 
   /**
    * A text that was there already may have been collected as unreferenced a moment ago, or be about to be. Written
    * again behind the object that refers to it, it is there, and at a revision that no collector has in mind.
    */
   const keepText = async (content: UnitContent, signal: AbortSignal | undefined): Promise<void> => {
-    await kv.put(keyspace.unitText(content.hash), encodeUnitText(content.text), { signal })
+    await keys.unitText(content.hash).put(content.text, { signal })
   }
 
   const writeObject = async (content: UnitContent, signal: AbortSignal | undefined): Promise<void> => {
-    await kv.put(keyspace.jobObject(content.name), encodeJobObject(content), { signal })
+    await keys.jobObject(content.name).put(content, { signal })
   }
 
   const setTargetState = async (
@@ -87,11 +80,12 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
     signal: AbortSignal | undefined,
   ): Promise<void> => {
     // Launched again later, it is to run again.
-    if (targetState !== 'launched') await kv.delete(keyspace.ended(unit), { signal })
-    await kv.put(keyspace.targetState(unit), targetState, { signal })
+    if (targetState !== 'launched') await keys.ended(unit).delete({ signal })
+    await keys.targetState(unit).put(targetState, { signal })
   }
 
   return {
+    keys,
     async createUnit(content, targetState, signal) {
       const [written] = await Promise.all([
         writeText(content, signal),
@@ -108,28 +102,25 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
       if (!written.ok) await keepText(content, signal)
     },
     setTargetState,
-    giveOrder: (unit, { machine, ...order }, before, signal) =>
-      kv.put(keyspace.order(unit, machine), encodeOrder(order), {
-        onlyIf: before === undefined ? { kind: 'absent' } : { kind: 'value', value: encodeOrder(before) },
-        ttlSeconds: orderTtlSeconds,
-        signal,
-      }),
+    giveOrder(unit, { machine, ...order }, before, signal) {
+      const key = keys.order(unit, machine)
+      return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
+    },
     async destroyUnit(unit, signal) {
       await kv.deletePrefix(keyspace.job(unit), signal)
     },
     async setMetadata(machine, name, value, signal) {
-      await kv.put(keyspace.machineMetadata(machine, name), value, { signal })
+      await keys.machineMetadata(machine, name).put(value, { signal })
     },
     async setCordon(machine, cordon, signal) {
-      if (cordon === undefined) await kv.delete(keyspace.cordon(machine), { signal })
-      else await kv.put(keyspace.cordon(machine), encodeCordon(cordon), { signal })
+      if (cordon === undefined) await keys.cordon(machine).delete({ signal })
+      else await keys.cordon(machine).put(cordon, { signal })
     },
     async releaseBrake(machines, signal) {
-      const value = encodeBrakeRelease({ machines })
-      await kv.put(keyspace.brakeRelease, value, { ttlSeconds: releaseTtlSeconds, signal })
+      await keys.brakeRelease().put({ machines }, { ttlSeconds: releaseTtlSeconds, signal })
     },
     async addPassword(id, hash) {
-      await kv.put(keyspace.password(id), hash)
+      await keys.password(id).put(hash)
     },
     async changeAccess(change, signal) {
       for (;;) {
@@ -137,10 +128,9 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
         const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)
         const before = decodeAccess(value)
         const after = change(before)
-        if (!(await kv.put(keyspace.access, encodeAccess(after), { onlyIf, signal })).ok) continue
+        if (!(await keys.access().put(after, { onlyIf, signal })).ok) continue
         for (const [name, { passwordId: id }] of before.users) {
-          if (id !== undefined && after.users.get(name)?.passwordId !== id)
-            await kv.delete(keyspace.password(id), { signal })
+          if (id !== undefined && after.users.get(name)?.passwordId !== id) await keys.password(id).delete({ signal })
         }
         return
       }

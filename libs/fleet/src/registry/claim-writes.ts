@@ -3,6 +3,7 @@
  * try at once, the later one sees the earlier one. So nobody needs the right to write another machine's key.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
+import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type Claim = {
@@ -27,10 +28,10 @@ export type ClaimWrites = {
 }
 
 const textOf = ({ bootId, token }: Claim): string => `${bootId} ${token}`
-const unchanged = (value: string) => ({ kind: 'value', value }) as const
 
 export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
-  const keyOf = ({ unit, machine }: Claim) => keyspace.claim(unit, machine)
+  const keys = createKeyClient(kv, keyspace, 'agent')
+  const keyOf = ({ unit, machine }: Claim) => keys.claim(unit, machine)
 
   const rivalAmong = (entries: readonly KvEntry[], own: Claim): string | undefined =>
     entries.flatMap(({ key, value }) => {
@@ -40,7 +41,7 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
     })[0]
 
   const release: ClaimWrites['release'] = async (claim, signal) => {
-    await kv.delete(keyOf(claim), { onlyIf: unchanged(textOf(claim)), signal })
+    await keyOf(claim).delete({ onlyIf: keyOf(claim).holds(textOf(claim)), signal })
   }
 
   return {
@@ -49,9 +50,9 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
       const before = await kv.range(keyspace.claims(claim.unit), signal)
       const holder = rivalAmong(before.entries, claim)
       if (holder !== undefined) return { kind: 'taken', machine: holder }
-      const own = before.entries.find(({ key }) => key === keyOf(claim))
-      const onlyIf = own === undefined ? ({ kind: 'absent' } as const) : unchanged(own.value)
-      const written = await kv.put(keyOf(claim), textOf(claim), { onlyIf, ttlSeconds, signal })
+      const own = before.entries.find(({ key }) => key === keyspace.claim(claim.unit, claim.machine))
+      const onlyIf = keyOf(claim).holds(own?.value)
+      const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, signal })
       if (!written.ok) return { kind: 'taken' }
       const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
       // An answer without our write is from a member that is behind.
@@ -62,9 +63,6 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
     },
-    async renew(claim, ttlSeconds, signal) {
-      const value = textOf(claim)
-      return (await kv.put(keyOf(claim), value, { isRefresh: true, onlyIf: unchanged(value), ttlSeconds, signal })).ok
-    },
+    renew: async (claim, ttlSeconds, signal) => (await keyOf(claim).refresh(textOf(claim), ttlSeconds, signal)).ok,
   }
 }

@@ -16,6 +16,7 @@ import type {
   StoredOrder,
   UnitState,
 } from './codec.ts'
+import type { Records } from './view-records.ts'
 
 /** A unit as planners want it, and what else stands there of it. */
 export type RegistryUnit = Unit & {
@@ -73,6 +74,8 @@ export type ClusterView = {
   readonly engineVersion: number
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
+  /** The decoded values of the keys that are declared with `isRecord`. */
+  readonly records: Records
   readonly problems: readonly RegistryProblem[]
 }
 

@@ -6,18 +6,13 @@ import type { Conflict, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import { releaseTtlSeconds } from './api-writes.ts'
 import type { KeyAt, RegistryLease } from './cluster-view.ts'
-import {
-  type BrakeRecord,
-  type BrakeRelease,
-  decodeLease,
-  encodeBrakeRecord,
-  encodeBrakeRelease,
-  encodeLease,
-  engineVersion,
-} from './codec.ts'
+import { type BrakeRecord, type BrakeRelease, decodeLease, engineVersion } from './codec.ts'
+import { createKeyClient, type KeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type EngineWrites = {
+  /** Single keys, for controllers that run on the leader. */
+  readonly keys: KeyClient<'engine'>
   /** Places a unit that has no machine yet. */
   readonly schedule: (unit: string, machine: string, signal?: AbortSignal) => Promise<Result<Revision, Conflict>>
   /** Takes a unit from the machine it is on, and keeps which that was. */
@@ -61,11 +56,13 @@ export type EngineWrites = {
 }
 
 export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {
+  const keys = createKeyClient(kv, keyspace, 'engine')
   return {
-    schedule: (unit, machine, signal) => kv.put(keyspace.target(unit), machine, { onlyIf: { kind: 'absent' }, signal }),
+    keys,
+    schedule: (unit, machine, signal) => keys.target(unit).put(machine, { onlyIf: { kind: 'absent' }, signal }),
     async unschedule(unit, machine, signal) {
-      const taken = await kv.delete(keyspace.target(unit), { onlyIf: { kind: 'value', value: machine }, signal })
-      if (taken.ok) await kv.put(keyspace.cameFrom(unit), machine, { signal })
+      const taken = await keys.target(unit).delete({ onlyIf: { kind: 'value', value: machine }, signal })
+      if (taken.ok) await keys.cameFrom(unit).put(machine, { signal })
       return taken
     },
 
@@ -75,33 +72,32 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {
       return { ...decodeLease(entry.value), revision: entry.revision, ttlSeconds: entry.ttlSeconds }
     },
     takeLease: (machine, ttlSeconds, before, signal) =>
-      kv.put(keyspace.engineLease, encodeLease({ machine, version: engineVersion }), {
-        onlyIf: before === undefined ? { kind: 'absent' } : { kind: 'revision', revision: before },
-        ttlSeconds,
-        signal,
-      }),
-    releaseLease: (revision, signal) =>
-      kv.delete(keyspace.engineLease, { onlyIf: { kind: 'revision', revision }, signal }),
+      keys.engineLease().put(
+        { machine, version: engineVersion },
+        {
+          onlyIf: before === undefined ? { kind: 'absent' } : { kind: 'revision', revision: before },
+          ttlSeconds,
+          signal,
+        },
+      ),
+    releaseLease: (revision, signal) => keys.engineLease().delete({ onlyIf: { kind: 'revision', revision }, signal }),
     async raiseEngineVersion(present, signal) {
-      const ours = String(engineVersion)
-      const onlyIf = { kind: 'value', value: String(present) } as const
-      const raised = await kv.put(keyspace.engineVersion, ours, { onlyIf, signal })
+      const key = keys.engineVersion()
+      const raised = await key.put(engineVersion, { onlyIf: key.holds(present), signal })
       if (raised.ok || raised.error.found !== undefined) return
-      await kv.put(keyspace.engineVersion, ours, { onlyIf: { kind: 'absent' }, signal })
+      await key.put(engineVersion, { onlyIf: { kind: 'absent' }, signal })
     },
 
     async writeBrake(record, signal) {
       const written =
-        record === undefined
-          ? await kv.delete(keyspace.brake, { signal })
-          : await kv.put(keyspace.brake, encodeBrakeRecord(record), { signal })
+        record === undefined ? await keys.brake().delete({ signal }) : await keys.brake().put(record, { signal })
       return written.ok ? written.value : undefined
     },
     narrowBrakeRelease(before, machines, signal) {
-      const onlyIf = { kind: 'value', value: encodeBrakeRelease(before) } as const
-      if (machines.length === 0) return kv.delete(keyspace.brakeRelease, { onlyIf, signal })
-      const value = encodeBrakeRelease({ machines })
-      return kv.put(keyspace.brakeRelease, value, { onlyIf, ttlSeconds: releaseTtlSeconds, signal })
+      const key = keys.brakeRelease()
+      const onlyIf = key.holds(before)
+      if (machines.length === 0) return key.delete({ onlyIf, signal })
+      return key.put({ machines }, { onlyIf, ttlSeconds: releaseTtlSeconds, signal })
     },
 
     async readAssignments(signal) {
@@ -116,14 +112,15 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {
     swapAssignment(machine, before, after, signal) {
       const onlyIf =
         before === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision: before } as const)
-      const key = keyspace.assignment(machine)
-      return after === undefined ? kv.delete(key, { onlyIf, signal }) : kv.put(key, after, { onlyIf, signal })
+      const key = keys.assignment(machine)
+      return after === undefined ? key.delete({ onlyIf, signal }) : key.put(after, { onlyIf, signal })
     },
 
     removeText: (hash, revision, signal) =>
-      kv.delete(keyspace.unitText(hash), { onlyIf: { kind: 'revision', revision }, signal }),
-    async removeLeftovers(keys, signal) {
-      for (const { key, revision } of keys) await kv.delete(key, { onlyIf: { kind: 'revision', revision }, signal })
+      keys.unitText(hash).delete({ onlyIf: { kind: 'revision', revision }, signal }),
+    async removeLeftovers(leftovers, signal) {
+      for (const { key, revision } of leftovers)
+        await kv.delete(key, { onlyIf: { kind: 'revision', revision }, signal })
     },
   }
 }

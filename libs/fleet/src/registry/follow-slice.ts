@@ -115,7 +115,9 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
         units.set(name, part)
       }
       if (update.resync || !own.every((part) => isCurrent(part, assignment?.machine))) {
-        own = await Promise.all(keyspace.ofMachine(machine).map((prefix) => kv.range(prefix, signal)))
+        own = await Promise.all(
+          [keyspace.machineKeys(machine), keyspace.logQuestions(machine)].map((prefix) => kv.range(prefix, signal)),
+        )
       }
       for (const name of units.keys()) if (!names.has(name)) units.delete(name)
       assigned = [...(assignment?.units.keys() ?? [])]

@@ -40,6 +40,7 @@ const machineReadsMax = 8
 /** The registry of one cluster, over any store. Legacy states are keys that all machines share, for original readers. */
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): Registry {
   const reader = createViewReader(keyspace)
+  const api = createApiWrites(kv, keyspace)
   let lastRead: Promise<unknown> = Promise.resolve()
   return {
     async readView(signal) {
@@ -86,8 +87,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     },
     readMachine: (machine, signal) => kv.get(keyspace.machine(machine), signal),
     readAccess: async (signal) => decodeAccess((await kv.get(keyspace.access, signal))?.value),
-    readPasswordHash: async (id) => (await kv.get(keyspace.password(id)))?.value ?? '',
-    api: createApiWrites(kv, keyspace),
+    readPasswordHash: async (id) => (await api.keys.password(id).get()) ?? '',
+    api,
     engine: createEngineWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, { hasLegacyStates }),
     claims: createClaimWrites(kv, keyspace),

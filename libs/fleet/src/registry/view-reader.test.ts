@@ -67,6 +67,7 @@ const plain = (view: ClusterView): unknown => ({
   cordons: new Map(view.cordons),
   states: new Map(view.states),
   orders: new Map(view.orders),
+  records: Object.entries(view.records).map(([name, values]) => [name, new Map<string, unknown>(values)]),
 })
 
 describe('a view', () => {

@@ -3,13 +3,13 @@
  * stand for. Pure. Source: docs/rules/fleet.md §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
  */
 import type { Key, KvEntry, Revision } from '@cluster/kv'
-import { excerpt } from '@cluster/prelude'
 import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
 import type { ClusterView, KeyAt } from './cluster-view.ts'
-import { type BrakeRecord, type BrakeRelease, decodeBrakeRecord, decodeBrakeRelease, decodeLease } from './codec.ts'
+import { decodeLease } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createViewMachines } from './view-machines.ts'
 import { createViewProblems } from './view-problems.ts'
+import { createViewRecords } from './view-records.ts'
 import { createViewStates } from './view-states.ts'
 import { createViewUnits } from './view-units.ts'
 
@@ -54,9 +54,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
   const units = createViewUnits(problems)
   const machines = createViewMachines(problems)
   const states = createViewStates(problems)
-  let engineVersion = 0
-  let brake: BrakeRecord | undefined
-  let brakeRelease: BrakeRelease | undefined
+  const records = createViewRecords(problems)
   let touchedUnits = new Set<string>()
   let touchedMachines = new Set<string>()
 
@@ -87,28 +85,8 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
       case 'cordon':
         machines.take(meaning, entry)
         break
-      case 'brake':
-        brake = entry && problems.usable(entry, decodeBrakeRecord)
-        break
-      case 'brake-release':
-        brakeRelease = entry && problems.usable(entry, decodeBrakeRelease)
-        break
-      case 'engine-version': {
-        // A version from the far future would keep every engine away for good.
-        engineVersion = entry !== undefined && /^\d{1,3}$/.test(entry.value) ? Number(entry.value) : 0
-        const isDamaged = entry !== undefined && engineVersion === 0
-        problems.report(key, isDamaged ? `"${excerpt(entry.value)}" is no engine version` : undefined)
-        break
-      }
-      case 'engine-lease':
-      case 'legacy-unit-state':
-      case 'claim':
-      case 'access':
-      case 'log-question':
-      case 'unknown':
-        break
       default:
-        meaning satisfies never
+        records.take(meaning, entry)
     }
   }
 
@@ -121,17 +99,19 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
   /** Revisions move when a value is written again, which is no change: they are looked up. */
   const viewOf = (entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView => {
     const at = (key: Key): KeyAt => ({ key, revision: entries.get(key)?.revision ?? revision })
+    const stored = records.snapshot()
     const lease = entries.get(keyspace.engineLease)
     return {
       revision,
       ...units.snapshot(),
       leftovers: units.leftovers(at),
       ...machines.snapshot(),
-      brake,
-      brakeRelease,
+      records: stored,
+      brake: stored.brake.get(''),
+      brakeRelease: stored.brakeRelease.get(''),
       ...states.snapshot(),
       lease: lease && { ...decodeLease(lease.value), revision: lease.revision, ttlSeconds: lease.ttlSeconds },
-      engineVersion,
+      engineVersion: stored.engineVersion.get('') ?? 0,
       unreferencedTexts: new Map(
         Array.from(units.unusedTexts(), (hash) => [hash, at(keyspace.unitText(hash)).revision]),
       ),

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
+import { type AgentFacts, decideForAgent, type StoreRequest } from '@cluster/auth'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { type AgentFacts, agentRights, decideForAgent, type StoreRequest } from '../src/index.ts'
+import { agentRights } from './agent-rights.ts'
 
 const stored = new Map([
   ...['mine', 'theirs', 'global'].map((unit) => [`/f/job/${unit}/object`, '{}'] as const),
@@ -23,7 +24,7 @@ it('docs/security.md shows the table that decides', () => {
     const may = (['read', 'put', 'delete'] as const).filter((verb) => verb in right).join(', ')
     return `| \`${right.key}\` | ${may} |${right.only === undefined ? '' : ` ${right.only}`} |\n`
   })
-  const guide = readFileSync(new URL('../../../docs/security.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../../../docs/security.md', import.meta.url), 'utf8')
   expect(/\| Key \| May \| Only \|\n.*\n((?:.+\n)+)/.exec(guide)?.[1]).toBe(rows.join(''))
 })
 
@@ -65,12 +66,14 @@ it('an agent may what a naive model allows, at the keys of the table and next to
     isConditional: fc.boolean(),
   })
   fc.assert(
-    fc.property(request, (asked) => (decideForAgent(asked, facts).kind === 'allow') === mayNaively(asked)),
+    fc.property(request, (asked) => (decideForAgent(agentRights, asked, facts).kind === 'allow') === mayNaively(asked)),
     { numRuns: 10_000 },
   )
 })
 
 it.each(['*', '**', '$&', 'you/object', ''])('the machine ID "%s" is no pattern', (machine) => {
   for (const key of ['/f/machines/you/object', '/f/cordon/you', '/f/cordon/ID', '/f/cordon/you/object', '/f/cordon'])
-    expect(decideForAgent({ kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind, key).toBe('deny')
+    expect(decideForAgent(agentRights, { kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind, key).toBe(
+      'deny',
+    )
 })

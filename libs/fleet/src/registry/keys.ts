@@ -1,0 +1,306 @@
+/**
+ * Every kind of key in the registry, declared once: fleet's layout (docs/rules/fleet.md §4) and our additions. Derived from
+ * these tables: building and parsing keys (`keyspace.ts`), typed reads and writes (`key-client.ts`), the rights of agents in
+ * the store (`agent-rights.ts`), which changes wake a controller, and `ClusterView.records`.
+ */
+import type { AgentFacts, AgentRight } from '@cluster/auth'
+import { err, excerpt, ok, type Result } from '@cluster/prelude'
+import * as codec from './codec.ts'
+import { compileKey } from './key-path.ts'
+import type { DecodeError } from './stored-value.ts'
+
+/** The part of fleetd that writes a key. */
+export type KeyWriter = 'api' | 'engine' | 'agent' | 'trust'
+
+/** A loop that runs a round when a key changes. */
+export type KeyWatcher =
+  | 'engine'
+  /** The agent of the machine that the key's unit belongs on or, if it names no unit, of the machine that it names. */
+  | 'agent'
+  /** Every agent that holds a start back. */
+  | 'waiting-agent'
+  /** The leader's writer of assignments, which makes machines with `agent_view = slice` read the key. */
+  | 'assignments'
+
+/** Converts between a value and its stored text. */
+export type Codec<Value> = {
+  readonly encode: (value: Value) => string
+  readonly decode: (text: string) => Result<Value, DecodeError>
+}
+
+/** One kind of key. */
+export type KeyDeclaration = {
+  /** The tag of the parsed key. */
+  readonly kind: string
+  /** A template: see `key-path.ts`. */
+  readonly path: string
+  readonly codec: { readonly encode: (value: never) => string; readonly decode: Codec<unknown>['decode'] }
+  /** Checked by the compiler: `createKeyClient` offers each writer only its own keys. */
+  readonly writers: readonly KeyWriter[]
+  /** Checked by the store, for machines with an agent's certificate; `{machine}` must be their own. Absent: read-only. */
+  readonly agentMay?: Omit<AgentRight, 'key' | 'read'>
+  readonly wakes?: readonly KeyWatcher[]
+  /** Keeps the decoded values in `ClusterView.records`. Units, machines and states have views of their own. */
+  readonly isRecord?: true
+}
+
+const plainText: Codec<string> = { encode: (text) => text, decode: ok }
+const unitState = { encode: codec.encodeUnitState, decode: codec.decodeUnitState }
+
+/** The keys of a revoked machine expire at the latest after this time. */
+const ttlSecondsMax = 300
+/** A claim lasts as long as its unit may take to stop. */
+const claimSecondsMax = 3600
+
+type Put = Parameters<NonNullable<AgentRight['put']>>[0]
+const always = (): boolean => true
+const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
+const expires = (put: Put): boolean => expiresWithin(put, ttlSecondsMax)
+const expiring = `with a TTL of at most ${ttlSecondsMax} s`
+
+/** All kinds of keys, by the name of their function in `Keyspace`. */
+export const registryKeys = {
+  machine: {
+    kind: 'machine',
+    path: '/machines/{machine}/object',
+    codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
+    writers: ['agent'],
+    agentMay: { put: expires, delete: always, only: expiring },
+    wakes: ['engine', 'agent', 'waiting-agent', 'assignments'],
+  },
+  machineMetadata: {
+    kind: 'machine-metadata',
+    path: '/machines/{machine}/metadata/{name}',
+    codec: plainText,
+    writers: ['api'],
+    wakes: ['engine', 'agent', 'assignments'],
+  },
+  /** A unit file, stored under its hash and shared by all units with that text. */
+  unitText: {
+    kind: 'unit-text',
+    path: '/unit/{hash}',
+    codec: { encode: codec.encodeUnitText, decode: codec.decodeUnitText },
+    writers: ['api', 'engine'],
+    wakes: ['engine', 'agent', 'assignments'],
+  },
+  /** The unit's name and hash. The unit exists while this key does. */
+  jobObject: {
+    kind: 'job-object',
+    path: '/job/{unit}/object',
+    codec: { encode: codec.encodeJobObject, decode: codec.decodeJobObject },
+    writers: ['api'],
+    wakes: ['engine', 'agent', 'assignments'],
+  },
+  targetState: {
+    kind: 'target-state',
+    path: '/job/{unit}/target-state',
+    codec: plainText,
+    writers: ['api'],
+    wakes: ['engine', 'agent', 'assignments'],
+  },
+  /** ID of the machine that the unit is scheduled on. */
+  target: {
+    kind: 'target',
+    path: '/job/{unit}/target',
+    codec: plainText,
+    writers: ['engine'],
+    wakes: ['engine', 'agent', 'assignments'],
+  },
+  /** ID of the machine that the unit was on before. */
+  cameFrom: { kind: 'came-from', path: '/job/{unit}/came-from', codec: plainText, writers: ['engine'] },
+  /** A one-time start, stop or restart, for one machine or for all that have the unit. */
+  order: {
+    kind: 'order',
+    path: '/job/{unit}/order[-{machine}]',
+    codec: { encode: codec.encodeOrder, decode: codec.decodeOrder },
+    writers: ['api'],
+    wakes: ['agent', 'assignments'],
+  },
+  unitState: {
+    kind: 'unit-state',
+    path: '/states/{unit}/{machine}',
+    codec: unitState,
+    writers: ['agent'],
+    agentMay: { put: expires, delete: always, only: expiring },
+    wakes: ['waiting-agent', 'assignments'],
+  },
+  /** One state per unit, from the machine that wrote last. Written for old fleet clients; no view shows it. */
+  legacyUnitState: { kind: 'legacy-unit-state', path: '/state/{unit}', codec: unitState, writers: ['agent'] },
+  /** ID of the machine that has launched the unit. */
+  heartbeat: {
+    kind: 'heartbeat',
+    path: '/job/{unit}/job-state',
+    codec: plainText,
+    writers: ['agent'],
+    agentMay: {
+      put: (put, facts, unit) =>
+        expires(put) && put.value === facts.machine && (put.replaces === facts.machine || mayRunHere(facts, unit)),
+      delete: ({ replaces }, { machine }) => replaces === machine,
+      only: `with its own ID, for a unit that is not placed elsewhere, ${expiring}`,
+    },
+  },
+  /** The service has ended by itself, so it does not run again when it moves. */
+  ended: {
+    kind: 'ended',
+    path: '/job/{unit}/ended',
+    codec: { encode: codec.encodeEndedRun, decode: codec.decodeEndedRun },
+    writers: ['agent', 'api'],
+    agentMay: { put: isPlacedHere, delete: isPlacedHere, only: 'for a unit that is placed on it' },
+    wakes: ['assignments'],
+  },
+  /** The machine may be running this `AtMostOne=true` unit. Outside `job/`, because it must outlive a destroy. */
+  claim: {
+    kind: 'claim',
+    path: '/claims/{unit}/{machine}',
+    codec: plainText,
+    writers: ['agent'],
+    agentMay: {
+      put: (put, facts, unit) =>
+        expiresWithin(put, claimSecondsMax) && (put.replaces !== undefined || isPlacedHere(put, facts, unit)),
+      delete: always,
+      only: `for a unit that is placed on it or that it has claimed, with a TTL of at most ${claimSecondsMax} s`,
+    },
+  },
+  /** Outside `machines/`, so that a machine that leaves and returns is still cordoned. */
+  cordon: {
+    kind: 'cordon',
+    path: '/cordon/{machine}',
+    codec: { encode: codec.encodeCordon, decode: codec.decodeCordon },
+    writers: ['api'],
+    agentMay: { put: always, delete: always },
+    wakes: ['engine'],
+  },
+  engineLease: {
+    kind: 'engine-lease',
+    path: '/lease/engine-leader',
+    codec: { encode: codec.encodeLease, decode: (text) => ok(codec.decodeLease(text)) },
+    writers: ['engine'],
+    wakes: ['engine'],
+  },
+  engineVersion: {
+    kind: 'engine-version',
+    path: '/engine/version',
+    codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
+    writers: ['engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
+  /** The moves that the brake holds back. */
+  brake: {
+    kind: 'brake',
+    path: '/brake/held',
+    codec: { encode: codec.encodeBrakeRecord, decode: codec.decodeBrakeRecord },
+    writers: ['engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
+  brakeRelease: {
+    kind: 'brake-release',
+    path: '/brake/release',
+    codec: { encode: codec.encodeBrakeRelease, decode: codec.decodeBrakeRelease },
+    writers: ['api', 'engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
+  /** Users and roles of the API. */
+  access: {
+    kind: 'access',
+    path: '/access/rules',
+    codec: { encode: codec.encodeAccess, decode: (text) => ok(codec.decodeAccess(text)) },
+    writers: ['api'],
+  },
+  /** A password hash. Beside the prefix, because agents can read everything below it. */
+  password: { kind: 'password', path: '-passwords/{id}', codec: plainText, writers: ['api'] },
+  /** A request for log lines from this machine: see `remote-logs.ts`. */
+  logQuestion: {
+    kind: 'log-question',
+    path: '/log/{machine}/{id}',
+    codec: plainText,
+    writers: ['api'],
+    wakes: ['assignments'],
+  },
+  /** The reply to such a request. Beside the prefix, so that no machine's watch receives it. */
+  logAnswer: {
+    kind: 'log-answer',
+    path: '-answers/{id}',
+    codec: plainText,
+    writers: ['agent'],
+    agentMay: {
+      put: (put, facts, id) => expires(put) && storedValue(facts, 'logQuestion', facts.machine, id) !== undefined,
+      only: `when it was asked for a log, ${expiring}`,
+    },
+  },
+  /** The units that a machine with `agent_view = slice` must read. The leader compares the encoded text. */
+  assignment: { kind: 'assignment', path: '-slices/{machine}/notice', codec: plainText, writers: ['engine'] },
+  /** A renewed certificate, which its machine deletes after installing it. `@cluster/trust` reads and writes it. */
+  renewedCertificate: {
+    kind: 'renewed-certificate',
+    path: '-trust/news/certificate-{machine}',
+    codec: plainText,
+    writers: ['trust'],
+    agentMay: { delete: always },
+  },
+  /** The certificates that a machine uses and trusts. `@cluster/trust` reads and writes it. */
+  trustReport: {
+    kind: 'trust-report',
+    path: '-trust/machines/{machine}',
+    codec: plainText,
+    writers: ['trust'],
+    agentMay: { put: always },
+  },
+} as const satisfies Readonly<Record<string, KeyDeclaration>>
+
+/** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
+export const registryDirectories = {
+  /** All keys of a unit except its text, states and claims. */
+  job: { path: '/job/{unit}' },
+  unitStates: { path: '/states/{unit}' },
+  claims: { path: '/claims/{unit}' },
+  /** A machine's object and its dynamic metadata. */
+  machineKeys: { path: '/machines/{machine}' },
+  logQuestions: { path: '/log/{machine}' },
+  passwords: { path: '-passwords' },
+  slices: { path: '-slices' },
+  slice: { path: '-slices/{machine}', agentMayRead: true },
+  /** The root of `@cluster/trust`'s keys. */
+  trust: { path: '-trust', agentMayRead: true },
+} as const satisfies Readonly<Record<string, { readonly path: string; readonly agentMayRead?: true }>>
+
+/** The table of keys as a type. */
+export type RegistryKeys = typeof registryKeys
+
+/** The decoded value of a kind of key. */
+export type ValueOf<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
+
+/** The entries of the table, without their literal types. */
+export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])[] = Object.entries(registryKeys)
+
+const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
+
+/** Whether a change of this kind of key wakes the watcher. */
+export const wakes = ({ kind }: { readonly kind: string }, watcher: KeyWatcher): boolean =>
+  watchersByKind.get(kind)?.includes(watcher) === true
+
+/** A version of more than three digits is refused: it would lock every engine out for good. */
+function decodeEngineVersion(text: string): Result<number, DecodeError> {
+  const version = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  return version > 0 ? ok(version) : err({ message: `"${excerpt(text)}" is no engine version` })
+}
+
+function storedValue(
+  { fleet, valueAt }: AgentFacts,
+  name: 'jobObject' | 'target' | 'logQuestion',
+  ...args: readonly string[]
+): string | undefined {
+  return valueAt(compileKey(fleet, registryKeys[name].path)(...args))
+}
+
+function isPlacedHere(_request: unknown, facts: AgentFacts, unit: string): boolean {
+  return storedValue(facts, 'target', unit) === facts.machine
+}
+
+/** A global unit has no target, and may run on every machine. */
+function mayRunHere(facts: AgentFacts, unit: string): boolean {
+  const target = storedValue(facts, 'target', unit) ?? facts.machine
+  return target === facts.machine && storedValue(facts, 'jobObject', unit) !== undefined
+}

@@ -1,0 +1,40 @@
+/** The decoded values of all keys that are declared with `isRecord`. Such a key needs no code of its own in the view. */
+import type { KvEntry } from '@cluster/kv'
+import { keyDeclarations, type RegistryKeys, type ValueOf } from './keys.ts'
+import type { ParsedKey } from './keyspace.ts'
+import { createSnapshotMap } from './snapshot-map.ts'
+import type { ViewProblems } from './view-problems.ts'
+
+/**
+ * For each such kind, its values by the names in their path, joined with `/`. A path without placeholders has its value
+ * under `''`. A value that cannot be decoded is left out, and listed in `ClusterView.problems`.
+ */
+export type Records = {
+  readonly [Name in keyof RegistryKeys as RegistryKeys[Name] extends { readonly isRecord: true }
+    ? Name
+    : never]: ReadonlyMap<string, ValueOf<Name>>
+}
+
+export type ViewRecords = {
+  /** Applies the current entry of a key; `undefined` means deleted. Ignores kinds that are no records. */
+  readonly take: (key: ParsedKey, entry: KvEntry | undefined) => void
+  readonly snapshot: () => Records
+}
+
+export function createViewRecords({ usable }: ViewProblems): ViewRecords {
+  const tables = keyDeclarations.flatMap(([name, { kind, codec, isRecord }]) =>
+    isRecord ? [{ name, kind, codec, values: createSnapshotMap<string, unknown>() }] : [],
+  )
+  return {
+    take({ kind, ...params }, entry) {
+      const table = tables.find((each) => each.kind === kind)
+      if (table === undefined) return
+      const id = Object.values(params).join('/')
+      const value = entry && usable(entry, table.codec.decode)
+      if (value === undefined) table.values.delete(id)
+      else table.values.set(id, value)
+    },
+    // Each table holds what the codec of the same declaration has returned.
+    snapshot: () => Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as Records,
+  }
+}
