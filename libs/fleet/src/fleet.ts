@@ -2,26 +2,21 @@
  * fleetd as a library: connects presence, agent, publisher, engine and API of one machine with a store and a unit
  * manager. Several of them in one process form a cluster, as in the tests.
  */
-
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
-import { allowManyListeners } from '@cluster/prelude/system'
 import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
-import { createAgent } from './agent/agent.ts'
 import { createVolatileRecordStore, openCheckpointer, type RecordStore } from './agent/checkpoint.ts'
-import { createClaims } from './agent/claims.ts'
-import { createPublisher } from './agent/publisher.ts'
-import { createRegistration, restartSeconds } from './agent/registration.ts'
+import { agentControllers } from './agent/controllers.ts'
+import { createRegistration } from './agent/registration.ts'
 import { createRuntimeCache } from './agent/runtime-cache.ts'
-import { stopAllUnits } from './agent/stop-all-units.ts'
 import { type AuditEntry, createRegistryLogins } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/router.ts'
-import { runAssignments } from './engine/assignments.ts'
-import { createEngine } from './engine/engine.ts'
+import { type ControllerConfig, type ControllerFactory, runControllers } from './controller.ts'
+import { engineControllers } from './engine/controllers.ts'
 import { createEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
@@ -51,7 +46,7 @@ export type FleetConfig = {
   /** This machine never leads. */
   readonly engineDisabled?: boolean | undefined
   /**
-   * The store holds this machine to `agentRights` of `@cluster/auth`. It never leads, its API changes only its own cordon, and it
+   * The store holds this machine to `agentRights`. It never leads, its API changes only its own cordon, and it
    * shows only its own logs.
    */
   readonly isAgent?: boolean | undefined
@@ -104,41 +99,89 @@ export type Fleet = {
   readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata'>>) => void
 }
 
-const agentIntervalMs = 5000
-/** A file that somebody edits by hand is noticed after this time at the latest: systemd does not tell of that. */
+/** Everything that runs in a fleetd besides the registration, the registry watch and the API. */
+const controllerFactories: readonly ControllerFactory[] = [agentControllers, engineControllers]
+
+/** systemd sends no signal when a unit file is edited by hand. The agent notices after this time at the latest. */
 const runtimeCacheMaxAgeMs = 60_000
-/** The first view of a list serves its later pages for this long, while nothing changes. */
+/** The view of a list's first page serves its later pages for this long, unless the registry changes. */
 const pageViewMs = 2000
-/** How long a request waits for a machine that has just started. */
+/** How long an API request waits for a fleetd that has just started to register. */
 const joinTimeoutMs = 2000
-/** What a stop may take beyond the units' own time to stop. */
+/** Time limit for the last writes to the store at shutdown. */
 const shutdownTimeoutMs = 5000
-/** How long units that are taken along may take to stop; longer than systemd's own patience with a unit (90 s). */
-const stopAllMs = 105_000
 
+/** Connects the parts of one fleetd. Nothing runs until `run` is called. */
 export async function createFleet(options: FleetOptions): Promise<Fleet> {
-  const { kv, units, version, clock, random, log, meter, policy = defaultPolicy } = options
-  const {
-    prefix = defaultPrefix,
-    agentTtlSeconds = 5,
-    engineIntervalMs = 2000,
-    isAgent = false,
-    tokenLimit = 100,
-    brake = defaultBrakePolicy,
-    drainOnStop = false,
-  } = options.config ?? {}
-  const seesSlice = options.config?.agentView === 'slice' || undefined
-  const engineDisabled = isAgent || seesSlice || options.config?.engineDisabled === true
   let machine = options.machine
-  const { id } = machine
-  const ttlMs = agentTtlSeconds * 1000
+  const context = await createContext(options, () => machine)
+  const { observed, registration, checkpointer, clock } = context
+  const controllers = controllerFactories.flatMap((create) => create(context))
 
-  const keyspace = createKeyspace(prefix)
+  return {
+    api: createHandler(options, context),
+    isServing: registration.isCurrent,
+    reconfigure(change) {
+      machine = { ...machine, ...change }
+      registration.refresh()
+      for (const controller of controllers) controller.onReconfigure?.()
+    },
+    async run(signal) {
+      let isRestarting = false
+      const failures = await runControllers(
+        {
+          controllers,
+          services: [observed.run, registration.run],
+          registered: registration.registered,
+          onStopped: async () => {
+            isRestarting = (await options.isRestarting?.()) ?? false
+          },
+        },
+        signal,
+      )
+      const deadline = new AbortController()
+      const timer = clock.sleep(shutdownTimeoutMs, deadline.signal).then(() => deadline.abort())
+      await Promise.allSettled(controllers.map((controller) => controller.close?.(deadline.signal, { isRestarting })))
+      deadline.abort()
+      await timer
+      await checkpointer.flushed()
+      if (failures.length > 0) throw failures[0]
+    },
+  }
+}
+
+function withDefaults(
+  config: FleetConfig = {},
+): ControllerConfig & { readonly prefix: string; readonly tokenLimit: number } {
+  const { prefix = defaultPrefix, agentTtlSeconds = 5, engineIntervalMs = 2000, tokenLimit = 100 } = config
+  const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
+  const seesSlice = config.agentView === 'slice'
+  const engineDisabled = isAgent || seesSlice || config.engineDisabled === true
+  return {
+    prefix,
+    agentTtlSeconds,
+    engineIntervalMs,
+    tokenLimit,
+    isAgent,
+    brake,
+    drainOnStop,
+    seesSlice,
+    engineDisabled,
+  }
+}
+
+async function createContext(options: FleetOptions, machine: () => FleetMachine) {
+  const { kv, units, version, clock, random, log, meter, policy = defaultPolicy } = options
+  const config = withDefaults(options.config)
+  const { isAgent, engineDisabled, seesSlice } = config
+  const { id, bootId } = machine()
+  const ttlMs = config.agentTtlSeconds * 1000
+  const keyspace = createKeyspace(config.prefix)
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
   const events = createEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createRuntimeCache(units, clock, runtimeCacheMaxAgeMs)
-  /** Waits for systemd: a slice without a unit that runs here would say that it was destroyed. */
+  /** Retries until systemd answers: if a running unit were missing from the slice, the agent would unload it. */
   const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
     for (;;) {
       const runtimes = await runtimeCache.list().catch(events.agentFailed)
@@ -147,93 +190,52 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       signal.throwIfAborted()
     }
   }
+  const shared = { health, events, clock, random }
   const observed = createObservedCluster({
+    ...shared,
     kv,
     keyspace,
     machine: id,
-    health,
-    events,
-    clock,
-    random,
     log,
     losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
     looseAfterMs: ttlMs,
-    loadedUnits: seesSlice && loadedUnits,
+    loadedUnits: seesSlice ? loadedUnits : undefined,
   })
   const checkpointer = await openCheckpointer(
     options.records ?? createVolatileRecordStore(),
-    { machine: id, bootId: machine.bootId },
+    { machine: id, bootId },
     log,
   )
   const registration = createRegistration({
+    ...shared,
     registry,
     machine: () => {
-      const { publicIp, metadata, hostName } = machine
-      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice }
+      const { publicIp, metadata, hostName } = machine()
+      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice: seesSlice || undefined }
     },
-    ttlSeconds: agentTtlSeconds,
+    ttlSeconds: config.agentTtlSeconds,
     checkpointer,
     observed,
-    health,
-    events,
-    clock,
-    random,
   })
-  const here = { machine: id, bootId: machine.bootId }
-  const claims = createClaims({
-    here,
-    registry: registry.claims,
+  return {
+    ...shared,
+    config,
+    machine,
+    policy,
     units,
+    keyspace,
+    registry,
     observed,
-    permitMs: ttlMs,
-    onChange: () => agent.notify(),
-    events,
-    clock,
-    random,
-  })
-  const agent = createAgent({
-    claims,
-    machine: () => machine,
-    registrationStatus: registration.registrationStatus,
-    observed,
-    units,
+    registration,
     runtimeCache,
     checkpointer,
-    policy,
-    intervalMs: agentIntervalMs,
-    events,
-    onActed: () => publisher.notify(),
-    clock,
-    random,
-  })
-  const publisher = createPublisher({
-    here,
-    registrationStatus: registration.registrationStatus,
-    registry: registry.agent,
-    observed,
-    units,
-    runtimeCache,
-    summaries: agent.summaries,
-    events,
-    clock,
-    random,
-  })
-  const engine = createEngine({
-    machine: id,
-    registry: registry.engine,
-    observed,
-    health,
-    policy,
-    brake,
-    intervalMs: engineIntervalMs,
-    events,
-    clock,
-    random,
-  })
+  }
+}
 
-  const notify = (signal: AbortSignal): Promise<void> =>
-    runAssignments({ machine: id, registry: registry.engine, observed, events, clock, random }, signal)
-
+function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof createContext>>): Handler {
+  const { config, policy, keyspace, registry, observed, registration, events, clock, random } = context
+  const { kv } = options
+  const { id } = options.machine
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   observed.onChange(() => {
     pageView = undefined
@@ -247,108 +249,30 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const answer = createApi({
     registry,
     readView,
-    tokenLimit,
+    tokenLimit: config.tokenLimit,
     policy,
     nowMs: clock.nowMs,
-    feed: seesSlice ? undefined : createChangeFeed(observed, clock),
+    feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
     logs:
       options.readLog &&
       createRemoteLogs({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
     store: options.store,
     certificates: options.certificates,
     logins: createRegistryLogins(registry, clock),
-    agent: isAgent ? id : undefined,
+    agent: config.isAgent ? id : undefined,
     events,
-    version,
+    version: options.version,
     isServing: registration.isCurrent,
     trouble: registration.lastError,
     metricsText: options.metricsText,
     audit: options.audit,
   })
-  /** Whoever starts the daemon by asking its socket is answered once it has joined, and not that it has not yet. */
-  const api: Handler = async (request) => {
+  // With socket activation, the request that starts fleetd waits for the registration and does not get a 503.
+  return async (request) => {
     const untilMs = clock.monotonicMs() + joinTimeoutMs
     const isJoining = (): boolean => registration.registrationStatus() === 'joining' && clock.monotonicMs() < untilMs
     while (!alwaysAnswered.includes(request.path) && isJoining() && !request.signal.aborted)
       await clock.sleep(50, request.signal)
     return await answer(request)
-  }
-
-  const watchUnits = async (signal: AbortSignal): Promise<void> => {
-    for await (const _names of units.changes(signal)) {
-      runtimeCache.invalidate()
-      publisher.notify()
-      agent.notify()
-    }
-  }
-
-  /** What `drainOnStop` is about. */
-  const drainUnits = async (): Promise<void> => {
-    const limit = new AbortController()
-    const timer = clock.sleep(stopAllMs, limit.signal).then(() => limit.abort())
-    // A unit that does not stop must not hold the machine's place in the cluster for ever.
-    await Promise.race([stopAllUnits({ units, events, clock }, limit.signal), timer])
-    if (!limit.signal.aborted) claims.keep(new Map())
-    limit.abort()
-    await timer
-  }
-
-  const shutDown = async (isRestarting: boolean): Promise<void> => {
-    const deadline = new AbortController()
-    const timer = clock.sleep(shutdownTimeoutMs, deadline.signal).then(() => deadline.abort())
-    const attempts = [engine.release(deadline.signal), claims.close(deadline.signal)]
-    if (drainOnStop)
-      attempts.push(publisher.withdraw(deadline.signal).then(() => registration.deregister(deadline.signal)))
-    else attempts.push(registration.extendTtl(isRestarting ? restartSeconds : 0, deadline.signal))
-    await Promise.allSettled(attempts)
-    deadline.abort()
-    await timer
-    await checkpointer.flushed()
-  }
-
-  return {
-    api,
-    isServing: registration.isCurrent,
-    reconfigure(change) {
-      machine = { ...machine, ...change }
-      registration.refresh()
-      agent.notify()
-    },
-    async run(signal) {
-      // If one part ends with an error the others end too: a daemon that does half of its work is worse than none.
-      const stop = new AbortController()
-      const both = AbortSignal.any([signal, stop.signal])
-      // Each request to the store listens to it.
-      allowManyListeners(both)
-      const part = async (work: Promise<void>): Promise<void> => {
-        try {
-          await work
-        } catch (error) {
-          stop.abort()
-          throw error
-        }
-      }
-      const afterRegistration = async (work: (signal: AbortSignal) => Promise<void>): Promise<void> => {
-        if (await registration.registered(both)) await work(both)
-      }
-      // The machine stays registered until the units that it takes along have ended: nobody may start them elsewhere before.
-      const leaving = new AbortController()
-      const standing = Promise.allSettled([part(observed.run(leaving.signal)), part(registration.run(leaving.signal))])
-      const worked = await Promise.allSettled([
-        // It waits for the registration itself: there is something to do for a machine that is refused, too.
-        part(agent.run(both)),
-        part(afterRegistration(async () => agent.notify())),
-        part(afterRegistration(publisher.run)),
-        part(afterRegistration(watchUnits)),
-        ...(engineDisabled ? [] : [part(afterRegistration(engine.run)), part(afterRegistration(notify))]),
-      ])
-      if (drainOnStop) await drainUnits()
-      const isRestarting = (await options.isRestarting?.()) ?? false
-      leaving.abort()
-      const outcomes = [...(await standing), ...worked]
-      await shutDown(isRestarting)
-      const failure = outcomes.find((outcome) => outcome.status === 'rejected')
-      if (failure !== undefined) throw failure.reason
-    },
   }
 }

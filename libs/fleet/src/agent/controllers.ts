@@ -1,0 +1,64 @@
+/** The controllers that every machine runs. */
+import type { Controller, ControllerFactory } from '../controller.ts'
+import { createAgent } from './agent.ts'
+import { createClaims } from './claims.ts'
+import { createPublisher } from './publisher.ts'
+import { restartSeconds } from './registration.ts'
+import { stopAllUnits } from './stop-all-units.ts'
+
+const agentIntervalMs = 5000
+/** Time limit of `drainOnStop`. It exceeds systemd's default stop timeout of 90 s. */
+const drainTimeoutMs = 105_000
+
+/** The agent, the publisher of unit states, and the listener for systemd's signals. */
+export const agentControllers: ControllerFactory = (context) => {
+  const { config, registry, registration, units, runtimeCache, clock } = context
+  const { id, bootId } = context.machine()
+  const shared = { ...context, here: { machine: id, bootId }, registrationStatus: registration.registrationStatus }
+  const permitMs = config.agentTtlSeconds * 1000
+  const claims = createClaims({ ...shared, registry: registry.claims, permitMs, onChange: () => agent.notify() })
+  const agent = createAgent({ ...shared, claims, intervalMs: agentIntervalMs, onActed: () => publisher.notify() })
+  const publisher = createPublisher({ ...shared, registry: registry.agent, summaries: agent.summaries })
+
+  const drainUnits = async (): Promise<void> => {
+    const limit = new AbortController()
+    const timer = clock.sleep(drainTimeoutMs, limit.signal).then(() => limit.abort())
+    // A unit that does not stop must not keep the machine registered for ever.
+    await Promise.race([stopAllUnits(context, limit.signal), timer])
+    if (!limit.signal.aborted) claims.keep(new Map())
+    limit.abort()
+    await timer
+  }
+
+  const agentController: Controller = {
+    // An unregistered machine still renews its claims, and unloads duplicates if its ID is taken.
+    startsUnregistered: true,
+    async run(signal) {
+      await agent.run(signal)
+      // The machine is still registered here, so the engine cannot start these units elsewhere before they have stopped.
+      if (config.drainOnStop) await drainUnits()
+    },
+    onReconfigure: agent.notify,
+    close: claims.close,
+  }
+  const publisherController: Controller = {
+    run: publisher.run,
+    async close(signal, { isRestarting }) {
+      if (!config.drainOnStop) return await registration.extendTtl(isRestarting ? restartSeconds : 0, signal)
+      await publisher.withdraw(signal)
+      await registration.deregister(signal)
+    },
+  }
+  const systemdListener: Controller = {
+    async run(signal) {
+      // The machine has just registered, so the agent can begin to act.
+      agent.notify()
+      for await (const _names of units.changes(signal)) {
+        runtimeCache.invalidate()
+        publisher.notify()
+        agent.notify()
+      }
+    },
+  }
+  return [agentController, publisherController, systemdListener]
+}

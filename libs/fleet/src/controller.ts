@@ -1,0 +1,96 @@
+/** A controller is one loop of fleetd, such as the agent or the engine. `createFleet` runs a list of them. */
+import type { Clock, Random } from '@cluster/prelude'
+import { allowManyListeners } from '@cluster/prelude/system'
+import type { BrakePolicy, Policy } from '@cluster/scheduler'
+import type { UnitManager } from '@cluster/unit-manager'
+import type { Checkpointer } from './agent/checkpoint.ts'
+import type { Registration } from './agent/registration.ts'
+import type { RuntimeCache } from './agent/runtime-cache.ts'
+import type { OwnMachineInput } from './agent/target.ts'
+import type { FleetEvents } from './events.ts'
+import type { ObservedCluster } from './observed-cluster.ts'
+import type { Registry } from './registry/registry.ts'
+import type { StoreHealth } from './store-health.ts'
+
+/** One loop of fleetd, with its hooks. */
+export type Controller = {
+  /** Runs until the signal fires. The machine stays registered until it resolves. A rejection shuts fleetd down. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+  /** By default, `run` is called only after the machine has registered. */
+  readonly startsUnregistered?: true
+  /** Called when the machine's metadata or address has changed. */
+  readonly onReconfigure?: () => void
+  /** Makes the last writes after all loops have stopped, such as the release of a lease. The signal is the deadline. */
+  readonly close?: (signal: AbortSignal, shutdown: { readonly isRestarting: boolean }) => Promise<void>
+}
+
+/** The settings of `FleetConfig` that controllers need, with the defaults applied. */
+export type ControllerConfig = {
+  readonly agentTtlSeconds: number
+  readonly engineIntervalMs: number
+  readonly engineDisabled: boolean
+  readonly isAgent: boolean
+  readonly seesSlice: boolean
+  readonly brake: BrakePolicy | 'off'
+  readonly drainOnStop: boolean
+}
+
+/** The dependencies that all controllers of one fleetd share. */
+export type ControllerContext = {
+  readonly config: ControllerConfig
+  /** This machine. Its metadata can change at run time. */
+  readonly machine: () => OwnMachineInput & { readonly bootId: string }
+  readonly policy: Policy
+  readonly registry: Registry
+  readonly observed: ObservedCluster
+  readonly health: StoreHealth
+  readonly registration: Registration
+  readonly units: UnitManager
+  readonly runtimeCache: RuntimeCache
+  readonly checkpointer: Checkpointer
+  readonly events: FleetEvents
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** Creates controllers; none if the configuration disables them on this machine. */
+export type ControllerFactory = (context: ControllerContext) => readonly Controller[]
+
+export type RunControllersOptions = {
+  readonly controllers: readonly Controller[]
+  /** Loops that the controllers depend on. They start first and stop last. */
+  readonly services: readonly Controller['run'][]
+  readonly registered: Registration['registered']
+  /** Called when the controllers have stopped and the services still run. */
+  readonly onStopped: () => Promise<void>
+}
+
+/**
+ * Runs services and controllers until the signal fires or one of them fails. A failure stops all: a daemon that does half
+ * of its work is worse than none.
+ *
+ * @returns the errors of those that failed
+ */
+export async function runControllers(
+  { controllers, services, registered, onStopped }: RunControllersOptions,
+  signal: AbortSignal,
+): Promise<readonly unknown[]> {
+  const [failed, stopServices] = [new AbortController(), new AbortController()]
+  const stop = AbortSignal.any([signal, failed.signal])
+  // Every request to the store adds a listener.
+  allowManyListeners(stop)
+  const failures: unknown[] = []
+  const fail = (error: unknown): void => {
+    failures.push(error)
+    failed.abort()
+  }
+  const start = async ({ run, startsUnregistered }: Controller): Promise<void> => {
+    if (startsUnregistered || (await registered(stop))) await run(stop)
+  }
+  const running = Promise.all(services.map((run) => run(stopServices.signal).catch(fail)))
+  await Promise.all(controllers.map((controller) => start(controller).catch(fail)))
+  await onStopped().catch(fail)
+  stopServices.abort()
+  await running
+  return failures
+}
