@@ -5,7 +5,7 @@
 import { followersOf, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { Draft, Step } from './draft.ts'
 import { selectMachine } from './place.ts'
-import { basicVerdict, conflictWith, missingPeer, stayingConflict, type Verdict } from './placement-rules.ts'
+import { conflictWith, missingPeer, stayingConflict, unmetRequirement, type Verdict } from './placement-rules.ts'
 import { displaceOnce, isWaiting, unscheduleReason } from './plan-round.ts'
 import { unableReason, waitingReason } from './reason.ts'
 import { moveReplaced } from './replace.ts'
@@ -36,7 +36,7 @@ function evictUnable(draft: Draft): void {
   const { model } = draft
   draft.forEachToReview((entry) => {
     const machine = entry.liveMachine
-    const verdict = machine && basicVerdict(model, entry, machine)
+    const verdict = machine && unmetRequirement(model, entry, machine)
     const reason =
       unscheduleReason(model, entry) ?? (machine && verdict ? reasonOf(entry, machine, verdict) : undefined)
     if (reason === undefined) return

@@ -1,22 +1,22 @@
 /** The machine for a unit that has none: of those that can run it, the one with the fewest units, then the smallest ID. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { suitability } from './placement-rules.ts'
+import { penaltyOf } from './placement-rules.ts'
 
 /**
- * The machine fleet's engine chooses for a unit that waits: a Replaces relation there does not count against it. Under
- * the repaired rule of docs/rules/fleet.md trap 9 it is the last resort, so that no unit is pushed away without need.
+ * The least loaded of the machines with the lowest penalty; `undefined` if every machine is filtered out. The search goes
+ * by load and stops at the first machine without a penalty.
  */
 export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
-  const isRepaired = model.policy.replacement === 'replaced-unit-if-it-fits'
-  let replacing: MachineEntry | undefined
-  let replaced: MachineEntry | undefined
+  let fallback: MachineEntry | undefined
+  let lowestPenalty = Number.POSITIVE_INFINITY
   const isGood = (machine: MachineEntry): boolean => {
-    const suits = suitability(model, entry, machine)
-    if (suits === 'unable') return false
-    if (suits === 'fits' || !isRepaired) return true
-    if (suits === 'replaces') replacing ??= machine
-    else replaced ??= machine
+    const penalty = penaltyOf(model, entry, machine)
+    if (penalty === 0) return true
+    if (penalty < lowestPenalty) {
+      fallback = machine
+      lowestPenalty = penalty
+    }
     return false
   }
   const candidates = candidatesFor(model, entry)
@@ -24,7 +24,7 @@ export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEnt
     candidates === 'all'
       ? model.machines.leastLoaded(entry.shape.metadata, isGood)
       : [...candidates].sort(byLoad).find((machine) => isGood(machine))
-  const found = best ?? replacing ?? replaced
+  const found = best ?? fallback
   if (found === undefined) model.dirty.waiting.sleep(entry.shape)
   return found
 }

@@ -1,4 +1,7 @@
-/** Whether a machine can run a unit, and which rule decided. Rules and their order: docs/rules/fleet.md §5.3. */
+/**
+ * The placement rules, each written once. As in kube-scheduler, a filter rules a machine out and a score ranks the machines
+ * that remain. Rules and their order: docs/rules/fleet.md §5.3.
+ */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import {
   byName,
@@ -30,52 +33,131 @@ export type Verdict =
 /** What a machine says to a unit. */
 export type MachineVerdict = { readonly machine: string; readonly verdict: Verdict }
 
-/** The verdict of every machine on a unit, in ID order; none for a name that the cluster does not have. */
+type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result
+
+/** A hard constraint. `passes` is on the planner's hot path and must not allocate; `explain` runs only after it has failed. */
+type Filter = { readonly passes: Rule<boolean>; readonly explain: Rule<Verdict | undefined> }
+
+/** A preference. The machine with the lowest sum of penalties wins, and among those the least loaded one. */
+type Score = { readonly penalty: Rule<number>; readonly explain: Rule<Verdict | undefined> }
+
+const cordonFilter: Filter = {
+  // A cordon does not apply to global units, or to units that are already on the machine.
+  passes: (_, entry, { machine }) => machine.isCordoned !== true || entry.isGlobal || entry.machine === machine.id,
+  explain: () => ({ kind: 'cordoned' }),
+}
+
+const machineIdFilter: Filter = {
+  passes: (_, { shape }, { machine }) => shape.machineId === undefined || isMachine(shape.machineId, machine.id),
+  explain: (_, { shape }) => ({ kind: 'machine-id', required: shape.machineId ?? '' }),
+}
+
+const metadataFilter: Filter = {
+  passes: (model, entry, machine) => model.hasMetadata(entry, machine),
+  explain: (_, { unit }, { machine }) => ({
+    kind: 'metadata',
+    missing: missingMetadata(unit.requirements.metadata, machine.metadata),
+  }),
+}
+
+const machineOfFilter: Filter = {
+  passes: (model, entry, machine) => missingPeer(model, entry, machine) === undefined,
+  explain: (model, entry, machine) => ({ kind: 'peer-missing', peer: missingPeer(model, entry, machine) ?? '' }),
+}
+
+const conflictsFilter: Filter = {
+  passes: (_, entry, { units }) => !units.hasConflict(entry),
+  explain(_, entry, { units }) {
+    const other = units.firstConflict(entry)
+    return other && conflictWith(entry, other)
+  },
+}
+
+/** Avoids machines where the unit would displace another one, and even more those where it would be displaced (trap 9). */
+const replacesScore: Score = {
+  penalty({ policy }, entry, { units }) {
+    if (!units.mayReplace(entry) || policy.replacement !== 'replaced-unit-if-it-fits') return 0
+    let penalty = 0
+    for (const other of units.members) {
+      const relation = replaceBetween(entry, other)
+      if (relation === 'replaced-by') return 2
+      if (relation === 'replaces') penalty = 1
+    }
+    return penalty
+  },
+  explain(_, entry, { units }) {
+    const other = units.firstReplace(entry)
+    const direction = other && replaceBetween(entry, other)
+    return other && direction && { kind: 'replace', unit: other.unit.name, direction }
+  },
+}
+
+/** The filters that a scheduled unit must keep passing, or it is evicted. For conflicts see `stayingConflict`. */
+const requirementFilters: readonly Filter[] = [machineIdFilter, metadataFilter, machineOfFilter]
+const filters: readonly Filter[] = [cordonFilter, ...requirementFilters, conflictsFilter]
+const scores: readonly Score[] = [replacesScore]
+
+/** How badly a machine suits a unit: 0 is ideal, and `Infinity` means that a filter rules it out. */
+export function penaltyOf(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
+  for (const filter of filters) if (!filter.passes(model, entry, machine)) return Number.POSITIVE_INFINITY
+  let sum = 0
+  for (const score of scores) sum += score.penalty(model, entry, machine)
+  return sum
+}
+
+/** The verdict on a unit for every machine, in ID order. Empty if the cluster has no such unit. */
 export function verdictsOn(model: ClusterModel, unitName: string): readonly MachineVerdict[] {
   const entry = model.units.byName(unitName)
   if (entry === undefined) return []
   return model.machines.inOrder.map((machine) => ({
     machine: machine.machine.id,
-    verdict: verdictOn(model, entry, machine),
+    verdict: firstFailure(filters, model, entry, machine) ?? scoreVerdict(model, entry, machine),
   }))
+}
+
+/** The verdict on a unit for the machine that it is already on. */
+export function verdictToStay(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
+  const unmet = unmetRequirement(model, entry, machine)
+  if (unmet !== undefined) return unmet
+  const other = stayingConflict(model, entry, machine)
+  return other === undefined ? scoreVerdict(model, entry, machine) : conflictWith(entry, other)
+}
+
+/** The first of the unit's own requirements that the machine does not meet; `undefined` if it meets all. */
+export const unmetRequirement: Rule<Verdict | undefined> = (model, entry, machine) =>
+  firstFailure(requirementFilters, model, entry, machine)
+
+function firstFailure(
+  some: readonly Filter[],
+  model: ClusterModel,
+  entry: UnitEntry,
+  machine: MachineEntry,
+): Verdict | undefined {
+  for (const filter of some) if (!filter.passes(model, entry, machine)) return filter.explain(model, entry, machine)
+  return undefined
 }
 
 const fits: Verdict = { kind: 'fits' }
 
-/** The verdict of a machine on a unit that is, or might come, there. */
-const verdictOn = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict =>
-  cordonVerdict(entry, machine) ??
-  basicVerdict(model, entry, machine) ??
-  remainingVerdict(entry, machine.units.firstConflict(entry), machine)
-
-/** A cordon keeps off what is not there yet; global units are none of its business. */
-const cordonVerdict = (entry: UnitEntry, { machine }: MachineEntry): Verdict | undefined =>
-  machine.isCordoned === true && !entry.isGlobal && entry.machine !== machine.id ? { kind: 'cordoned' } : undefined
-
-/**
- * The verdict on a unit where it already is. Under the shared rule of trap 10 it only gives way to units with smaller
- * names, so that of two that conflict the same one leaves for engine and agent.
- */
-export function verdictToStay(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
-  const basic = basicVerdict(model, entry, machine)
-  return basic ?? remainingVerdict(entry, stayingConflict(model, entry, machine), machine)
+function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
+  for (const score of scores) {
+    const verdict = score.explain(model, entry, machine)
+    if (verdict !== undefined) return verdict
+  }
+  return fits
 }
 
-function remainingVerdict(entry: UnitEntry, conflicting: UnitEntry | undefined, { units }: MachineEntry): Verdict {
-  if (conflicting !== undefined) return conflictWith(entry, conflicting)
-  const other = units.firstReplace(entry)
-  const direction = other && replaceBetween(entry, other)
-  return other === undefined || direction === undefined ? fits : { kind: 'replace', unit: other.unit.name, direction }
-}
-
-/** The verdict on a unit where it conflicts with another one. */
+/** The verdict on a unit that conflicts with `other`. */
 export const conflictWith = (entry: UnitEntry, other: UnitEntry): Verdict => ({
   kind: 'conflict',
   unit: other.unit.name,
   declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit',
 })
 
-/** The unit to which one already on the machine must give way. */
+/**
+ * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` (trap 10) only a scheduled
+ * unit with a smaller name does, so that engine and agent agree on which of the two leaves.
+ */
 export function stayingConflict(
   { policy }: ClusterModel,
   entry: UnitEntry,
@@ -89,50 +171,14 @@ export function stayingConflict(
   )
 }
 
-/** The rules on the machine itself and on peers; `undefined` when they are met. */
-export function basicVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict | undefined {
-  const { machineId } = entry.shape
-  if (machineId !== undefined && !isMachine(machineId, machine.machine.id)) {
-    return { kind: 'machine-id', required: machineId }
-  }
-  if (!model.hasMetadata(entry, machine)) {
-    const { metadata } = entry.unit.requirements
-    return { kind: 'metadata', missing: missingMetadata(metadata, machine.machine.metadata) }
-  }
-  const peer = missingPeer(model, entry, machine)
-  return peer === undefined ? undefined : { kind: 'peer-missing', peer }
-}
-
-/** The first of its peers that is not on the machine. */
+/** The first unit in `MachineOf=` that is not on the machine. */
 export function missingPeer(model: ClusterModel, entry: UnitEntry, { units }: MachineEntry): string | undefined {
-  if (entry.shape.machineOf.length === 0) return undefined
-  return entry.shape.machineOf.find((name) => {
+  for (const name of entry.shape.machineOf) {
     const peer = model.units.byName(name)
-    return peer === undefined || !units.has(peer)
-  })
-}
-
-/** How well a machine would do, without saying why: for choosing among many. */
-export function suitability(
-  model: ClusterModel,
-  entry: UnitEntry,
-  machine: MachineEntry,
-): 'fits' | 'replaces' | 'replaced-by' | 'unable' {
-  if (machine.machine.isCordoned === true) return 'unable'
-  const { machineId } = entry.shape
-  if (machineId !== undefined && !isMachine(machineId, machine.machine.id)) return 'unable'
-  if (!model.hasMetadata(entry, machine)) return 'unable'
-  if (missingPeer(model, entry, machine) !== undefined) return 'unable'
-  if (machine.units.hasConflict(entry)) return 'unable'
-  if (!machine.units.mayReplace(entry)) return 'fits'
-  let found: 'fits' | 'replaces' = 'fits'
-  for (const other of machine.units.members) {
-    const relation = replaceBetween(entry, other)
-    if (relation === 'replaced-by') return relation
-    if (relation === 'replaces') found = relation
+    if (peer === undefined || !units.has(peer)) return name
   }
-  return found
+  return undefined
 }
 
-/** The full ID, or exactly its first 8 characters (trap 32). */
+/** Whether `MachineID=` names this machine: by its full ID, or by exactly its first 8 characters (trap 32). */
 export const isMachine = (required: string, id: string): boolean => required === id || required === id.slice(0, 8)

@@ -5,7 +5,7 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
 import type { Draft } from './draft.ts'
-import { missingPeer, suitability } from './placement-rules.ts'
+import { missingPeer, penaltyOf } from './placement-rules.ts'
 import { followReason, unableReason } from './reason.ts'
 
 /**
@@ -95,7 +95,7 @@ function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: Mac
   for (let before = -1; before < entered.size && entered.size < group.length; ) {
     before = entered.size
     for (const member of group) {
-      if (entered.has(member) || suitability(model, member, machine) !== 'fits') continue
+      if (entered.has(member) || penaltyOf(model, member, machine) > 0) continue
       model.move(member, machine.machine.id)
       entered.add(member)
     }
