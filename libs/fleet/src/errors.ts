@@ -3,19 +3,19 @@ import { ClusterError } from '@cluster/prelude'
 export type FleetErrorCode =
   /** Another live machine uses the same machine ID. */
   | 'fleet/machine-id-in-use'
-  /** What the registry holds for this unit cannot be read. */
+  /** The unit's object or text in the registry cannot be decoded. */
   | 'fleet/unreadable-unit'
   /** A listener would be open to the network. */
   | 'fleet/insecure-listener'
-  /** What this process remembers on disk cannot be read or written. */
+  /** The checkpoint file cannot be read or written. */
   | 'fleet/local-record'
-  /** The members of the store do not say how they are. */
+  /** The store's members do not report their status. */
   | 'fleet/silent-store'
   /** The log of a unit cannot be read. */
   | 'fleet/no-log'
-  /** A store that state was to be copied to has a cluster of its own. */
+  /** The target store of a migration is already used by a cluster. */
   | 'fleet/store-in-use'
-  /** State could not be copied as a whole; the old store is as it was. */
+  /** The migration could not copy all keys. The old store is unchanged. */
   | 'fleet/migration-failed'
 
 /** A failure of the fleet service itself; the store's and systemd's failures keep their own codes. */

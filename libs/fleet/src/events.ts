@@ -20,7 +20,7 @@ export type FleetEvents = {
   readonly storeLostData: (fields: {
     readonly revision: number
     readonly before: number
-    /** Those that run here, and that it does not know. */
+    /** Names of the units that run here and that the store has lost. */
     readonly units: string
   }) => void
   readonly leads: (fields: { readonly machine: string }) => void
@@ -29,7 +29,7 @@ export type FleetEvents = {
   readonly engineRound: (fields: { readonly seconds: number; readonly tasks: number }) => void
   readonly engineFailed: (error: unknown) => void
   readonly machineAway: (fields: { readonly machine: string; readonly units: number }) => void
-  /** The brake holds units back; said once for the same machines, the figure always. */
+  /** The brake holds units back. Always updates the gauge, and logs only if `isNews`. */
   readonly brakeHolds: (
     fields: { readonly text: string; readonly machines: readonly string[]; readonly units: number },
     isNews: boolean,
@@ -49,7 +49,7 @@ export type FleetEvents = {
   readonly apiFailed: (error: unknown, fields: { readonly method: string; readonly path: string }) => void
 }
 
-/** So many lines of a kind in ten minutes name a unit each; more are counted. */
+/** Log lines of one kind per ten minutes; further ones are only counted. */
 const unitLinesMax = 20
 
 const errorFields = (error: unknown) => ({
@@ -57,7 +57,10 @@ const errorFields = (error: unknown) => ({
   ...(isClusterError(error) ? { code: error.code } : {}),
 })
 
-/** Metric names that fleet 1.0 has are kept, so that dashboards go on working; ours end in their unit. */
+/**
+ * Creates the logging and metrics functions. Metric names of fleet 1.0 are kept for existing dashboards; new ones end
+ * in their unit.
+ */
 export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEvents {
   const leaderStart = meter.gauge('fleet_engine_leader_start_time', 'When this machine became leader, 0 if it is not')
   const tasks = meter.counter('fleet_engine_task_count_total', 'Tasks of the engine', ['type'])
@@ -70,7 +73,9 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
   const agentFailures = meter.counter('fleet_agent_task_failure_count_total', 'Tasks that failed', ['type'])
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
-  /** Whoever can write to the store can make units fail by the thousand; what is wrong with each its state says. */
+  /**
+   * Rate-limits per-unit log lines, because thousands of units may fail at once. Each unit's state has its own reason.
+   */
   const tally = createLogLimiter(clock)
   const tell = (kind: string, say: (fields: LogFields) => void, fields: LogFields): void => {
     tally.add(kind, say, fields, unitLinesMax)
@@ -79,7 +84,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
 
   const store = createStoreLog(log, clock, 'units keep running')
 
-  /** By unit, how its last task failed: what is tried again and fails as before is no news. */
+  /** The last failure of each unit, so that a retry that fails in the same way is not logged again. */
   const failures = new Map<string, string>()
 
   return {
@@ -142,7 +147,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       brakeUnits.set(units)
       if (!isNews) return
       log.error(`the brake holds: ${text}`, {
-        // Said again for each machine that returns: all of a thousand would fill the log.
+        // This line is logged again whenever a machine returns, so it names at most ten machines.
         machines: machines.slice(0, 10),
         units,
         hint: 'bring the machines back; or, if they are lost, run: fleetctl brake release',
@@ -173,7 +178,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
       const why = errorFields(error)
       const failure = `${task.kind} ${why.error}`
       if (failures.get(unit.unit ?? '') === failure) return
-      // Names come and go; forgetting them costs a line.
+      // Bounds the map. Clearing it only repeats some log lines.
       if (failures.size >= 1000) failures.clear()
       failures.set(unit.unit ?? '', failure)
       const say = (fields: LogFields): void => log.error('task failed', fields)

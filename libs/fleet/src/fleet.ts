@@ -1,6 +1,6 @@
 /**
- * fleetd as a library: connects presence, agent, publisher, engine and API of one machine with a store and a unit
- * manager. Several of them in one process form a cluster, as in the tests.
+ * fleetd as a library: connects the registration, the controllers and the API of one machine to a store and a unit
+ * manager. Several instances in one process form a cluster, as in the tests.
  */
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
@@ -28,35 +28,38 @@ import { createStoreHealth } from './store-health.ts'
 export type FleetMachine = {
   /** Unique in the cluster: 32 hex digits of /etc/machine-id. */
   readonly id: string
-  /** Changes with every boot; what was remembered in another one is not used. */
+  /** Changes with every boot. A checkpoint from another boot is ignored. */
   readonly bootId: string
   /** Address to publish; `''` for none. */
   readonly publicIp: string
-  /** What people call the machine; published, so that they can say it to fleetctl. */
+  /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
 }
 
 export type FleetConfig = {
   readonly prefix?: string | undefined
-  /** How long this machine counts as alive without a sign. Whole seconds, default 5. */
+  /** TTL of the machine key: how long the machine counts as alive without a heartbeat. Whole seconds, default 5. */
   readonly agentTtlSeconds?: number | undefined
   /** How often the engine's lease is renewed; the lease lives five times as long. Default 2 s. */
   readonly engineIntervalMs?: number | undefined
-  /** This machine never leads. */
+  /** Whether this machine never becomes the leader. */
   readonly engineDisabled?: boolean | undefined
   /**
-   * The store holds this machine to `agentRights`. It never leads, its API changes only its own cordon, and it
-   * shows only its own logs.
+   * Whether the store restricts this machine to `agentRights`. It then never becomes the leader, its API can change
+   * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
   /** `slice`: this machine follows only its own units, never leads, and offers no watch. Default `cluster`. */
   readonly agentView?: 'cluster' | 'slice' | undefined
-  /** Entries on a page of the API, 1 to 65,535. Default 100. */
+  /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
-  /** When units of several machines lost at once stay where they were until somebody looks; `off`: never. */
+  /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
   readonly brake?: BrakePolicy | 'off' | undefined
-  /** Whether a stop takes all units with it. Default: they go on running, so that a restart of the daemon is free. */
+  /**
+   * Whether fleetd stops all units when it exits. By default they keep running, so that a restart of fleetd disturbs
+   * nothing.
+   */
   readonly drainOnStop?: boolean | undefined
 }
 
@@ -64,23 +67,26 @@ export type FleetOptions = {
   readonly kv: Kv
   readonly units: UnitManager
   readonly machine: FleetMachine
-  /** Published, and said in the `Server` header. */
+  /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
   readonly config?: FleetConfig | undefined
   readonly policy?: Policy | undefined
-  /** Where to remember what must survive a crash of the process; default: nowhere. */
+  /** Storage for the checkpoint, which must survive a crash of the process. Default: memory only. */
   readonly records?: RecordStore | undefined
-  /** Asked at the stop: will this daemon start again at once? Then the cluster waits 20 s for it. Default: no. */
+  /**
+   * Called at shutdown. If it resolves to `true`, the machine key stays for 20 s so that fleetd can restart. Default:
+   * `false`.
+   */
   readonly isRestarting?: (() => Promise<boolean>) | undefined
-  /** Default: machines have none. */
+  /** Lists the machines' certificates for the API. Omit it if they have none. */
   readonly certificates?: ListCertificates | undefined
-  /** Who keeps the store together; default: nobody is told. */
+  /** Lists and changes the store's members for the API. Omit it if the store is external. */
   readonly store?: StoreMembers | undefined
-  /** Reads what units of this machine have logged; default: nobody is told. */
+  /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
-  /** Told of each change that came through the API, and of each request that somebody may not make. */
+  /** Called for each change through the API, and for each denied request. */
   readonly audit?: ((entry: AuditEntry) => void) | undefined
-  /** Figures as Prometheus' text, for `/metrics`. */
+  /** Returns the metrics in Prometheus' text format, for `/metrics`. */
   readonly metricsText?: (() => Promise<string>) | undefined
   readonly clock: Clock
   readonly random: Random
@@ -95,7 +101,7 @@ export type Fleet = {
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Whether this machine is registered and the store answers. */
   readonly isServing: () => boolean
-  /** Other metadata or address, in place: nothing is restarted. */
+  /** Changes the machine's metadata or address without restarting anything. */
   readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata'>>) => void
 }
 

@@ -1,6 +1,7 @@
 /**
- * The registry as this process sees it, shared by engine, agent and publisher. While the store cannot be read, there is
- * no view. That is not an empty view, so nobody plans with it.
+ * A watch-driven cache of the registry, shared by all controllers of this process, like an informer in Kubernetes.
+ * While the store cannot be read there is no view, which is different from an empty one, so no controller acts on stale
+ * data.
  */
 import { type FollowUpdate, type FollowView, follow, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
 import { type Clock, createLogLimiter, type Logger, type LogLimiter, type Random } from '@cluster/prelude'
@@ -14,30 +15,33 @@ import type { StoreHealth } from './store-health.ts'
 import { runSync, runYielding } from './yielding.ts'
 
 export type RegistryChange = ChangedNames & {
-  /** What the keys stand for that appeared, vanished or got another value; in no particular order. */
+  /** The keys that were created, deleted or changed, in no particular order. */
   readonly keys: readonly ParsedKey[]
-  /** Everything was read anew; things may have come and gone unseen. */
+  /** Whether the whole registry was read again, so that events may have been missed. */
   readonly resync: boolean
 }
 
 export type ObservedCluster = {
-  /** What the registry holds, as far as is known here; `undefined` while the store cannot be read, or is read at first. */
+  /** The latest view; `undefined` until the first read is complete, and while the store is unavailable. */
   readonly view: () => ClusterView | undefined
-  /** Called for every change, and after every outage. Never while the store is away. */
+  /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
   readonly onChange: (listener: (change: RegistryChange) => void) => void
   readonly losses: MachineLosses
-  /** Tells of a write of this process: a view that does not catch up with it has come loose and is read anew. */
+  /**
+   * Reports the revision of a write by this process. If the watch does not reach it in time, the watch has stalled and
+   * is restarted.
+   */
   readonly wrote: (revision: Revision) => void
-  /** When the store last told anything, by the monotonic clock. */
+  /** Monotonic time of the last update from the watch. */
   readonly heardAtMs: () => number
-  /** Follows until the signal fires. */
+  /** Watches the registry until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 export type ObservedClusterOptions = {
   readonly kv: Kv
   readonly keyspace: Keyspace
-  /** The one that this process runs on. */
+  /** ID of this machine. */
   readonly machine: string
   readonly health: StoreHealth
   readonly events: Pick<FleetEvents, 'store'>
@@ -45,13 +49,13 @@ export type ObservedClusterOptions = {
   readonly random: Random
   readonly log: Logger
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
-  /** How long a write of ours may stay unseen before the follower is started anew. */
+  /** How long a write by this process may be missing from the view before the watch is restarted. */
   readonly looseAfterMs: number
-  /** If given, the view has only this machine's slice: these units, and those that the leader names. */
+  /** If given, the view has only this machine's slice: these units, and those in the leader's assignment. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
 }
 
-/** More changes than these are read in slices. */
+/** A larger update yields to the event loop while it is read. */
 const readAtOnceMax = 128
 
 export function createObservedCluster({
@@ -71,10 +75,10 @@ export function createObservedCluster({
   const losses = createMachineLosses(lossTimes)
   const listeners: ((change: RegistryChange) => void)[] = []
   let view: ClusterView | undefined
-  /** How far the store has been followed; `undefined` while it is away, or read again. */
+  /** The revision that the watch has reached; `undefined` during an outage or a resync. */
   let followedTo: Revision | undefined
   let heardAtMs = Number.NEGATIVE_INFINITY
-  /** The first write of ours that the watch has not told of. */
+  /** The oldest write by this process that the watch has not delivered yet. */
   let unseen: { readonly revision: Revision; readonly sinceMs: number } | undefined
   let reported = new Set<string>()
   let known: ClusterView['problems'] = []
@@ -94,11 +98,11 @@ export function createObservedCluster({
     followedTo = revision
     if (resync || (unseen !== undefined && revision >= unseen.revision)) unseen = undefined
     if (changedKeys.size === 0 && !resync) {
-      // Only a lease's revision can have moved.
+      // No value has changed, but the engine lease may have been renewed.
       view = view && withLeaseOf(view, entries.get(keyspace.engineLease), revision)
       return
     }
-    // Until all of it is read the view before stands.
+    // The previous view stays in place until the update is read completely.
     view = await read(update)
     if (view.problems !== known) reported = reportProblems(view, reported, { keyspace, tally, log })
     known = view.problems
@@ -132,15 +136,15 @@ export function createObservedCluster({
   }
 
   /**
-   * Who leads decides by it whether a machine is lost. Everybody else needs to know it of the leader, to take its place.
-   * Of the others a thousand machines would ask the store a thousand times each.
+   * Whether this machine must know if a key expired or was deleted, which may cost a request. The leader needs it for
+   * every machine key, and followers only for the leader's. If all asked about all, the load would be quadratic.
    */
   const needsExpiry = (key: Key): boolean => {
     const leader = view?.lease?.machine
     return leader === machine || (leader !== undefined && key === keyspace.machine(leader))
   }
 
-  /** Follows once; returns when the signal fires or the view has come loose. */
+  /** Runs one watch session. Returns when the signal fires or the watch has stalled. */
   const followOnce = async (signal: AbortSignal): Promise<void> => {
     const session = new AbortController()
     const both = AbortSignal.any([signal, session.signal])
@@ -152,7 +156,7 @@ export function createObservedCluster({
         const isSilent = clock.monotonicMs() - heardAtMs >= looseAfterMs
         if (behindMs < (isSilent ? looseAfterMs / 2 : looseAfterMs)) continue
         log.warn('the watch of the store is behind, reading again', { behindMs })
-        // Until all is read again nothing is behind, however long that takes.
+        // Suspend stall detection until the resync is complete, however long it takes.
         followedTo = undefined
         session.abort()
       }
@@ -179,10 +183,12 @@ export function createObservedCluster({
     },
     wrote(revision) {
       if (loadedUnits !== undefined || (followedTo !== undefined && followedTo >= revision)) return
-      // The oldest write counts: in a burst there is always one on its way, however quickly each comes back.
+      // Track the oldest undelivered write. During a burst the newest one is always in flight, even with a healthy
+      // watch.
       unseen ??= { revision, sinceMs: clock.monotonicMs() }
     },
-    // A slice is silent while nothing changes, and hears no write of this machine. It has a safety net of its own.
+    // A slice's watch is silent while nothing changes, and does not see this machine's writes. `followSlice` has its
+    // own periodic resync.
     heardAtMs: () => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
     async run(signal) {
       while (!signal.aborted) await followOnce(signal)
@@ -192,14 +198,14 @@ export function createObservedCluster({
   }
 }
 
-/** A renewed lease is as it was, but for its revision. */
+/** Updates the revisions of the view and its lease after a renewal, which changes no value. */
 const withLeaseOf = (view: ClusterView, entry: KvEntry | undefined, revision: Revision): ClusterView => ({
   ...view,
   revision,
   lease: view.lease && { ...view.lease, revision: entry?.revision ?? view.lease.revision },
 })
 
-/** Says each problem once, until it has gone and come again; of many of a kind the first, and how many there were. */
+/** Logs each problem once until it disappears. Many problems of one kind are rate-limited and counted. */
 function reportProblems(
   { problems }: ClusterView,
   before: ReadonlySet<string>,

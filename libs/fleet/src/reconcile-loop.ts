@@ -1,16 +1,16 @@
 /**
- * The loop of engine and agent: look, plan, act, wait for a reason to look again. An event only says that it is time to
- * look; what to do always follows from what is found. A failed round changes nothing and is tried again.
+ * The level-triggered loop of all controllers: run a round, then wait for a trigger or a timeout. An event only starts
+ * a round; the round decides from the current state. A failed round is retried with back-off.
  */
 import { type Backoff, jitteredBackoffMs, type Random, type Trigger } from '@cluster/prelude'
 
 export type ReconcileLoopOptions = {
   readonly trigger: Trigger
-  /** One round. Returns after how many milliseconds to look again even if nobody rings. */
+  /** Runs one round. Resolves to the time until the next one if no trigger arrives. */
   readonly round: (signal: AbortSignal) => Promise<number>
-  /** A round failed; the loop goes on. */
+  /** Called when a round has failed. The loop continues. */
   readonly onFailure: (error: unknown) => void
-  /** First and longest wait after a failed round; each is jittered down to its half. */
+  /** The back-off after failed rounds, with jitter. */
   readonly backoff?: Backoff | undefined
   readonly random: Random
 }

@@ -1,7 +1,7 @@
 /**
- * Logs of units on other machines. A machine asks for lines through the store and the one that has them answers there,
- * so that neither has to reach the other. Question and answer live for seconds; answers lie beside the registry, where no
- * machine watches.
+ * Reads unit logs from other machines through the store, so that machines need no direct connection. One machine writes
+ * a request key and the other writes a reply key. Both have a short TTL, and replies lie beside the registry's prefix,
+ * where no machine watches.
  */
 import type { FleetLogLine } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
@@ -14,9 +14,9 @@ import { countOr, lineOr, objectOr, readFields } from './registry/stored-value.t
 
 export type LogQuery = {
   readonly unit: string
-  /** The latest so many, at most `logLinesMax`. */
+  /** Number of most recent lines, at most `logLinesMax`. */
   readonly lines: number
-  /** Nothing as old as this, in milliseconds since 1970. */
+  /** Return only lines newer than this time, in milliseconds since 1970. */
   readonly afterMs?: number | undefined
 }
 
@@ -33,14 +33,14 @@ export type RemoteLogs = {
 }
 
 export const logLinesMax = 1000
-/** Longer messages are cut; what is beyond the whole size is left out, the oldest first. */
+/** Longer messages are truncated. If the reply would exceed `answerLengthMax`, the oldest lines are dropped. */
 const messageLengthMax = 4096
 const answerLengthMax = 200_000
 
 const answerTtlSeconds = 30
-/** Each reads the journal; further questions are not answered. */
+/** Limit of concurrent journal reads. Further requests get no reply. */
 const answersAtOnceMax = 8
-/** Less than clients wait: they are told why there is no answer. */
+/** Shorter than the timeout of API clients, so that they get an error with the reason. */
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
 
@@ -79,7 +79,7 @@ export function createRemoteLogs({
     return kept < 0 ? found : found.slice(-kept)
   }
 
-  /** Answers somebody else's question. */
+  /** Replies to another machine's request. */
   const answer = async (id: string): Promise<void> => {
     const question = await kv.get(keyspace.logQuestion(machine, id))
     const fields = question === undefined ? undefined : readFields(question.value)
@@ -102,7 +102,7 @@ export function createRemoteLogs({
     for (const meaning of keys) {
       if (meaning.kind !== 'log-question' || meaning.machine !== machine || atWork >= answersAtOnceMax) continue
       atWork += 1
-      // Whoever asked is told after a while that no answer came.
+      // Errors are ignored: the requesting machine times out and reports that.
       void answer(meaning.id)
         .catch(() => undefined)
         .finally(() => {
@@ -141,7 +141,7 @@ function readAnswer(value: string, unit: string, machine: string): readonly Flee
   if (!Array.isArray(lines)) {
     throw cannotRead(unit, machine, fields.ok ? lineOr(fields.value.get('problem')) : fields.error.message)
   }
-  // Whoever can write to the store may have answered.
+  // The reply is untrusted, like every value in the store.
   return lines.map((line: unknown) => {
     const { timeMs, message, program, pid, priority } = objectOr(line)
     return {

@@ -1,19 +1,20 @@
 /**
- * Since when has the store answered without a gap? An expired key proves a lost machine only if the store was healthy
- * for long enough. A store that stood still expires everything at once when it wakes (docs/rules/fleet.md trap 5).
+ * Tracks since when the store has answered without a gap. An expired key proves that a machine is lost only if the
+ * store was healthy long enough: a store that was paused expires all keys at once when it resumes (docs/rules/fleet.md
+ * trap 5).
  */
 export type StoreHealth = {
   readonly succeeded: () => void
   readonly failed: () => void
   /** Start of the unbroken run of successes that lasts until now; `undefined` while there is none. */
   readonly healthySinceMs: () => number | undefined
-  /** The last success, `undefined` before the first. */
+  /** Time of the last successful request; `undefined` before the first. */
   readonly lastSuccessMs: () => number | undefined
 }
 
 /**
- * @param gapMaxMs a longer silence between two successes counts as an outage, even if nothing failed in it: this
- *   process itself may have stood still
+ * @param gapMaxMs a longer gap between two successes counts as an outage even without an error, because this process
+ *   may have been paused
  */
 export function createStoreHealth(nowMs: () => number, gapMaxMs: number): StoreHealth {
   let healthySinceMs: number | undefined

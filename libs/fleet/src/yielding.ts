@@ -1,10 +1,10 @@
-/** Splits long work into slices, so that heartbeats and everything else in the process do not have to wait. */
+/** Lets long computations yield to the event loop, so that they do not delay heartbeats and requests. */
 import { yieldToEventLoop } from '@cluster/prelude/system'
 
-/** Work that says where it can be interrupted. Each `next` takes a few milliseconds; the last one has the result. */
+/** A computation that yields every few milliseconds, and returns its result at the end. */
 export type Yielding<T> = Generator<undefined, T, undefined>
 
-/** Does all of it without a pause. */
+/** Runs the computation to its end without yielding. */
 export function runSync<T>(work: Yielding<T>): T {
   for (;;) {
     const { done, value } = work.next()
@@ -12,7 +12,7 @@ export function runSync<T>(work: Yielding<T>): T {
   }
 }
 
-/** Does one slice after the other, and lets everything else that is due go first in between. */
+/** Runs the computation, and lets the event loop run at each yield. */
 export async function runYielding<T>(work: Yielding<T>): Promise<T> {
   for (;;) {
     const { done, value } = work.next()
@@ -21,7 +21,7 @@ export async function runYielding<T>(work: Yielding<T>): Promise<T> {
   }
 }
 
-/** The items, with an interruption after each `size` of them. */
+/** Calls `act` for each item, and yields after every `size` items. */
 export function* forEachYielding<T>(items: Iterable<T>, size: number, act: (item: T) => void): Yielding<void> {
   let count = 0
   for (const item of items) {

@@ -1,4 +1,4 @@
-/** A cluster after its tasks, each done as the store does it. */
+/** Applies the engine's tasks to a cluster state, with the same preconditions as the writes to the store. */
 import type { ClusterState, ClusterTask } from './model.ts'
 
 /**

@@ -1,20 +1,19 @@
-/** What can happen to a cluster, one thing at a time. */
+/** The input of incremental planning. */
 import type { Machine, Unit } from './model.ts'
 
-/** One thing that happens to a cluster. */
+/** One change to the units or machines of a cluster. */
 export type ClusterChange =
   /**
-   * A unit is new, or is another than before: text, target state, or place. It is exactly as given, so that one
-   * without `machine` has none; a planner's `unitByName` gives the unit with its place. A new unit under the name of an
-   * orphaned target takes it over.
+   * Adds a unit, or replaces its text, target state or machine. A unit given without `machine` becomes unplaced;
+   * `Planner.unitByName` returns it with its current one. A new unit takes over an orphaned target of the same name.
    */
   | { readonly kind: 'put-unit'; readonly unit: Unit }
-  /** The unit is gone, and its target with it. */
+  /** Removes the unit and its target. */
   | { readonly kind: 'remove-unit'; readonly unit: string }
-  /** A machine joined, or has other metadata than before. */
+  /** Adds a machine, or replaces its metadata or cordon. */
   | { readonly kind: 'put-machine'; readonly machine: Machine }
   /**
-   * A machine is not listed as alive (any more). `mayBeAlive`: its loss is not certain yet; once it is, the change comes
-   * again without.
+   * Removes a machine. With `mayBeAlive` its loss is not confirmed yet; the caller sends the change again without the
+   * flag when it is.
    */
   | { readonly kind: 'remove-machine'; readonly machine: string; readonly mayBeAlive?: boolean | undefined }

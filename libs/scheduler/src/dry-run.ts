@@ -1,4 +1,4 @@
-/** What changes would lead to: they are done, planned, and taken back. */
+/** Dry run: applies changes to the planner's model, plans, and rolls everything back. */
 import type { ClusterChange } from './change.ts'
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
@@ -6,21 +6,24 @@ import type { LoadChanges } from './indexes/machine-table.ts'
 import type { ClusterTask, Unit } from './model.ts'
 import { compareText } from './order.ts'
 
-/** What one change led to. */
+/** The result of planning after a change. */
 export type Replan = {
-  /** In the order in which they must be done; as `planCluster` has them for the changed state. */
+  /** In execution order; the same tasks that `planCluster` returns for the changed state. */
   readonly tasks: readonly ClusterTask[]
-  /** Units that had a live machine, or were not there, and now should run and have none. In name order. */
+  /** Units that should run and have lost their live machine, or are new and found none. In name order. */
   readonly newlyUnplaced: readonly string[]
-  /** Units that had none, and now have one, should not run, or are gone. In name order. */
+  /** Units that were unplaced and now have a machine, should no longer run, or were removed. In name order. */
   readonly noLongerUnplaced: readonly string[]
 }
 
-/** What changes would lead to. */
+/** The result of a dry run. */
 export type Attempt = Replan & {
-  /** Units whose place would be another, in the order of the tasks; `from` is absent for one that had none. */
+  /** Units that would get another machine, in task order. `from` is absent if the unit had none. */
   readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
-  /** Machines whose number of units, globals included, would be another. Absent: the machine is not there. By ID. */
+  /**
+   * Machines whose number of units, including global ones, would change, in ID order. `before` or `after` is absent if
+   * the machine does not exist then.
+   */
   readonly loads: readonly {
     readonly machine: string
     readonly before?: number | undefined
@@ -28,13 +31,13 @@ export type Attempt = Replan & {
   }[]
 }
 
-/** Plans the changes, and leaves the model as it was. @param plan plans what the model holds */
+/** Plans the changes and restores the model afterwards. @param plan plans the model's current state */
 export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => Replan): Attempt {
   const { dirty, machines, stored, units } = model
   const { review } = dirty
   const orphans = [...stored.orphans]
   const toReview = Array.from(review.members, ({ unit }) => unit.name)
-  // A unit that the changes are about is another entry afterwards: those are known by name.
+  // A changed unit gets a new entry object, so these units are tracked by name.
   const named = new Map(changes.flatMap((change) => unitOf(change) ?? []).map((name) => [name, storedOf(model, name)]))
   const loadsBefore: LoadChanges = new Map()
   const storedBefore = new Map<UnitEntry, string | undefined>()
@@ -60,7 +63,8 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
     const entry = units.byName(name)
     if (entry !== undefined) restore(model, entry, machine)
   }
-  // All is as before, and so is who needs another look; but units that came back onto a lost machine are to leave it.
+  // Restore the review queue too. Units that were rolled back onto a lost machine stay queued, because they must leave
+  // it.
   const stranded = [...review.members].filter(
     ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
   )
@@ -76,10 +80,10 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   return answer
 }
 
-/** A unit has the machine again that it had, in registry and plan. */
+/** Puts a unit back on its previous machine, in both the stored placement and the draft. */
 function restore(model: ClusterModel, entry: UnitEntry, machine: string | undefined): void {
   if (entry.storedMachine === machine) return
-  // A unit that kept its place on a machine that is gone waits.
+  // A unit whose stored machine is lost counts as pending.
   const isThere =
     machine !== undefined &&
     (entry.isGlobal || model.machines.byId(machine) !== undefined || model.stored.mayBeAlive(machine))
@@ -94,7 +98,7 @@ const unitOf = (change: ClusterChange): string | undefined => {
 
 const storedOf = ({ units }: ClusterModel, name: string): string | undefined => units.byName(name)?.storedMachine
 
-/** The change that takes another one back, but for the places of units. */
+/** The change that undoes `change`. It does not restore placements. */
 function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterChange): ClusterChange {
   if (change.kind === 'put-unit' || change.kind === 'remove-unit') {
     const name = change.kind === 'put-unit' ? change.unit.name : change.unit
@@ -109,7 +113,7 @@ function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterCha
   return { kind: 'remove-machine', machine: id, mayBeAlive: stored.unconfirmed.has(id) }
 }
 
-/** A unit with the machine that it has once everything planned is done. */
+/** The unit with the machine that it has after all planned tasks are done. */
 export const unitWithMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
   unit.machine === storedMachine ? unit : { ...unit, machine: storedMachine }
 
@@ -118,7 +122,7 @@ function changedLoads(notes: LoadChanges, { machines }: ClusterModel): Attempt['
   for (const [{ machine, isGone }, before] of notes) if (isGone && before !== undefined) left.add(machine.id)
   const changed: Attempt['loads'][number][] = []
   for (const [{ machine, isGone, load }, before] of notes) {
-    // A machine that left and came back is another entry under the same ID.
+    // A machine that left and rejoined has a new entry with the same ID.
     if (before === undefined && (isGone || left.has(machine.id))) continue
     const after = isGone ? machines.byId(machine.id)?.load : load
     if (after !== before) changed.push({ machine: machine.id, before, after })

@@ -1,17 +1,17 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** Why a picture of a cluster cannot be planned on. */
+/** The ways in which the scheduler's input can be invalid. */
 export type SchedulerErrorCode =
   /** A machine ID is given twice. */
   | 'scheduler/duplicate-machine'
   /** A unit name is given twice. */
   | 'scheduler/duplicate-unit'
-  /** No unit can have that name. */
+  /** The name is not a valid unit name. */
   | 'scheduler/invalid-unit-name'
-  /** A unit text cannot be read as fleet reads it. */
+  /** The unit file cannot be parsed by fleet's rules. */
   | 'scheduler/unreadable-unit'
 
-/** What callers of this library can get wrong; a plan itself never fails. */
+/** Thrown for invalid input. Planning itself never fails. */
 export class SchedulerError extends ClusterError<SchedulerErrorCode> {
   override readonly name = 'SchedulerError'
 }

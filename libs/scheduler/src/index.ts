@@ -25,7 +25,7 @@ export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
 export { type UnitData, type UnitFromTextOptions, type UnitOptions, unitFromData, unitFromText } from './unit-from.ts'
 
-// For sibling packages: what it takes to run a cluster, or to give advice about one.
+// For sibling packages that run a cluster or analyse one.
 
 export { applyTasks } from './apply-tasks.ts'
 export { verdictText } from './explain/explanation-lines.ts'

@@ -1,22 +1,22 @@
-/** The picture of a cluster that planners decide on. Values only; whoever observes the cluster builds it. */
+/** The input and output types of the planners. They are plain values, which the caller builds from the registry. */
 import type { FleetRequirements } from '@cluster/unit-file'
 
-/** The words for what the user wants of a unit. */
+/** All valid target states. */
 export const targetStates = ['inactive', 'loaded', 'launched'] as const
 
-/** What the user wants of a unit. */
+/** The state that the user wants a unit to be in: fleet's `desiredState`. */
 export type TargetState = (typeof targetStates)[number]
 
-/** Whether `text` is one of the three words. Case matters. */
+/** Whether `text` is a valid target state. The comparison is case-sensitive. */
 export const isTargetState = (text: string): text is TargetState => targetStates.some((word) => word === text)
 
 /** A machine that is alive. */
 export type Machine = {
   readonly id: string
   readonly metadata: Readonly<Record<string, string>>
-  /** `true`: it keeps what it has and gets no further scheduled unit. */
+  /** A cordoned machine keeps its units and gets no further scheduled ones. */
   readonly isCordoned?: boolean | undefined
-  /** `true`: what it has is to move to other machines; see `withoutDrained`. */
+  /** A drained machine's units are moved to other machines; see `withoutDrained`. */
   readonly isDrained?: boolean | undefined
 }
 
@@ -25,9 +25,9 @@ export type Unit = {
   readonly name: string
   /** Absent: the key is missing in the registry (docs/rules/fleet.md trap 7). Policies differ in what that means. */
   readonly targetState?: TargetState | undefined
-  /** What the registry holds instead, when that is none of the three words (trap 6); `targetState` is absent then. */
+  /** The stored value, if it is no valid target state (trap 6). `targetState` is absent then. */
   readonly unknownTargetState?: string | undefined
-  /** Fleet's hash of the text (`hashOptions` of @cluster/unit-file): agents load a unit anew when it changes. */
+  /** fleet's hash of the text (`hashOptions` of @cluster/unit-file). Agents load a unit again when it changes. */
   readonly hash: string
   readonly requirements: FleetRequirements
   /** The machine the unit is placed on, as the registry says; it may be gone. */
@@ -39,11 +39,11 @@ export type ClusterState = {
   /** The machines that are alive. */
   readonly machines: readonly Machine[]
   readonly units: readonly Unit[]
-  /** Target keys of units that do not exist (any more). */
+  /** Target keys whose unit does not exist. */
   readonly orphanTargets?: readonly Placement[] | undefined
   /**
-   * IDs of machines that are not listed as alive but may be: the leader is new, or the store was away for a while,
-   * and one full presence TTL has not passed since (trap 5).
+   * IDs of machines that are not registered but may be alive: less than one agent TTL has passed since the leader was
+   * elected or the store came back (trap 5).
    */
   readonly unconfirmedMachines?: readonly string[] | undefined
 }
@@ -54,7 +54,7 @@ export type Placement = {
   readonly machine: string
 }
 
-/** A step of the engine, with the reason that it logs. */
+/** One write of the engine, with the reason that it logs. */
 export type ClusterTask = {
   readonly kind: 'schedule' | 'unschedule'
   readonly unit: string
@@ -62,7 +62,7 @@ export type ClusterTask = {
   readonly reason: string
 }
 
-/** How far the agent itself has brought a unit. */
+/** The state that the agent has brought a unit to. systemd's own state may differ. */
 export type AgentState = 'inactive' | 'loaded' | 'launched'
 
 /** A unit as this machine should have it. */
@@ -72,7 +72,7 @@ export type TargetUnit = {
   /** See `Unit.unknownTargetState`. */
   readonly unknownTargetState?: string | undefined
   readonly hash: string
-  /** Its run is over: it is loaded where it goes, and not started there. */
+  /** The service has already run to its end, so a new machine loads it but does not start it. */
   readonly hasEnded?: boolean | undefined
 }
 
@@ -80,13 +80,13 @@ export type TargetUnit = {
 export type CurrentUnit = {
   readonly name: string
   readonly state: AgentState
-  /** Absent: the text on disk could not be read; counts as different from any. */
+  /** Hash of the text on disk. Absent if the file cannot be read, which counts as different from every hash. */
   readonly hash?: string | undefined
-  /** Hash of the text that it was launched with, where that is not the one on disk. */
+  /** Hash of the text that the unit was launched with, if it differs from the one on disk. */
   readonly launchedHash?: string | undefined
 }
 
-/** A step of an agent, with the reason that it logs. */
+/** One action of an agent, with the reason that it logs. */
 export type MachineTask =
   | { readonly kind: 'load' | 'unload' | 'start' | 'restart' | 'stop'; readonly unit: string; readonly reason: string }
   | { readonly kind: 'reload'; readonly reason: string }

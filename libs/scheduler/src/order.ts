@@ -1,6 +1,6 @@
 /** One order for names and IDs everywhere: by UTF-8 bytes, as Go compares strings. */
 
-/** Negative, zero or positive, as `Array.prototype.sort` wants it. */
+/** A comparator for `Array.prototype.sort` that orders strings by their UTF-8 bytes. */
 export function compareText(one: string, other: string): number {
   const length = Math.min(one.length, other.length)
   for (let index = 0; index < length; index++) {

@@ -1,14 +1,14 @@
-/** Which units move where: the decision of the engine. Rules: docs/rules/fleet.md §5.4. */
+/** The engine's decision: which units to schedule and unschedule. Rules: docs/rules/fleet.md §5.4. */
 import { createClusterModel } from './indexes/cluster-model.ts'
 import type { ClusterState, ClusterTask } from './model.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
 import { decide } from './rules/decide.ts'
 
-/** What the engine has to do, and what it leads to. */
+/** The engine's tasks, and the placement that results from them. */
 export type ClusterPlan = {
-  /** In the order in which they must be done. */
+  /** In execution order. */
   readonly tasks: readonly ClusterTask[]
-  /** Unit → machine once they are done, for every unit with a target, in name order. */
+  /** The machine of every scheduled unit after the tasks, in name order. */
   readonly placement: ReadonlyMap<string, string>
   /**
    * Units that should run and will have no live machine, in name order; `explain` says why. Global units need none.
@@ -17,11 +17,10 @@ export type ClusterPlan = {
 }
 
 /**
- * What the engine has to do in this state.
+ * Plans the engine's tasks for a cluster state.
  *
- * Under `fleetPolicy` one round of fleet's engine, which may need further rounds to settle, or never does. Under
- * `defaultPolicy` everything at once: the plan of the resulting state is empty.
- *
+ * With `fleetPolicy` this is one round of fleet's engine, which may need further rounds to converge, or never does.
+ * With `defaultPolicy` the plan is complete: planning the resulting state gives no tasks.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function planCluster(state: ClusterState, policy: Policy = defaultPolicy): ClusterPlan {

@@ -1,6 +1,6 @@
 /**
- * Planning that goes on: a cluster is held as the last plan leaves it, and one change is planned without looking at
- * what the change does not concern. Always equal to planning the changed state from scratch, policy by policy.
+ * Incremental planning: the planner keeps the cluster as its last plan left it, and checks only the units that a change
+ * affects. Under every policy the result equals a plan from scratch.
  */
 
 import type { ClusterChange } from './change.ts'
@@ -14,30 +14,30 @@ import { defaultPolicy, type Policy } from './policy.ts'
 import { decide, pruneReviewQueue } from './rules/decide.ts'
 import { type MachineVerdict, verdictsOn } from './rules/placement-rules.ts'
 
-/** A planner that holds a cluster and is told of changes. */
+/** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
 export type Planner = {
-  /** The plan of the state that it was made from. */
+  /** The plan for the initial state. */
   readonly firstPlan: Replan
   /**
-   * Plans a change of the state in which everything planned so far is done, and takes it as done.
+   * Applies a change and returns the new tasks. The planner assumes that all tasks that it returns are carried out.
    *
-   * Takes O(log n) for each unit that is moved, or is on a machine that changed, or waits for what changed; a glob that
-   * no other unit carries takes a look at each name it matches, a global unit one at each machine.
+   * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. A new glob also visits each
+   * name that it matches, and a global unit each machine.
    */
   readonly apply: (change: ClusterChange) => Replan
-  /** The same for changes that happened together: planned once, when all of them are there. */
+  /** Like `apply` for several changes, with one plan after the last of them. */
   readonly applyAll: (changes: Iterable<ClusterChange>) => Replan
-  /** What `apply` would answer to these changes at once, and where it would lead; the planner stays as it is. */
+  /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
   readonly attempt: (changes: readonly ClusterChange[]) => Attempt
-  /** Another round without any change, for policies that plan one round at a time. */
+  /** Plans another round without any change, for policies that plan one round at a time. */
   readonly round: () => Replan
-  /** A unit, with its place once everything is done. */
+  /** The unit, with its machine after all planned tasks. */
   readonly unitByName: (name: string) => Unit | undefined
-  /** The machine of a unit once everything is done. */
+  /** The unit's machine after all planned tasks. */
   readonly placeOf: (name: string) => string | undefined
-  /** The number of units on a live machine, globals included; `undefined` for any other. */
+  /** Number of units on a live machine, including global ones; `undefined` for any other ID. */
   readonly loadOf: (machine: string) => number | undefined
-  /** The verdict of every machine on a unit, in ID order; none without the unit. */
+  /** The verdict on a unit for every machine, in ID order. Empty if there is no such unit. */
   readonly ableToRun: (name: string) => readonly MachineVerdict[]
   readonly policy: Policy
   /** The live machines, in ID order. */
@@ -46,13 +46,13 @@ export type Planner = {
   readonly isUnplaced: (name: string) => boolean
   /** Units that should run and have no live machine, in name order. */
   readonly unplaced: () => readonly string[]
-  /** The whole state as plain data, everything in order of names and IDs; it copies, and takes O(n). */
+  /** A copy of the whole state, sorted by name and ID. Takes O(n). */
   readonly state: () => ClusterState
 }
 
 /**
- * A planner that holds this state. It takes the memory of the state about twice, and does not change it.
- *
+ * Creates an incremental planner and plans the state, which it does not modify. It needs about twice the state's
+ * memory.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function createPlanner(state: ClusterState, policy: Policy = defaultPolicy): Planner {
@@ -60,9 +60,8 @@ export function createPlanner(state: ClusterState, policy: Policy = defaultPolic
 }
 
 /**
- * The same with pauses, for a process that must not stand still meanwhile: of 10,000 units none takes longer than some
- * ten milliseconds, as long as most of them have their place. Below 1,000 units there is none.
- *
+ * Like `createPlanner`, but yields so that the caller can keep its event loop responsive. With 10,000 units, most of
+ * them placed, no step takes more than some tens of milliseconds. Below 1,000 units it does not yield.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function* createPlannerYielding(
@@ -80,7 +79,7 @@ export function* createPlannerYielding(
 function plannerOn(model: ClusterModel, policy: Policy): Planner {
   const { machines, units, stored } = model
   let isReviewQueuePruned = true
-  /** To be done ahead of the next change: a planner that is only asked never needs it. */
+  /** Deferred until the next change, because a planner that is only queried never needs it. */
   const pruneOnce = (): void => {
     if (!isReviewQueuePruned) pruneReviewQueue(model)
     isReviewQueuePruned = true

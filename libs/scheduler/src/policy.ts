@@ -1,7 +1,7 @@
 /**
- * Where fleet 1.0 decides badly, a policy says which way to decide. One field per trap of docs/rules/fleet.md §12 that
- * concerns engine or agent decisions. Not here: visiting units in name order (trap 38, one of fleet's own possible
- * outcomes) and load as a count of units (trap 39, kept) are the same under every policy.
+ * Chooses between fleet 1.0's behaviour and our fix, with one field for each trap in docs/rules/fleet.md §12 that
+ * concerns engine or agent decisions. Every policy visits units in name order (trap 38) and measures load as the number
+ * of units (trap 39).
  */
 
 export type Policy = {
@@ -21,15 +21,16 @@ export type Policy = {
    */
   readonly lossGrace: 'one-ttl' | 'none'
   /**
-   * The place of a unit whose machine is lost while no other fits it. `kept-until-another-fits`: it did not move, so it
-   * goes on undisturbed when the machine returns. `given-up`: its target is removed (docs/rules/fleet.md §5.4), and a
-   * machine that returns stops the unit before it is placed there again.
+   * A unit's machine is lost and no other fits. `kept-until-another-fits`: the unit stays assigned, and keeps running
+   * if the machine returns. `given-up`: its target is removed (docs/rules/fleet.md §5.4), so a returning machine stops
+   * the unit before it is scheduled there again.
    */
   readonly lostPlaces: 'kept-until-another-fits' | 'given-up'
-  /** Trap 6: a target state that is none of the three words. `wanted`: anything but `inactive` is scheduled. */
+  /** Trap 6: the stored target state is not a valid one. `wanted`: anything but `inactive` is scheduled. */
   readonly unknownTargetState: 'inactive' | 'wanted'
   /**
-   * Trap 7: no target state at all. `wanted`: the engine schedules the unit, the agent loads it and is then at a loss.
+   * Trap 7: the unit has no target state. `wanted`: the engine schedules it, and the agent loads it but never starts
+   * it.
    */
   readonly missingTargetState: 'inactive' | 'wanted'
   /** Trap 8: whether a global unit that should not run counts as load and as conflict, in engine and agent. */
@@ -41,15 +42,16 @@ export type Policy = {
    */
   readonly replacement: 'replaced-unit-if-it-fits' | 'whichever-is-found'
   /**
-   * Trap 10: who stays when units on one machine conflict. `scheduled-first`: for engine and agent alike, scheduled
-   * units before global ones, then the smaller name; inactive units do not count. `each-its-own`: the engine
-   * unschedules whichever it visits first, the agent refuses the larger name, global or not, inactive ones count.
+   * Trap 10: which unit stays when two on one machine conflict. `scheduled-first`: engine and agent both prefer
+   * scheduled units to global ones, then the smaller name; inactive units do not count. `each-its-own`: the engine
+   * unschedules the unit that it visits first, and the agent refuses the larger name, global or not; inactive units
+   * count.
    */
   readonly conflicts: 'scheduled-first' | 'each-its-own'
   /**
-   * Another text for a unit that a machine has. `restarted`: it is written over the old one and the unit restarted as
-   * `systemctl restart` does, with what requires it. `unloaded-first`: the unit is stopped and taken away before; what
-   * requires it stays dead.
+   * The text of a loaded unit changes. `restarted`: the file is overwritten and the unit restarted, with its
+   * dependents, as by `systemctl restart`. `unloaded-first`: the unit is stopped and unloaded first, and its dependents
+   * stay stopped.
    */
   readonly changedText: 'restarted' | 'unloaded-first'
   /** Traps 40 and 9: whether a plan goes on until nothing is left to do, or is one pass of fleet's engine. */
@@ -74,7 +76,7 @@ export const fleetPolicy: Policy = {
   staleTargets: 'kept',
 }
 
-/** What fleetd uses: every trap repaired. A plan applied to its state leaves nothing to plan. */
+/** The policy that fleetd uses, with every trap fixed. Planning the result of a plan gives no further tasks. */
 export const defaultPolicy: Policy = {
   unknownOwnMachine: 'keep-units',
   unconfirmedLoss: 'keep-units',

@@ -3,22 +3,21 @@ import { checkUnitName, parseFleetName, readUnit, type UnitRules } from '@cluste
 import { SchedulerError } from './errors.ts'
 import type { TargetState, Unit } from './model.ts'
 
-/** What the file of a unit does not say. */
+/** The properties of a unit that are not in its file. */
 export type UnitOptions = {
-  /** Default `launched`; of a template, which is no unit before it has instances, `inactive`. */
+  /** Default `launched`, or `inactive` for a template. */
   readonly targetState?: TargetState | undefined
-  /** The machine it is on already. */
+  /** The machine that the unit is already scheduled on. */
   readonly machine?: string | undefined
 }
 
-/** `rules`: by whose rules the text is read; default `cluster`, as fleetd does. `fleet`: exactly as fleet 1.0. */
+/** `rules` selects the parser: `cluster` (default) reads as fleetd does, `fleet` exactly as fleet 1.0. */
 export type UnitFromTextOptions = UnitOptions & { readonly rules?: UnitRules | undefined }
 
 /**
- * The unit of that name and text, with its requirements and hash as fleetd reads them.
- *
+ * Parses a unit file into a unit, with the requirements and hash that fleetd would compute.
  * @throws SchedulerError scheduler/invalid-unit-name, scheduler/unreadable-unit; `checkUnit` of @cluster/unit-file
- *   answers without throwing, and says more
+ *   gives more detail without throwing
  */
 export function unitFromText(
   name: string,
@@ -35,7 +34,7 @@ export function unitFromText(
   return unitOf(name, { hash, requirements }, options)
 }
 
-/** What a unit asks of its machine. Names and globs are whole names: `web@*.service`. */
+/** A unit's placement requirements as data. Names and globs include the suffix: `web@*.service`. */
 export type UnitData = {
   /** A machine ID, or its first 8 characters. */
   readonly machineId?: string | undefined

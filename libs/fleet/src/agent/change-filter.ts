@@ -1,4 +1,4 @@
-/** Does a change of the registry concern this machine? The agent wakes only for those that do. Pure. */
+/** Filters registry changes, so that the agent wakes only for those that affect its machine. Pure. */
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { wakes } from '../registry/keys.ts'
@@ -8,9 +8,9 @@ import { mayBelongHere } from './target.ts'
 export type ChangeFilterInput = {
   readonly view: ClusterView
   readonly ownId: string
-  /** Whether this machine has the unit, or failed to get it. */
+  /** Whether this machine has the unit, or has failed to load it. */
   readonly isKnownHere: (unit: string) => boolean
-  /** Whether starts are put off until something happens elsewhere. */
+  /** Whether the agent holds back a start until something changes on another machine. */
   readonly isWaiting: boolean
 }
 
@@ -20,7 +20,7 @@ export function affectsMachine({ units, keys, resync }: RegistryChange, input: C
   const isRelevant = (key: ParsedKey): boolean => {
     if (isWaiting && wakes(key, 'waiting-agent')) return true
     if (!wakes(key, 'agent')) return false
-    // A text that arrives late makes the units readable that refer to it.
+    // A text that arrives after its units makes them readable.
     if (key.kind === 'unit-text') return [...units].some(isOurs)
     if ('unit' in key) return isOurs(key.unit)
     return !('machine' in key) || key.machine === ownId

@@ -1,41 +1,44 @@
 /**
- * What a daemon must remember after a crash, but not after a reboot of its machine: its last write of its machine key,
- * the units that it has launched, and the orders that it has taken. The file is in `/run`, which a reboot clears.
+ * The agent's checkpoint: state that must survive a crash of fleetd, but not a reboot. It has the revision of the
+ * machine key, the launched units and the orders taken. fleetd keeps the file in `/run`, which a reboot clears.
  */
 import { describeError, type Logger } from '@cluster/prelude'
 
-/** One small text that survives the process. Not there yet: `undefined`. */
+/** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */
 export type RecordStore = {
   readonly read: () => Promise<string | undefined>
-  /** Replaces it as a whole: a crash leaves the old or the new text, never a part. */
+  /** Replaces the text atomically: a crash leaves either the old or the new one. */
   readonly write: (text: string) => Promise<void>
 }
 
 export type Checkpoint = {
   readonly machine: string
-  /** A record of another boot is worth nothing. */
+  /** A checkpoint from another boot is ignored. */
   readonly bootId: string
   /** Revision of the last write of the machine key. */
   readonly presenceRevision?: number | undefined
-  /** Units that were started, with the hash they were started with. What else runs, somebody else has started. */
+  /** The units that the agent has started, each with the hash of its text at that time. */
   readonly launched: Readonly<Record<string, string>>
-  /** Those of them whose start may not have reached systemd. */
+  /** The launched units whose start request may not have reached systemd. */
   readonly starting: readonly string[]
-  /** By unit, the ID of the last order that was taken: none is carried out twice. */
+  /** For each unit, the ID of the last order taken, so that no order is carried out twice. */
   readonly orders: Readonly<Record<string, string>>
-  /** Units that a store has lost and that run on: `unknown` to it still, or `known` again. See `lost-data.ts`. */
+  /**
+   * Running units that the store has lost: `unknown` until they are submitted again, then `known`. See
+   * `data-loss-guard.ts`.
+   */
   readonly kept: Readonly<Record<string, string>>
 }
 
 export type Checkpointer = {
   readonly record: () => Checkpoint
-  /** Keeps the change. A failure to write is logged: it costs a wait after the next crash, nothing else. */
+  /** Merges the change and writes it in the background. A write error is only logged. */
   readonly update: (change: Partial<Omit<Checkpoint, 'machine' | 'bootId'>>) => void
-  /** Resolves when everything remembered so far is written. */
+  /** Resolves when all updates so far are written. */
   readonly flushed: () => Promise<void>
 }
 
-/** A store that forgets with the process. */
+/** A checkpoint store in memory, which does not survive the process. */
 export function createVolatileRecordStore(): RecordStore {
   let text: string | undefined
   return {
@@ -47,8 +50,8 @@ export function createVolatileRecordStore(): RecordStore {
 }
 
 /**
- * The record as it was left, or an empty one when there is none of this boot. What was launched stays so when the machine
- * is given another ID; only its key is another one then.
+ * Loads the checkpoint of this boot, or begins an empty one. If the machine ID has changed, the launched units are kept
+ * and only the revision of the machine key is dropped.
  */
 export async function openCheckpointer(
   store: RecordStore,
@@ -93,7 +96,7 @@ export async function openCheckpointer(
   }
 }
 
-/** `undefined` for anything that is not a record: it is as good as none. */
+/** Returns `undefined` if the text is not a valid checkpoint. */
 export function decodeCheckpoint(text: string): Checkpoint | undefined {
   let value: unknown
   try {

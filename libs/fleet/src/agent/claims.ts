@@ -14,9 +14,9 @@ import type { Claim, ClaimOutcome, ClaimWrites } from '../registry/claim-writes.
 import type { MachineBoot } from './ended-runs.ts'
 
 export type Claims = {
-  /** Claims what these units need, and releases the claims of units that are not among them. */
+  /** Claims the `AtMostOne=true` units among these, and releases all other claims. */
   readonly keep: (runtimes: ReadonlyMap<string, UnitRuntime>) => void
-  /** `held`: the unit has a permit now. */
+  /** The state of the unit's claim. `held` means that the unit has a valid permit now. */
   readonly of: (unit: string) => ClaimOutcome
   /** Stops renewing. The claims of loaded units stay until they expire, so a restarted daemon continues them. */
   readonly close: (signal: AbortSignal) => Promise<void>
@@ -27,16 +27,16 @@ export type ClaimsOptions = {
   readonly registry: ClaimWrites
   readonly units: Pick<UnitManager, 'setFencingDeadline'>
   readonly observed: Pick<ObservedCluster, 'onChange'>
-  /** How long a unit runs on after the last renewal. */
+  /** How long a unit may keep running after the last renewal of its claim. */
   readonly permitMs: number
-  /** `of` has another answer. */
+  /** Called when the result of `Claims.of` may have changed. */
   readonly onChange: () => void
   readonly events: Pick<FleetEvents, 'claimFailed' | 'permitEnded'>
   readonly clock: Clock
   readonly random: Random
 }
 
-/** Between the kill and the end of the claim: for a busy machine, and for clocks that run at different speeds. */
+/** Safety margin between killing the unit and the expiry of its claim, for busy machines and clock drift. */
 const marginMs = 2000
 const retryMs = 500
 
@@ -66,7 +66,7 @@ export function createClaims(options: ClaimsOptions): Claims {
   })
 
   async function renew(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
-    // Counted from before the request: the store cannot have started the TTL earlier.
+    // The deadline counts from before the request, because the store cannot have started the TTL earlier.
     const stopAtMs = clock.monotonicMs() + permitMs
     const { graceMs } = kept
     const ttlSeconds = Math.ceil((permitMs + graceMs + marginMs) / 1000)
@@ -107,9 +107,9 @@ export function createClaims(options: ClaimsOptions): Claims {
       await kept.trigger.wait(waitMs, signal)
     }
     if (kept.isLoaded) return
-    // If this fails, the claim expires.
+    // If the release fails, the claim expires by its TTL.
     if (kept.claim !== undefined) await registry.release(kept.claim, givingUp.signal).catch(() => undefined)
-    // Only now may it be claimed again: two loops for one unit would take each other's key.
+    // The unit may be claimed again only now, because two loops for one unit would overwrite each other's key.
     all.delete(unit)
     onChange()
   }
@@ -118,7 +118,8 @@ export function createClaims(options: ClaimsOptions): Claims {
     keep(runtimes) {
       for (const [unit, kept] of all) {
         const rules = runtimes.get(unit)?.atMostOne
-        // It never shrinks: a renewal whose answer is lost would cut the claim shorter than the last permit.
+        // The grace period never shrinks: if a renewal's reply were lost, the claim could expire before the last
+        // permit.
         if (rules !== undefined) kept.graceMs = Math.max(kept.graceMs, rules.graceMs)
         else {
           kept.isLoaded = false

@@ -1,8 +1,8 @@
 /**
- * Has the store lost data? If its history is younger than what this machine has seen, it was wiped, replaced or restored from
- * a backup. That it does not know a unit means nothing then: each unit that runs here and is missing there is kept, until
- * somebody has submitted it again and it has a machine. The first one that is submitted must not stop all others, and
- * neither must a restart of fleetd.
+ * Protects running units after the store has lost data. If the store's revision is lower than one that this machine has
+ * seen, the store was wiped, replaced or restored from a backup. The agent then keeps every running unit that the store
+ * lacks, until that unit is submitted and scheduled again. The protection is per unit, and survives a restart of
+ * fleetd.
  */
 import { excerpt } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
@@ -10,9 +10,9 @@ import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'
 
 export type DataLossGuard = {
-  /** @param resync everything was read anew */
+  /** Call this with every view. @param resync whether the whole registry was read again */
   readonly observe: (view: ClusterView, resync: boolean) => void
-  /** Whether the unit runs here, and what the store says of it does not count yet. */
+  /** Whether the agent must leave the unit running, whatever the registry says. */
   readonly protects: (unit: string) => boolean
 }
 
@@ -20,7 +20,7 @@ export function createDataLossGuard(
   checkpointer: Checkpointer,
   events: Pick<FleetEvents, 'storeLostData'>,
 ): DataLossGuard {
-  /** The latest that this machine saw, also in an earlier life. */
+  /** The last revision that this machine has seen, including before a restart of fleetd. */
   let latest = checkpointer.record().presenceRevision ?? 0
 
   return {
@@ -34,7 +34,7 @@ export function createDataLossGuard(
       latest = view.revision
       const kept = { ...before, ...Object.fromEntries(missing.map((unit) => [unit, 'unknown'])) }
       const left = Object.entries(kept).flatMap(([unit, state]) => {
-        // What was submitted again and is gone now was destroyed.
+        // A unit that was submitted again and is missing now has been destroyed on purpose.
         const isOver = isKnown(unit) ? isWantedSomewhere(view.units.get(unit)) : state === 'known'
         return isOver ? [] : [[unit, isKnown(unit) ? 'known' : 'unknown'] as const]
       })
@@ -45,6 +45,6 @@ export function createDataLossGuard(
   }
 }
 
-/** A unit is first submitted, then wanted, then placed: until then it is no reason to end the one that runs. */
+/** A unit is submitted first and scheduled later. In between, the running instance must not be stopped. */
 const isWantedSomewhere = (unit: RegistryUnit | undefined): boolean =>
   unit !== undefined && (unit.machine !== undefined || (unit.requirements.global && unit.targetState !== 'inactive'))

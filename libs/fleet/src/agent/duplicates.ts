@@ -1,14 +1,14 @@
 /**
- * A machine that is not in the cluster, because another live one has its ID, may run copies of units that run
- * elsewhere. This decides which ones to end. Pure.
+ * A machine whose ID is in use by another live machine is not in the cluster, but may still run duplicates of its
+ * units. This module decides which of them to unload. Pure.
  */
 import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Step } from './round-plan.ts'
 
 /**
- * Tasks that end copies. Units that are placed on the ID in question are copies only if the other machine says that it
- * runs them itself: a second daemon on the very same machine must not end what the first one runs.
+ * Returns the unload steps. A unit that is scheduled on the shared ID is a duplicate only if the other machine reports
+ * a different invocation. This keeps a second fleetd on the same machine from stopping the units of the first.
  */
 export function unloadDuplicates(
   runtimes: ReadonlyMap<string, UnitRuntime>,

@@ -1,6 +1,7 @@
 /**
- * A service that has ended by itself, done or failed, does not run again when it moves to another machine. Its end is
- * kept in the registry, beside the unit. A start, or a reboot of the machine that ran it, runs it again. Pure.
+ * A service that has exited by itself, successfully or not, does not run again when it moves to another machine. The
+ * agent records this in the unit's `ended` key. An explicit start, or a reboot of the machine that ran it, runs it
+ * again. Pure.
  */
 import type { UnitReason } from '@cluster/fleet-api'
 import { activityOf, type UnitRuntime } from '@cluster/unit-manager'
@@ -10,10 +11,10 @@ import type { EndedRun } from '../registry/codec.ts'
 
 export type MachineBoot = { readonly machine: string; readonly bootId: string }
 
-/** In place of a boot ID: the unit came to its machine ended, so no boot of that machine runs it. */
+/** The boot ID of a unit that had already ended when it moved here. A reboot of this machine does not run it again. */
 const ranElsewhere = ''
 
-/** Whether a unit that comes to this machine, or is found on it, is left ended although it is wanted launched. */
+/** Whether the agent must not start a launched unit, because the unit has already run to its end. */
 export const staysEnded = (unit: RegistryUnit | undefined, { machine, bootId }: MachineBoot): boolean =>
   unit?.ended !== undefined &&
   unit.targetState === 'launched' &&
@@ -24,14 +25,14 @@ export type EndedRunInput = {
   readonly runtime: UnitRuntime
   /** Started on this machine, and not stopped since. */
   readonly isLaunched: boolean
-  /** Why it is not as it should be. */
+  /** The diagnosis, if the unit has a problem. */
   readonly reason: UnitReason | undefined
   /** ID of the last order that was taken here. */
   readonly order: string | undefined
   readonly here: MachineBoot
 }
 
-/** The end to keep of a unit of this machine; `undefined` for none, `as-is` when that cannot be told now. */
+/** The value for the unit's `ended` key: `undefined` deletes the key, and `as-is` leaves it unchanged. */
 export function endedRunOf({
   unit,
   runtime,
@@ -43,7 +44,7 @@ export function endedRunOf({
   if (unit.targetState !== 'launched' || !unit.name.endsWith('.service') || unit.requirements.global) return undefined
   if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
   const activity = activityOf(runtime.activeState)
-  // One that has not run came here ended, or systemd has forgotten its run.
+  // `hasRun` is false if the unit had ended before it moved here, or if systemd has forgotten its run.
   return match({ activity, wasStopped: runtime.wasStopped === true, hasRun: hasRun(runtime), before: unit.ended })
     .returnType<EndedRun | undefined | 'as-is'>()
     .with({ activity: P.union('running', 'starting') }, () => undefined)
@@ -55,15 +56,15 @@ export function endedRunOf({
     .otherwise(() => 'as-is')
 }
 
-/** Exit codes of systemd itself, from before the program began: something is missing here that others may have. */
+/** systemd's own exit codes mean that the program never ran. Another machine may have what is missing here. */
 const isBeforeTheProgram = ({ exit }: UnitRuntime): boolean =>
   exit?.kind === 'exited' && exit.status >= 200 && exit.status <= 243
 
-/** Whether the last start came to a run, which is over. */
+/** Whether the last start actually ran the unit's program. */
 const hasRun = (runtime: UnitRuntime): boolean =>
   runtime.invocationId !== undefined &&
   (runtime.job === undefined || ranJobs.has(runtime.job.result)) &&
   !isBeforeTheProgram(runtime)
 
-/** Ends of a start that began; not those of one that was skipped, refused or called off. */
+/** Results of a start job that was executed, and not skipped, refused or canceled. */
 const ranJobs: ReadonlySet<string> = new Set(['done', 'failed', 'timeout'])

@@ -1,6 +1,6 @@
 /**
- * Does the steps of a round: unloads, loads, one reload, stops, starts. In each group, sockets, timers and paths come
- * before the units that they start. If a step fails, the later steps of this unit are skipped, and no others
+ * Executes the steps of a round in phases: unloads, loads, one reload, stops, starts. In each phase, sockets, timers
+ * and paths come before the units that they start. A failed step skips only the later steps of the same unit
  * (docs/rules/fleet.md trap 11).
  */
 import type { Clock } from '@cluster/prelude'
@@ -14,13 +14,13 @@ export type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
 
 export type ExecuteOptions = {
   readonly units: UnitManager
-  /** What to write to disk for a unit that is to be loaded. */
+  /** Returns the unit file to write for a load. */
   readonly content: (unit: string) => LoadableUnit | undefined
   readonly onDone: (step: Step | ReloadTask) => void
   readonly onFailed: (step: Step | ReloadTask, error: unknown) => void
-  /** An unload took longer than a round may wait; it goes on and its unit is left alone until the promise resolves. */
+  /** Called when an unload outlasts its timeout. It continues in the background until the promise resolves. */
   readonly onSlow: (unit: string, ended: Promise<void>) => void
-  /** systemd has not read all files since this process came, or since a reload failed. */
+  /** Whether a daemon-reload is still needed: there was none since fleetd started, or the last one failed. */
   readonly isReloadPending: boolean
   readonly clock: Clock
 }
@@ -29,7 +29,7 @@ const callsAtOnce = 8
 /** A unit that stops slowly (its own time-out may be minutes) must not hold up the others. */
 const unloadTimeoutMs = 500
 
-/** Resolves when everything is done but slow unloads. Never rejects. Returns whether systemd has now read all files. */
+/** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
 export async function executeSteps(
   steps: readonly Step[],
   { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: ExecuteOptions,
@@ -84,14 +84,14 @@ export async function executeSteps(
       isPending = false
       onDone(reload)
     } catch (error) {
-      // What systemd has not read it would start with its old definition, or not at all.
+      // Without the reload, systemd would start these units with their old definition, or not at all.
       for (const { unit } of starts) skipped.add(unit)
       onFailed(reload, error)
     }
   }
   await each(of('stop'), ({ unit }) => units.stop(unit))
   const start = ({ kind, unit }: Step): Promise<void> => (kind === 'restart' ? units.restart(unit) : units.start(unit))
-  // A service that runs already keeps its socket from starting: all triggers are asked for before the first service.
+  // systemd refuses to start a socket whose service is running, so all triggers are started before any service.
   await each(
     starts.filter(({ unit }) => isTrigger(unit)),
     start,

@@ -4,7 +4,7 @@
  */
 import type { UnitRuntime } from '@cluster/unit-manager'
 
-/** By unit: the last run that failed, as it looks while it waits for the next. Pure. */
+/** For each restarting unit, its state after the last failed run, as systemd shows it during `auto-restart`. Pure. */
 export function failedRuns(
   before: ReadonlyMap<string, UnitRuntime>,
   runtimes: ReadonlyMap<string, UnitRuntime>,
@@ -15,7 +15,7 @@ export function failedRuns(
     if (!activeState.endsWith('activating')) continue
     const earlier = before.get(unit)
     if (result !== 'success') runs.set(unit, { ...runtime, activeState: 'activating', subState: 'auto-restart' })
-    // A new job, or a new text, is a new attempt.
+    // A new job or a new text is a new attempt, so the earlier failure is dropped.
     else if (earlier !== undefined && earlier.hash === hash && job?.result !== 'running') runs.set(unit, earlier)
   }
   return runs

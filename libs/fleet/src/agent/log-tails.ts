@@ -1,18 +1,17 @@
 /**
- * Reads the last log lines of units that did not end well. Reading a journal is slow, so it happens in the background,
- * once for each run, and not for every run of a unit that keeps failing.
+ * Reads the last log lines of failed units. Reading the journal is slow, so it happens in the background, at most once
+ * per run, and is rate-limited for a unit that keeps failing.
  */
 import type { Clock } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
 
 export type LogTails = {
   /**
-   * The lines of a run; `undefined` while they are being read, for half a second at most.
-   *
-   * @param attempt changes with the text of the unit and with each order: older lines then say nothing of this run
+   * The last lines of a run; `undefined` while they are being read, for at most half a second.
+   * @param attempt changes with the unit's text and with each order, which invalidates the cached lines
    */
   readonly of: (unit: string, invocationId: string, attempt: string) => readonly string[] | undefined
-  /** Forgets every unit but these. */
+  /** Drops the cached lines of all other units. */
   readonly keepOnly: (units: ReadonlyMap<string, unknown>) => void
 }
 
@@ -23,21 +22,21 @@ type LogTail = {
   readonly lines: readonly string[] | undefined
 }
 
-/** The lines of a run may reach the journal after systemd has told of its end. */
+/** Delay before a second read: the last lines may reach the journal after systemd has reported the exit. */
 const againAfterMs = 200
 const readTimeoutMs = 500
-/** Of a unit that fails again and again the lines of one run in this time are read. */
+/** Minimum time between two journal reads for a unit that keeps failing. */
 const readEveryMs = 10_000
 
-/** @param onRead the lines of a run are there */
+/** @param onRead called when the lines of a run have been read */
 export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clock, onRead: () => void): LogTails {
   const known = new Map<string, LogTail>()
 
-  /** On a busy machine the reason is published without its lines first, and with them when they come. */
+  /** If the read times out, the reason is published without the lines first, and again when they arrive. */
   const read = async (unit: string, invocationId: string, tell: (lines: readonly string[]) => void): Promise<void> => {
     const limit = new AbortController()
     void clock.sleep(readTimeoutMs, limit.signal).then(() => limit.signal.aborted || tell([]))
-    // A reason without last words is still a reason.
+    // If the journal cannot be read, the reason is published without log lines.
     const ask = (): Promise<readonly string[]> => units.lastLines(unit, invocationId).catch(() => [])
     const first = await ask()
     const lines = first.length > 0 ? first : await clock.sleep(againAfterMs, limit.signal).then(ask)

@@ -1,39 +1,39 @@
 /**
- * What must be written to the registry about this machine's units: everything that differs from what was published, and
- * everything that would soon expire. Pure. Source: docs/rules/fleet.md §7.
+ * Plans the publisher's writes: every state or heartbeat that has changed or will soon expire. Pure. Source:
+ * docs/rules/fleet.md §7.
  */
 import { encodeUnitState, type UnitState } from '../registry/codec.ts'
 
 export type PublicationTask =
   | { readonly kind: 'put-state'; readonly unit: string; readonly state: UnitState }
-  /** It is as it was said, and would soon expire. */
+  /** Renews the TTL of an unchanged state. */
   | { readonly kind: 'refresh-state'; readonly unit: string; readonly state: UnitState }
   | { readonly kind: 'remove-state'; readonly unit: string }
-  /** "I launched it", for the first time or after it was withdrawn. */
+  /** Creates the `job-state` key, which says that this machine has launched the unit. */
   | { readonly kind: 'start-heartbeat'; readonly unit: string }
   | { readonly kind: 'refresh-heartbeat'; readonly unit: string }
-  /** It was stopped; what is published of it stays as it is for `stopDelayMs`. */
+  /** Records the time of a stop without a write. The heartbeat is removed `stopDelayMs` later. */
   | { readonly kind: 'note-stop'; readonly unit: string }
   | { readonly kind: 'stop-heartbeat'; readonly unit: string }
 
-/** What was last said of a unit, and when. */
+/** What the publisher last wrote for a unit, and when. */
 export type Published = {
   readonly state?: { readonly value: UnitState; readonly atMs: number } | undefined
   readonly heartbeatAtMs?: number | undefined
-  /** When it was first seen stopped with its heartbeat still published. */
+  /** When the publisher first saw the unit stopped while its heartbeat was still published. */
   readonly stoppedAtMs?: number | undefined
-  /** When the changes that were published so far would be over at one a second. */
+  /** State of the rate limiter: the time at which all earlier changes are paid off, at one per second. */
   readonly busyUntilMs?: number | undefined
 }
 
 /**
- * How long a unit that was stopped still counts as launched. The `restart` of fleet's own fleetctl asks for `loaded`,
- * waits until the unit is *launched* and asks for that again (trap 25): told of the stop at once it would wait for ever,
- * and the unit would stay stopped. fleet's agents hold back stops for the same time (trap 4).
+ * How long a stopped unit is still reported as launched. `restart` in fleet's own fleetctl sets `loaded`, waits until
+ * the unit is *launched*, and then sets `launched` (trap 25). If it saw the stop at once, it would wait for ever.
+ * fleet's agents delay stops by the same time (trap 4).
  */
 export const stopDelayMs = 1000
 
-/** Of a unit that changes all the time one change a second is published, after some that are told at once. */
+/** Rate limit for a flapping unit: one change per second, with a burst of `changesAtOnce`. */
 const changeEveryMs = 1000
 const changesAtOnce = 5
 
@@ -41,24 +41,24 @@ const changesAtOnce = 5
 export const nextChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: Published): number =>
   busyUntilMs - (changesAtOnce - 1) * changeEveryMs
 
-/** What is remembered of a unit once a change of its state was published. */
+/** The new `busyUntilMs` after a change was published. */
 export const afterChange = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: Published, nowMs: number): number =>
   Math.max(busyUntilMs, nowMs) + changeEveryMs
 
 export type PublicationInput = {
-  /** Of every unit of which something is to be said. */
+  /** The state to publish for each unit. */
   readonly states: ReadonlyMap<string, UnitState>
-  /** Units of which nothing new can be said yet: what was said stands. */
+  /** Units whose new state is not ready yet. Their published state is kept. */
   readonly undecided: ReadonlySet<string>
   /** Units that were started and not stopped since. */
   readonly launched: ReadonlySet<string>
   readonly published: ReadonlyMap<string, Published>
   readonly nowMs: number
-  /** What was said longer ago than this is said again. */
+  /** Keys older than this are refreshed. */
   readonly refreshMs: number
 }
 
-/** The tasks, by unit; those of one unit in order. */
+/** Returns the writes for each unit, in order. */
 export function planPublication(input: PublicationInput): ReadonlyMap<string, readonly PublicationTask[]> {
   const { states, undecided, launched, published, nowMs, refreshMs } = input
   const plan = new Map<string, readonly PublicationTask[]>()
@@ -94,7 +94,7 @@ export const isSameState = (one: UnitState, other: UnitState): boolean =>
   encodeUnitState(one) === encodeUnitState(other)
 
 /**
- * After how long something with this TTL is said again: late enough to spare the store, early enough to survive one
- * failure. Source: docs/rules/fleet.md §6.4 "heartbeat".
+ * When to refresh a key with this TTL: late enough to spare the store, early enough to survive one failed write.
+ * Source: docs/rules/fleet.md §6.4 "heartbeat".
  */
 export const refreshAfterMs = (ttlSeconds: number): number => (ttlSeconds > 10 ? ttlSeconds * 800 : ttlSeconds * 500)

@@ -1,6 +1,6 @@
 /**
- * Publishes the states of this machine's units, and their reasons: reads them, compares them with what was published,
- * and writes the difference.
+ * The publisher writes the states of this machine's units to the registry. Each round compares them with the last
+ * published ones and writes only the difference.
  */
 import { type Clock, createTrigger, type Random } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
@@ -29,9 +29,9 @@ import type { RuntimeCache } from './runtime-cache.ts'
 
 export type Publisher = {
   readonly run: (signal: AbortSignal) => Promise<void>
-  /** Something changed: look now. */
+  /** Triggers a round now. */
   readonly notify: () => void
-  /** Takes back everything that was published. */
+  /** Deletes all states and heartbeats that this machine has published. */
   readonly withdraw: (signal: AbortSignal) => Promise<void>
 }
 
@@ -48,12 +48,12 @@ export type PublisherOptions = {
   readonly random: Random
 }
 
-/** fleet's number of workers. */
+/** The same concurrency as fleet's unit state publisher. */
 const writesAtOnce = 5
 const retryAfterMs = 1000
 /**
- * What is said of units outlives its machine's key by far, and counts only while that is there: so a machine on which
- * nothing happens writes next to nothing.
+ * Much longer than the TTL of the machine key, so that an idle machine rarely writes. This is safe because readers
+ * ignore the states of a machine that is not registered.
  */
 const stateTtlSeconds = 120
 
@@ -65,14 +65,15 @@ export function createPublisher(options: PublisherOptions): Publisher {
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const report = createReporter(here, createLogTails(units, clock, trigger.notify))
   const published = new Map<string, Published>()
-  /** Ends as they were last written here, until the registry shows them. */
+  /** The `ended` values that were written but are not in the view yet. */
   const writtenEnds = new Map<string, string>()
 
   observed.onChange(({ keys, resync }) => {
     const view = observed.view()
     if (view === undefined) return
     if (resync) {
-      // Whatever was said may have expired meanwhile; what an earlier life said of units it no longer has must go.
+      // Published keys may have expired meanwhile. Take over the states in the view, so that stale ones from an earlier
+      // fleetd process are removed.
       published.clear()
       writtenEnds.clear()
       for (const [unit, states] of view.states) {
@@ -121,7 +122,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
       case 'start-heartbeat':
         // A heartbeat of a unit that is being destroyed would bring its directory back (docs/rules/fleet.md trap 42).
         if (observed.view()?.units.has(unit) !== true) return
-        // That of a unit that has moved away belongs to its new machine.
+        // The heartbeat of a unit that has moved away belongs to its new machine.
         if ((observed.view()?.units.get(unit)?.machine ?? machine) !== machine) return
         await registry.startHeartbeat(unit, machine, stateTtlSeconds, signal)
         published.set(unit, { ...last, heartbeatAtMs: nowMs })

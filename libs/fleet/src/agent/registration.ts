@@ -1,6 +1,6 @@
 /**
- * Keeps this machine registered: writes its key, and writes it again before it expires. Nothing else of the daemon
- * starts before the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
+ * Keeps this machine registered: writes its key with a TTL, and renews it with heartbeats. Most controllers start only
+ * after the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 import type { KvEntry, Revision } from '@cluster/kv'
 import { type Clock, createTrigger, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
@@ -13,35 +13,38 @@ import type { StoreHealth } from '../store-health.ts'
 import type { Checkpointer } from './checkpoint.ts'
 
 /**
- * `joining`: not registered yet. `displaced`: another live machine has this one's ID, so that this one is not in the
- * cluster, and what is placed on the ID runs there.
+ * `joining`: not registered yet. `displaced`: another live machine has the same ID, so this one is not in the cluster
+ * and the units that are scheduled on the ID run there.
  */
 export type RegistrationStatus = 'joining' | 'registered' | 'displaced'
 
-/** How long the cluster waits for a daemon that restarts. It may have to read a store, on a machine that is busy upgrading. */
+/**
+ * TTL of the machine key during a restart of fleetd, which may have to open an embedded store on a machine that is busy
+ * upgrading.
+ */
 export const restartSeconds = 20
 
 export type Registration = {
-  /** Registers and keeps registered until the signal fires. The key is left to expire: see `leave`. */
+  /** Registers and sends heartbeats until the signal fires. The key is then left to expire; see `deregister`. */
   readonly run: (signal: AbortSignal) => Promise<void>
-  /** Resolves once registered; `false` when the signal fired before. */
+  /** Resolves to `true` once the machine is registered, or to `false` if the signal fires first. */
   readonly registered: (signal: AbortSignal) => Promise<boolean>
-  /** Whether the registration is certain to stand now: the last beat is younger than the TTL. */
+  /** Whether the machine is certainly registered now: the last successful heartbeat is younger than the TTL. */
   readonly isCurrent: () => boolean
   readonly registrationStatus: () => RegistrationStatus
-  /** What the last beat failed with, while none has succeeded since. */
+  /** The error of the last heartbeat; `undefined` if it succeeded. */
   readonly lastError: () => unknown
-  /** Writes the key again now: what the machine says of itself has changed. */
+  /** Writes the key now, because the machine's metadata or address has changed. */
   readonly refresh: () => void
-  /** The last beat, after `run`: the key stays for so long, and at least for its TTL. */
+  /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
   readonly extendTtl: (seconds: number, signal: AbortSignal) => Promise<void>
-  /** Removes the key, so that nobody waits for it to expire. */
+  /** Deletes the key, so that the engine need not wait for it to expire. */
   readonly deregister: (signal: AbortSignal) => Promise<void>
 }
 
 export type RegistrationOptions = {
   readonly registry: Pick<Registry, 'agent' | 'readMachine'>
-  /** What the machine says of itself, asked before every beat. */
+  /** Returns the value of the machine key. Called before every heartbeat. */
   readonly machine: () => MachineObject
   readonly ttlSeconds: number
   readonly checkpointer: Checkpointer
@@ -60,10 +63,10 @@ export function createRegistration(options: RegistrationOptions): Registration {
   const ownId = machine().id
   let isRegistered = false
   let currentUntilMs = Number.NEGATIVE_INFINITY
-  /** A write whose outcome is unknown: the key found afterwards may be ours. */
+  /** The value of a write whose outcome is unknown. A key with this value may be this machine's own. */
   let inDoubt: string | undefined
   let refusedSinceMs: number | undefined
-  /** When the key that was in the way at first has expired, unless somebody keeps it alive. */
+  /** When the conflicting key will have expired, unless a live machine renews it. */
   let expiredMs = 0
   let isDisplaced = false
   let lastError: unknown
@@ -82,7 +85,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
     isDisplaced = false
     currentUntilMs = askedMs + ttlMs
     checkpointer.update({ presenceRevision: revision })
-    // No watch tells of a refresh.
+    // A refresh causes no watch event, so the view would never catch up with its revision.
     if (how !== 'refresh') observed.wrote(revision)
     if (how !== 'refresh' && how !== 'beat') events.registered({ machine: ownId, how })
     isRegistered = true
@@ -92,14 +95,14 @@ export function createRegistration(options: RegistrationOptions): Registration {
   }
 
   /**
-   * Whether the key that stands there was written by this machine, in this or an earlier life of the daemon; or by no
-   * machine at all, as each has its key expire: a restored store may hold such a one, and so may a hostile one.
+   * Whether this machine may take over an existing key: either this or an earlier fleetd process wrote it, or it has no
+   * TTL. No live machine writes a key without a TTL, but a restored or hostile store may hold one.
    */
   const isOurs = (found: KvEntry): boolean =>
     found.revision === checkpointer.record().presenceRevision ||
     found.value === inDoubt ||
     found.ttlSeconds === undefined ||
-    // The last beat before a restart, if its answer was lost or another store was used meanwhile.
+    // This is the final heartbeat before a restart, whose reply was lost or which went to another store.
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const heartbeat = async (signal: AbortSignal): Promise<void> => {
@@ -107,7 +110,8 @@ export function createRegistration(options: RegistrationOptions): Registration {
     const askedMs = clock.monotonicMs()
     try {
       if (isRegistered) {
-        // Once nothing was heard for a while a beat is a write that everybody is told of: whose watch still lives hears it.
+        // If the watch has been silent for a while, send a normal write instead of a refresh. Its event shows whether
+        // the watch still works.
         const hearsOthers = askedMs - observed.heardAtMs() < ttlMs / 2
         const refreshed = hearsOthers ? await agent.refreshMachine(self, ttlSeconds, signal) : undefined
         if (refreshed?.ok === true) return hold(refreshed.value, askedMs, 'refresh')
@@ -115,13 +119,13 @@ export function createRegistration(options: RegistrationOptions): Registration {
           .writeMachine(self, ttlSeconds, { kind: 'present' }, signal)
           .catch((error: unknown) => {
             if (!isClusterError(error, 'kv/refused')) throw error
-            // A store that is full takes nothing new, but lets stay what is there.
+            // A store over its quota refuses writes, but still accepts a TTL refresh.
             events.heartbeatFailed(error)
             return agent.refreshMachine(self, ttlSeconds, signal)
           })
         if (written.ok) return hold(written.value, askedMs, 'beat')
       }
-      // Not registered yet, or the key has gone: expired during an outage, or deleted by somebody.
+      // The machine is not registered yet, or its key has expired or was deleted.
       const created = await agent.writeMachine(self, ttlSeconds, { kind: 'absent' }, signal)
       if (created.ok) return hold(created.value, askedMs, isRegistered ? 'again' : 'new')
       health.succeeded()
@@ -139,7 +143,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
     }
   }
 
-  /** Says once what stands in the way, and once more when it has outlived what a crash can leave behind. */
+  /** Logs the conflicting key once, and again if it outlives its TTL, which proves that a live machine renews it. */
   const refuse = (found: KvEntry | undefined): void => {
     const nowMs = clock.monotonicMs()
     const isFirst = refusedSinceMs === undefined
@@ -177,7 +181,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
           lastError = error
           if (failures === 0) events.heartbeatFailed(error)
           failures += 1
-          // As long as the key stands, a beat in time saves it; after that there is no hurry.
+          // Retry quickly while the key has not expired yet, and more slowly afterwards.
           const maxMs = clock.monotonicMs() < currentUntilMs ? 500 : 2000
           waitMs = jitteredBackoffMs({ initialMs: 250, maxMs }, failures, random)
         }

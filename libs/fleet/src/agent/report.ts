@@ -1,4 +1,4 @@
-/** What this machine publishes about a unit beyond systemd's three states. Pure. */
+/** Builds the published state of one unit, including its `report`. Pure. */
 import type { UnitReason, UnitReport, UnitStart } from '@cluster/fleet-api'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
@@ -8,13 +8,13 @@ export type ReportInput = {
   readonly machine: string
   readonly runtime: UnitRuntime | undefined
   readonly summary: UnitSummary | undefined
-  /** What the run came to, if it is not as it should be. */
+  /** The unit's problem according to systemd's state, if any. */
   readonly diagnosis: UnitReason | undefined
   readonly hasEnded: boolean
   readonly nowMs: number
 }
 
-/** What is published of a unit; nothing while its text cannot be read, as in fleet. */
+/** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */
 export function stateOf(input: ReportInput): UnitState | undefined {
   const { machine, runtime, summary, diagnosis, hasEnded, nowMs } = input
   const hash = runtime?.hash ?? (runtime === undefined ? summary?.hash : undefined)
@@ -40,5 +40,5 @@ export const withStart = (state: UnitState, start: UnitStart): UnitState => ({
   report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },
 })
 
-/** A unit that could not be loaded at all. */
+/** The systemd states that are reported for a unit that could not be loaded. */
 const notLoaded = { loadState: 'error', activeState: 'inactive', subState: 'dead' } as const

@@ -1,16 +1,16 @@
-/** Which steps of a round have to wait because their last try failed? Pure. */
+/** Decides which steps of a round must wait for their back-off. Pure. */
 import type { Step } from './round-plan.ts'
 
 export type RetryDelaysInput = {
-  /** How long the unit of a step has to wait after its own last failure; 0: not at all. */
+  /** The remaining back-off of the step's unit; 0 if there is none. */
   readonly remainingMs: (step: Step) => number
-  /** The same of a reload that failed, and without which nothing starts. */
+  /** The remaining back-off of a failed daemon-reload, which delays all starts. */
   readonly reloadRemainingMs: number
 }
 
 /**
- * By unit, for how long. Nobody who gave an order waits, nor does a start that failed when there are new files: what it
- * missed may be among them.
+ * The delay for each unit that must wait. An order is never delayed. A failed start is also retried at once when other
+ * units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysOf(
   steps: readonly Step[],

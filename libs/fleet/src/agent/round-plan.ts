@@ -1,4 +1,7 @@
-/** What the agent does in one round: the planner's tasks and people's orders, without those that have to wait. Pure. */
+/**
+ * Plans the agent's steps for one round: merges the scheduler's tasks with due orders, and holds back the starts that
+ * must wait. Pure.
+ */
 import type { UnitOrder, UnitReason } from '@cluster/fleet-api'
 import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredBy } from '@cluster/unit-file'
@@ -9,19 +12,19 @@ import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
-/** A task, and the order that it carries out. */
+/** A task of the agent, with the ID of the order that it carries out, if any. */
 export type Step = UnitTask & { readonly order?: string }
 
 export type DueOrder = Pick<UnitOrder, 'kind'> & { readonly id: string; readonly unit: string }
 
 export type RoundPlan = {
   readonly steps: readonly Step[]
-  /** Units whose start waits, and for what. */
+  /** The units whose start is held back, each with the reason. */
   readonly held: ReadonlyMap<string, UnitReason>
 }
 
 export type RoundInput = {
-  /** In the planner's order. */
+  /** The result of `planMachine`, in its order. */
   readonly tasks: readonly UnitTask[]
   readonly orders: readonly DueOrder[]
   /** Names of the units that this machine should have. */
@@ -30,14 +33,14 @@ export type RoundInput = {
   readonly view: ClusterView
   readonly ownId: string
   readonly claimOf: Claims['of']
-  /** Whether the unit may still wait a moment for what it starts and what is on its way here. */
+  /** Whether the unit's start may still wait for a dependency that is about to be scheduled here. */
   readonly mayWait: (unit: string) => boolean
 }
 
-/** Of a unit that waits for what follows it to this machine. */
+/** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
 export const awaitsFollower = 'comes-along'
 
-/** Steps in the order in which they are to be done, but for phases: see `executeSteps`. */
+/** Returns the steps and the held starts. `executeSteps` sorts the steps into phases. */
 export function planRound(input: RoundInput): RoundPlan {
   const { tasks, orders, runtimes, view } = input
   const held = new Map<string, UnitReason>()
@@ -63,14 +66,16 @@ export function planRound(input: RoundInput): RoundPlan {
   }
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
   steps = steps.filter((step) => !(isStart(step) && held.has(step.unit)))
-  // systemd refuses a socket whose service runs without it: the service goes, and comes back behind its socket.
+  // systemd refuses to start a socket whose service is already running. Stop the service first; it is started again
+  // after the socket.
   for (const { unit } of steps.filter(
     (step) => isStart(step) && !(step.kind === 'start' && isUp(runtimes, step.unit)),
   )) {
     const service = unit.endsWith('.socket') ? triggeredBy(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
     if (service === undefined || runtime === undefined || hasEnded(runtime.activeState)) continue
-    // It may never load, or be up already: the machine's own socket, which is being adopted.
+    // Do not stop the service before the socket is loaded: it may never load, or already be active because it is being
+    // adopted.
     if (runtimes.get(unit)?.loadState !== 'loaded') {
       steps = steps.filter((step) => !(isStart(step) && step.unit === unit))
       continue
@@ -97,8 +102,8 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 
 /**
- * An order is carried out by the task that does what it asks for, and by a task of its own where there is none. What is
- * wanted of a unit counts more: a unit that is about to be stopped or to leave is not started.
+ * Attaches each order to the unit's start, stop or restart task, or adds a step for it. The target state wins: an order
+ * does not start a unit that is about to be stopped or unloaded.
  */
 function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): readonly Step[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))
@@ -117,8 +122,8 @@ function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): re
 }
 
 /**
- * Scheduled units of this machine that are still up on another one, which is to stop them. A machine that is not listed
- * is lost, and nobody waits for it.
+ * Units that are scheduled here but still active on their previous machine. A machine that is not registered is lost,
+ * so the agent does not wait for it.
  */
 function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): ReadonlyMap<string, RegistryMachine> {
   const found = new Map<string, RegistryMachine>()
@@ -158,8 +163,8 @@ function* startsWithoutClaim(
 }
 
 /**
- * Units that are to be on the machine of one that is here, and are not placed here yet. systemd leaves out what a unit
- * wants and what is not there, for good.
+ * Units whose `MachineOf=` names a unit of this machine, and that are not scheduled here yet. If such a unit is missing
+ * at the start of one that `Wants=` it, systemd never starts it later.
  */
 function followersOf({ view, wanted, ownId }: RoundInput): ReadonlySet<string> {
   const found = new Set<string>()
@@ -171,7 +176,7 @@ function followersOf({ view, wanted, ownId }: RoundInput): ReadonlySet<string> {
   return found
 }
 
-/** A function that gives a unit, and all that systemd starts with it. */
+/** Returns a function from a unit to the set of units that systemd starts with it, including the unit itself. */
 function startedAlong({ units }: ClusterView, here: readonly string[]): (unit: string) => ReadonlySet<string> {
   const enabledFor = new Map<string, string[]>()
   for (const name of here) {

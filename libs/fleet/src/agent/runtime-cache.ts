@@ -1,23 +1,21 @@
 /**
- * The states of this machine's units, as systemd reports them. Everybody shares one answer, and systemd is asked again
- * only after something may have changed: each question costs time, most of all on an idle machine.
+ * Caches systemd's list of unit states for the agent and the publisher. systemd is queried again only after a possible
+ * change, so that an idle machine uses almost no CPU.
  */
 import type { Clock } from '@cluster/prelude'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 
 export type RuntimeCache = {
   /**
-   * The units as of the last change, never older than the last call of `changed`. The same map as before means that
-   * nobody has looked since.
-   *
+   * The unit states, never older than the last call of `invalidate`. Returns the same map while the cache is valid.
    * @throws SystemdError as `UnitManager.list`
    */
   readonly list: () => Promise<ReadonlyMap<string, UnitRuntime>>
-  /** Something was asked of systemd, or it told of a change. */
+  /** Call this after every request to systemd and every signal from it. */
   readonly invalidate: () => void
 }
 
-/** @param maxAgeMs after this time the next look is a new one even if nobody told of a change */
+/** @param maxAgeMs the cache expires after this time even without `invalidate` */
 export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Clock, maxAgeMs: number): RuntimeCache {
   let changes = 0
   let cached: { readonly changes: number; readonly atMs: number; readonly runtimes: ReadonlyMap<string, UnitRuntime> } =
@@ -39,7 +37,7 @@ export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Cloc
   return {
     async list() {
       if (cached.changes === changes && clock.monotonicMs() - cached.atMs < maxAgeMs) return cached.runtimes
-      // An answer that was asked for before the change may not show it.
+      // A query that began before the last invalidation may miss the change, so it is not shared.
       if (inFlight?.changes !== changes) inFlight = { changes, answer: refetch() }
       const mine = inFlight
       try {

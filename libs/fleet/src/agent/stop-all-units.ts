@@ -1,7 +1,6 @@
 /**
- * What `drain_on_stop` does when fleetd ends: it stops and unloads every unit of this machine. systemd orders the
- * stops, as in a shutdown. (`fleetctl drain` is something else: the engine moves units to other machines while this one
- * keeps running, see `engine/` and `@cluster/scheduler`.)
+ * Implements `drain_on_stop`: stops and unloads every unit of this machine when fleetd exits. systemd orders the stops,
+ * as in a shutdown. This is not `fleetctl drain`, where the engine moves units away while the machine keeps running.
  */
 import type { Clock } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
@@ -16,7 +15,7 @@ export type StopAllOptions = {
 
 const stopsAtOnce = 8
 
-/** Tried again until nothing is left or the signal fires. */
+/** Retries until no unit is loaded or the signal fires. */
 export async function stopAllUnits({ units, events, clock }: StopAllOptions, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {

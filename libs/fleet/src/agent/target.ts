@@ -1,4 +1,4 @@
-/** What this machine should have and what it has, in the form that the planner takes. Pure. */
+/** Converts the registry's view and systemd's state into the input of `planMachine`. Pure. */
 import { type AgentState, type CurrentUnit, type MachineTarget, type Policy, targetUnits } from '@cluster/scheduler'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
@@ -8,7 +8,7 @@ import { hashOf, type Lifecycle, launchedHashOf, type ManagedUnit } from './unit
 
 export type OwnMachineInput = {
   readonly id: string
-  /** As configured here; what was set through the API comes on top. */
+  /** The metadata from this machine's configuration. Metadata that is set through the API overrides it. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
@@ -17,8 +17,8 @@ export const mayBelongHere = (unit: RegistryUnit | undefined, ownId: string): bo
   unit !== undefined && (unit.machine === ownId || unit.requirements.global)
 
 /**
- * The units this machine should have. The machine's ID is its own knowledge, never the registry's: a key that vanished
- * must not unload everything (docs/rules/fleet.md trap 1).
+ * The units that this machine should have. The ID comes from the machine and not from the registry, so that a vanished
+ * machine key does not unload everything (docs/rules/fleet.md trap 1).
  */
 export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineInput, policy: Policy): MachineTarget {
   const effective = overlayMetadata(metadata, view.dynamicMetadata.get(id))

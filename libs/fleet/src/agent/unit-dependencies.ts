@@ -1,28 +1,28 @@
 /**
- * Which units does systemd start together with a unit, according to its text? And did it refuse to start a socket,
- * timer or path because of the unit behind it? Pure.
+ * Reads systemd dependencies and triggers from unit files, so that the agent can predict what a start or stop affects.
+ * Pure.
  */
 import { expandFleetSpecifiers, triggeredBy, type UnitOption } from '@cluster/unit-file'
 import type { UnitRuntime } from '@cluster/unit-manager'
 
 const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 
-/** Types whose units start others later on; these go first, as `systemctl start` of all at once has it. */
+/** Unit types that activate another unit. They are started first, as `systemctl start` with several units does. */
 const triggerTypes: ReadonlySet<string> = new Set(['socket', 'timer', 'path', 'automount'])
 
-/** Whether the unit is there to start another one. */
+/** Whether the unit is a socket, timer, path or automount. */
 export const isTrigger = (name: string): boolean => triggerTypes.has(typeOf(name))
 
 /**
- * Whether systemd refused to start a trigger within the job: what it is to start is not loaded yet, or runs already. That
- * is no failure of the unit, and is mended by what else is done on the machine.
+ * Whether a trigger's start job failed because the unit that it activates is not loaded or already runs. This is
+ * temporary: the agent's other steps resolve it.
  */
 export const wasRefused = (name: string, { activeState, job }: Pick<UnitRuntime, 'activeState' | 'job'>): boolean =>
   isTrigger(name) && activeState === 'inactive' && job !== undefined && job.kind !== 'stop' && job.result === 'failed'
 
 const pullingKeys: ReadonlySet<string> = new Set(['Requires', 'BindsTo', 'Wants', 'Upholds'])
 
-/** The units that a start of this one starts, now or when it triggers. */
+/** The units that this unit pulls in when it starts (`Requires=`, `Wants=`, …) or activates later. */
 export function pulledInUnits(name: string, options: readonly UnitOption[]): readonly string[] {
   const named = unitsIn(name, options, 'Unit', pullingKeys)
   const triggered = triggeredBy(name, options)
@@ -31,7 +31,7 @@ export function pulledInUnits(name: string, options: readonly UnitOption[]): rea
 
 const needingKeys: ReadonlySet<string> = new Set(['Requires', 'Requisite', 'BindsTo', 'PartOf'])
 
-/** The units without which this one is stopped, or fails when it triggers. */
+/** The units that this unit needs: it is stopped with them, or fails to activate them. */
 export function requiredUnits(name: string, options: readonly UnitOption[]): readonly string[] {
   const triggered = triggeredBy(name, options)
   return [...unitsIn(name, options, 'Unit', needingKeys), ...(triggered === undefined ? [] : [triggered])]
@@ -39,7 +39,7 @@ export function requiredUnits(name: string, options: readonly UnitOption[]): rea
 
 const installKeys: ReadonlySet<string> = new Set(['WantedBy', 'RequiredBy', 'UpheldBy'])
 
-/** The units that start this one along since it was enabled when it was loaded. */
+/** The units that pull this one in through its `[Install]` section, which the agent enables at load. */
 export const installTargetsOf = (name: string, options: readonly UnitOption[]): readonly string[] =>
   unitsIn(name, options, 'Install', installKeys)
 

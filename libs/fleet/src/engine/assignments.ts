@@ -1,6 +1,7 @@
 /**
- * Tells each machine that sees only its slice which units to read, and when they last changed. Every engine keeps these
- * revisions, so that a new leader does not make all machines read everything. Only the leader writes.
+ * Writes an assignment for each machine with `agent_view = slice`: the units that it must read, and the revision of
+ * each one's last change. Every engine tracks these revisions, so that a new leader does not make all machines read
+ * everything again. Only the leader writes.
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
@@ -23,14 +24,14 @@ export type AssignmentsOptions = {
   readonly random: Random
 }
 
-/** The revisions of the last changes. What has none has not changed after `since`. */
+/** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
 type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
 
 const writesAtOnce = 16
-/** How often the leader checks that the store has the notices that it wrote. */
+/** How often the leader checks that the store still has the assignments that it wrote. */
 const checkEveryMs = 60_000
 
-/** Runs until the signal fires. It asks the store nothing while no machine sees only its slice. */
+/** Runs until the signal fires. It sends no request while no machine has `agent_view = slice`. */
 export function runAssignments(
   { machine, registry, observed, events, clock, random }: AssignmentsOptions,
   signal: AbortSignal,
@@ -45,7 +46,7 @@ export function runAssignments(
   observed.onChange((change) => {
     const view = observed.view()
     if (view === undefined) return
-    // The first view, or a store that was restored.
+    // This is the first view, or the store was restored to an older revision.
     if (view.revision < revision) changes = { since: view.revision, units: new Map(), machines: new Map() }
     revision = view.revision
     if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
@@ -75,14 +76,17 @@ export function runAssignments(
       else if (value === undefined) stored.delete(id)
       else stored.set(id, { value, revision: written.value })
     })
-    // Changes gather meanwhile, and the engine keeps most of the processor.
+    // Pause so that changes are batched and most of the CPU is left to the engine.
     await clock.sleep(10 + Math.min(500, 4 * busyMs), signal)
     return checkAtMs === 0 ? 500 : checkEveryMs
   }
   return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
 }
 
-/** After a new start of the watch, every key counts as changed, and removed ones are not told. The views know better. */
+/**
+ * After a resync every key counts as changed and deletions are not reported, so the real changes are taken from the
+ * views.
+ */
 function newsOfResync(change: RegistryChange, before: ClusterView['states'], { states }: ClusterView): RegistryChange {
   const keys = change.keys.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
@@ -95,7 +99,7 @@ function newsOfResync(change: RegistryChange, before: ClusterView['states'], { s
   return { ...change, keys }
 }
 
-/** Returns whether an agent has to know any of it. */
+/** Records the revision of each changed unit and machine. Returns whether any assignment may be affected. */
 function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
@@ -117,7 +121,10 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
   return units.size + machines.size > 0
 }
 
-/** By machine: the units that are placed on it, that it still reports, that will follow one of its units, and global ones. */
+/**
+ * The encoded assignment of each such machine: units that are scheduled on it, that it still reports, that will follow
+ * one of its units, and global units.
+ */
 function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): ReadonlyMap<string, string> {
   const slices = new Map<string, Map<string, number>>()
   for (const { id, seesSlice } of view.machines.values()) if (seesSlice) slices.set(id, new Map())
@@ -130,12 +137,12 @@ function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): 
     }
     const holders = [machine ?? '', ...(view.states.get(name)?.keys() ?? [])]
     for (const id of [...holders, ...requirements.machineOf.map((peer) => view.units.get(peer)?.machine ?? '')]) {
-      // What another machine says of the unit counts only while that machine is listed.
+      // Another machine's state of the unit counts only while that machine is registered, so its changes matter too.
       const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
       slices.get(id)?.set(name, Math.max(changedAt, ...others))
     }
   }
-  // Such a unit stays where it is, and its machine must hear when it is destroyed.
+  // An unreadable unit stays on its machine, which must still notice when it is destroyed.
   for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
   return new Map(
     Array.from(slices, ([id, slice]) => [id, encodeAssignment({ machine: machines.get(id) ?? since, units: slice })]),

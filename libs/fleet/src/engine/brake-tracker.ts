@@ -1,7 +1,7 @@
 /**
- * The memory of the brake: when machines vanished, what has moved already, and what is held back. Units are held until
- * their machines return or somebody releases the brake. When some machines return, the others are judged again, after
- * they had time to follow. A new leader takes over what the registry says is held. Pure; time is an argument.
+ * The engine's state for the brake: when machines vanished, which moves were made, and which machines are held. Their
+ * units stay until the machines return or an operator releases the brake. If only some return, the others are evaluated
+ * again after one window. A new leader takes over the held machines from the registry. Pure; time is an argument.
  */
 import { type BrakePolicy, type BrakeReason, brake, type ClusterTask } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -9,12 +9,12 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 export type BrakeInput = {
   readonly view: ClusterView
   readonly nowMs: number
-  /** Machines whose loss is certain and that have units. */
+  /** Machines that still have units and whose loss is confirmed. */
   readonly lost: readonly string[]
   readonly placedUnits: number
-  /** By machine. */
+  /** Number of units on each machine. */
   readonly unitsOn: ReadonlyMap<string, number>
-  /** The tasks if no lost machine is held back. Asked only when that matters. */
+  /** Plans the tasks as if no lost machine were held. Called only when needed. */
   readonly preview: () => readonly ClusterTask[]
 }
 
@@ -23,46 +23,52 @@ export type BrakeVerdict = {
   readonly withheld: ReadonlySet<string>
   /** Lost machines that units may leave from now on. */
   readonly letGo: readonly string[]
-  /** `as-before`: what is held is not certain to be lost (again), or cannot be judged yet. */
+  /** `as-before`: keep the published record, because the loss of the held machines is not confirmed at the moment. */
   readonly state:
     | { readonly kind: 'idle' }
     | { readonly kind: 'as-before' }
     | { readonly kind: 'held'; readonly reason: BrakeReason }
-  /** Whether somebody released what was held. */
+  /** Whether an operator has released a machine that was held. */
   readonly wasReleased: boolean
 }
 
 export type BrakeTracker = {
-  /** Takes note of machines that came and went; call it with every view, leader or not. */
+  /** Records machines that have joined or vanished. Followers call it too, with every view. */
   readonly observe: (view: ClusterView, machines: Iterable<string>, nowMs: number) => void
-  /** Takes over what an earlier leader held back. */
+  /** Takes over the machines that the previous leader held. */
   readonly takeOver: (view: ClusterView) => void
   readonly evaluate: (input: BrakeInput) => BrakeVerdict
-  /** A unit has left a lost machine. */
+  /** Records that a unit was unscheduled from this machine. It counts only if the machine is lost. */
   readonly moved: (view: ClusterView, machine: string, nowMs: number) => void
-  /** Somebody else leads. */
+  /** Resets the state when another machine is the leader. */
   readonly forget: () => void
 }
 
-/** So many losses are remembered, the latest; more only matter for machines that never return and keep their units. */
+/**
+ * Number of loss times that are kept, the newest ones. More arise only from machines that never return and keep their
+ * units.
+ */
 const lossesMax = 10_000
 
-/** While units are held anyway, a preview only counts them. Machines that return one by one must not cost a plan each. */
+/**
+ * While the brake holds, a preview only updates the count, so it is cached. Otherwise every returning machine would
+ * cost a plan.
+ */
 const previewEveryMs = 10_000
 
-/** @param policy `off`: nothing is ever held back */
+/** @param policy `off` disables the brake */
 export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
   const up = new Set<string>()
   const lostAtMs = new Map<string, number>()
   let movedAtMs: number[] = []
   let held = new Set<string>()
-  /** When a machine that was held returned last. */
+  /** When a held machine last returned. */
   let returnedAtMs: number | undefined
-  /** Lost, and not held back: what they still have fits nowhere so far. */
+  /** Lost machines that are not held. The units that remain on them fit nowhere else so far. */
   let gone = new Set<string>()
   /**
-   * Gone together, with more units than may move. They are judged in every round as if they had just vanished: else the
-   * first machine that returns would get the units of all.
+   * Machines that were lost together, with more units than may move and nowhere to move them. Every round treats them
+   * as just lost; otherwise the first machine to return would get all their units.
    */
   let stranded = new Set<string>()
   let previewed: { readonly tasks: readonly ClusterTask[]; readonly atMs: number } | undefined
@@ -124,7 +130,7 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
       if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
       }
-      // What was released counts neither as a move nor as a loss of this time.
+      // A released machine counts neither as a loss nor for moves within the window.
       const tasks = (previewed?.tasks ?? []).filter(
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )
@@ -169,7 +175,9 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
 const unitsLeaving = (tasks: readonly ClusterTask[], { machines }: ClusterView): ReadonlySet<string> =>
   new Set(tasks.flatMap(({ kind, unit, machine }) => (kind === 'unschedule' && !machines.has(machine) ? [unit] : [])))
 
-/** Losses as the brake is to see them: what is held vanished just now, what was released long ago. */
+/**
+ * Adjusts the loss times for the brake: a held machine counts as lost just now, and a released one as lost long ago.
+ */
 function withStanding(
   lostAtMs: ReadonlyMap<string, number>,
   {

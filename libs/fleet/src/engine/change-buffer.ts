@@ -1,15 +1,15 @@
-/** What has changed in the registry since the engine last looked? */
+/** Collects the names of units and machines that have changed between two rounds of the engine. */
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ChangedNames } from '../registry/view-reader.ts'
 
 export type ChangeBuffer = {
-  /** The first time, all that the view shows. What was told is not told again. */
+  /** Returns the names and empties the buffer. The first call returns all names in the view. */
   readonly take: (view: ClusterView) => ChangedNames
 }
 
 export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>): ChangeBuffer {
-  /** Not kept before anybody asked. */
+  /** `undefined` until the first `take`; nothing is collected before. */
   let touched: { readonly units: Set<string>; readonly machines: Set<string> } | undefined
   observed.onChange(({ units, machines }) => {
     for (const unit of units) touched?.units.add(unit)

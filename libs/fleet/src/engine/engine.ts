@@ -1,6 +1,7 @@
 /**
- * Places units: gets the lease, reads the registry, plans, and writes. The scheduler makes every choice. Every write is
- * a compare-and-set, so an engine that has lost its lease does no harm. Source: docs/rules/fleet.md §5.1.
+ * The engine schedules units: it campaigns for the lease, reads the registry, plans with `@cluster/scheduler`, and
+ * writes the result. Every write is a compare-and-set, so an engine that has lost its lease does no harm. Source:
+ * docs/rules/fleet.md §5.1.
  */
 import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Random } from '@cluster/prelude'
@@ -27,9 +28,9 @@ export type EngineOptions = {
   readonly observed: ObservedCluster
   readonly health: StoreHealth
   readonly policy: Policy
-  /** When the loss of several machines is held back; `off`: never. */
+  /** Limits the moves after several machines are lost at once; `off` disables it. */
   readonly brake: BrakePolicy | 'off'
-  /** How often the lease is renewed and, without any event, the cluster looked at. The lease lives five times as long. */
+  /** Interval of lease renewals, and of rounds when nothing changes. The lease TTL is five times as long. */
   readonly intervalMs: number
   readonly events: FleetEvents
   readonly clock: Clock
@@ -37,14 +38,14 @@ export type EngineOptions = {
 }
 
 export type Engine = {
-  /** Runs until the signal fires. The lease is kept: `release` gives it back. */
+  /** Runs until the signal fires. It keeps the lease; call `release` afterwards. */
   readonly run: (signal: AbortSignal) => Promise<void>
   readonly release: (signal: AbortSignal) => Promise<void>
 }
 
 const textGraceMs = 10 * 60_000
 const leftoverGraceMs = 60_000
-/** How long the engine waits for its own last write to come back to it before it plans again. */
+/** How long the engine waits for its last write to appear in the view before it plans again anyway. */
 const catchUpMs = 1000
 
 export function createEngine(options: EngineOptions): Engine {
@@ -78,9 +79,9 @@ export function createEngine(options: EngineOptions): Engine {
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
-    // No view is not an empty view: nothing is decided until the registry can be read again.
+    // A missing view is not an empty one: the engine decides nothing until the registry can be read again.
     if (view === undefined) return intervalMs
-    // Taken note of even when nothing comes of this round: it is not told again.
+    // Record the changes even if this round ends early, because the buffer returns them only once.
     const touched = changeBuffer.take(view)
     brakes.observe(view, touched.machines, clock.monotonicMs())
     held.note(touched)
@@ -127,14 +128,15 @@ export function createEngine(options: EngineOptions): Engine {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
         bounced.add(what)
-        // Something that the view does not show is in its way, such as a foreign directory: the others go on.
+        // A repeated conflict has a cause outside the view, such as a foreign directory. Skip this task and go on with
+        // the others.
         if (bouncedBefore.has(what)) continue
         break
       }
       wrote(outcome.revision)
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
-      // Thousands of tasks take longer than the lease lives.
+      // Thousands of tasks take longer than the lease TTL.
       await election.renew(signal)
     }
     bouncedBefore = bounced
@@ -204,7 +206,7 @@ export function createEngine(options: EngineOptions): Engine {
     return standing
   }
 
-  /** Machines that units are placed on and that are not there. */
+  /** The unregistered machines that still have units, split by whether their loss is confirmed. */
   const absentMachines = (view: ClusterView, unitsOn: ReadonlyMap<string, number>, nowMs: number): AbsentMachines => {
     const unconfirmed: string[] = []
     const lost: string[] = []

@@ -4,10 +4,10 @@ import type { EngineWrites } from '../registry/engine-writes.ts'
 
 export type TaskOutcome =
   | { readonly kind: 'done'; readonly revision: Revision }
-  /** Somebody else changed the unit; what was planned after it rests on a picture that is no longer true. */
+  /** Another writer has changed the unit, so the rest of the plan is based on an outdated view. */
   | { readonly kind: 'bounced' }
 
-/** Does one task of the engine: one compare-and-set. Errors of the store pass. */
+/** Executes one task of the engine as one compare-and-set. Errors of the store are thrown. */
 export async function executeClusterTask(
   registry: EngineWrites,
   { kind, unit, machine }: ClusterTask,
@@ -18,7 +18,7 @@ export async function executeClusterTask(
       ? await registry.schedule(unit, machine, signal)
       : await registry.unschedule(unit, machine, signal)
   if (outcome.ok) return { kind: 'done', revision: outcome.value }
-  // Already as planned counts as done: an earlier write of unknown outcome was ours.
+  // If the key already has the planned value, an earlier write with an unknown outcome has succeeded.
   const found = outcome.error.found
   if (kind === 'schedule' && found?.value === machine) return { kind: 'done', revision: found.revision }
   return { kind: 'bounced' }

@@ -1,7 +1,7 @@
 /**
- * Finds what nobody needs in the registry: texts without a unit (fleet never removes them, docs/rules/fleet.md trap 2)
- * and keys of units that do not exist (trap 42). A unit that is being created looks the same at first, so things are
- * removed only after they have been unchanged for a while. Pure.
+ * Finds garbage in the registry: texts that no unit refers to (fleet never removes them, docs/rules/fleet.md trap 2)
+ * and keys of units that do not exist (trap 42). A unit that is being created looks the same at first, so a key is
+ * collected only after a grace period without changes. Pure.
  */
 import type { Revision } from '@cluster/kv'
 import type { ClusterView, KeyAt } from '../registry/cluster-view.ts'
@@ -11,7 +11,7 @@ export type Garbage =
   | { readonly kind: 'leftovers'; readonly unit: string; readonly keys: readonly KeyAt[] }
 
 export type GarbageCollector = {
-  /** What has been waste for long enough. */
+  /** The garbage whose grace period is over. */
   readonly due: (view: ClusterView, nowMs: number) => readonly Garbage[]
 }
 

@@ -1,7 +1,7 @@
 /**
- * Keeps the engine's plan between two rounds. The planner holds the cluster, and is told only what differs from its
- * picture. The result is always the same as planning from scratch, even if writes were refused, changes were missed, or
- * others changed something. Pure.
+ * Keeps an incremental planner between the engine's rounds, and feeds it the differences between its model and the
+ * view. The result always equals a plan from scratch, even after failed writes, missed events or changes by other
+ * writers. Pure.
  */
 import { assert } from '@cluster/prelude'
 import {
@@ -21,43 +21,42 @@ import { type ClusterView, clusterStateOf, plannedMachine } from '../registry/cl
 import type { ChangedNames } from '../registry/view-reader.ts'
 import type { Yielding } from '../yielding.ts'
 
-/** Where units are, as the registry says. */
+/** How many units are scheduled, according to the registry. */
 export type PlacedUnits = {
   readonly count: number
-  /** By machine, up or not; none that has no unit. */
+  /** Number of units on each machine that has any, whether it is alive or not. */
   readonly on: ReadonlyMap<string, number>
 }
 
 export type IncrementalPlan = {
-  /** Takes note of what views show differently. Everything must be told once, in as many calls as you like. */
+  /** Marks units and machines as changed. The caller must report every change before the next `look`. */
   readonly note: (touched: ChangedNames) => void
-  /** Looks at a view: at what was noted, or at all of it when nothing is held. */
+  /** Takes a new view and counts its placements: only of the changed units, or of all if there is no planner yet. */
   readonly look: (view: ClusterView) => PlacedUnits
   /**
-   * The tasks for the view looked at last, which count as done from then on. Those that were not done are seen at the
-   * next look, and planned again. Pauses while nothing is held yet; until it is done nothing else may be asked for.
-   *
-   * @param mayBeAlive machines that are not listed and keep their units all the same
+   * Plans the last view, and assumes that the tasks are carried out; any that are not are planned again next time. The
+   * first plan yields, and no other method may be called until it is finished.
+   * @param mayBeAlive unregistered machines that keep their units
    */
   readonly plan: (mayBeAlive: ReadonlySet<string>) => Yielding<readonly ClusterTask[]>
-  /** What `plan` would answer, without consequences. */
+  /** Dry run of `plan`. */
   readonly preview: (mayBeAlive: ReadonlySet<string>) => readonly ClusterTask[]
-  /** Holds nothing any more; the next look sees everything. */
+  /** Drops the planner, so that the next plan starts from scratch. */
   readonly forget: () => void
 }
 
-/** What the engine plans on. */
+/** The cluster state that the engine plans: the view without drained machines. */
 export const engineStateOf = (view: ClusterView, mayBeAlive: Iterable<string> = []): ClusterState =>
   withoutDrained(clusterStateOf(view, [...mayBeAlive]))
 
-/** A plan that holds nothing yet. */
+/** Creates the engine's incremental plan. The planner is built at the first `plan`. */
 export function createIncrementalPlan(policy: Policy): IncrementalPlan {
   let planner: Planner | undefined
   let view: ClusterView | undefined
-  /** Machines as the planner was told; one that is not here is gone. */
+  /** The machines as the planner knows them. `away` is a machine that may be alive. */
   let told = new Map<string, Machine | 'away'>()
   const dirtyMachines = new Set<string>()
-  /** Units to compare with what the planner believes, those of the last tasks among them. */
+  /** Units to compare with the planner's model, including those of the last tasks. */
   const dirtyUnits = new Set<string>()
   const places = new Map<string, string>()
   const unitsOn = new Map<string, number>()
@@ -107,7 +106,7 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
     ].filter((change) => change !== undefined)
   }
 
-  /** Targets of units that are gone concern nobody else. */
+  /** Orphaned targets affect no other unit, so they are planned separately. */
   const orphanTasks = ({ leftovers }: ClusterView): readonly ClusterTask[] => {
     const orphanTargets = [...leftovers].flatMap(([unit, { machine }]) =>
       machine === undefined ? [] : [{ unit, machine }],
@@ -190,7 +189,7 @@ function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boole
   return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
 }
 
-/** The requirements are those of the text that the hash is of, but for the peer that a trigger is understood to have. */
+/** The hash covers all requirements except the implicit `MachineOf=` of a trigger, so that is compared too. */
 const isSameUnit = (one: Unit, other: Unit): boolean =>
   one.hash === other.hash &&
   one.requirements.machineOf.join(' ') === other.requirements.machineOf.join(' ') &&

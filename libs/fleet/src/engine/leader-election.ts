@@ -1,6 +1,6 @@
 /**
- * Who places units? The machine that holds a lease in the registry, in fleet's own form. Source: docs/rules/fleet.md
- * §4, §5.1. Unlike fleet, an engine takes over at once if the leader's machine is known to be lost.
+ * Leader election for engines, with a lease key in fleet's format. Source: docs/rules/fleet.md §4, §5.1. Unlike fleet,
+ * an engine takes over at once if the leader's machine is known to be lost.
  */
 import type { Revision } from '@cluster/kv'
 import type { Clock } from '@cluster/prelude'
@@ -20,11 +20,11 @@ export type LeaderElection = {
     isLost: (machine: string) => boolean,
     signal: AbortSignal,
   ) => Promise<'leads' | 'follows'>
-  /** Renews the lease, if it is held and that is due. */
+  /** Renews the lease if this machine holds it and the renewal is due. */
   readonly renew: (signal: AbortSignal) => Promise<void>
-  /** Whether the lease is certainly still held; asked before every write. */
+  /** Whether this machine certainly still holds the lease. The engine checks this before every write. */
   readonly holds: () => boolean
-  /** Gives the lease back, if it is held. */
+  /** Releases the lease if this machine holds it. */
   readonly release: (signal: AbortSignal) => Promise<void>
 }
 
@@ -34,11 +34,13 @@ export type LeaderElectionOptions = {
   readonly ttlSeconds: number
   readonly renewEveryMs: number
   readonly clock: Clock
-  /** A write of ours has this revision. */
+  /** Called with the revision of each write of the lease. */
   readonly onWrite: (revision: Revision) => void
 }
 
-/** Engines lead for some seconds at a time. Somebody else's lease that never ends would leave all units where they are. */
+/**
+ * A lease with a longer TTL, or none, was not written by an engine. It is replaced, because it would block scheduling.
+ */
 const leaseSecondsMax = 3600
 const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined }): boolean =>
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
@@ -52,7 +54,9 @@ export function createLeaderElection({
   onWrite,
 }: LeaderElectionOptions): LeaderElection {
   let held: { readonly revision: Revision; readonly renewedMs: number; readonly untilMs: number } | undefined
-  /** After taking the lease of an engine without a version: it does not know, so it may act until its lease ends. */
+  /**
+   * After taking the lease from an older engine, wait until its lease would have ended: it may keep acting until then.
+   */
   let actsFromMs = 0
 
   const hold = (revision: Revision, askedMs: number, seconds: number): void => {
@@ -61,7 +65,7 @@ export function createLeaderElection({
   }
 
   const replace = async (revision: Revision, seconds: number, signal: AbortSignal): Promise<void> => {
-    // Counted from before the request: the store cannot have started the TTL earlier.
+    // The deadline counts from before the request, because the store cannot have started the TTL earlier.
     const askedMs = clock.monotonicMs()
     held = undefined
     const outcome = await registry.takeLease(machine, seconds, revision, signal)
@@ -83,7 +87,7 @@ export function createLeaderElection({
     renew,
     async campaign(view, isLost, signal) {
       const { lease } = view
-      // Somebody has taken the lease, or removed it, since our last write of it.
+      // Another writer has taken or deleted the lease since this machine last wrote it.
       if (held !== undefined && view.revision >= held.revision && lease?.machine !== machine) held = undefined
       if (held !== undefined) {
         await renew(signal)
@@ -102,7 +106,8 @@ export function createLeaderElection({
           await replace(current.revision, ttlSeconds + remainingSeconds, signal)
         }
       } else if (lease.version === engineVersion && (lease.machine === machine || isLost(lease.machine))) {
-        // Our own from an earlier life or of unknown outcome, or one whose holder is gone.
+        // The lease is this machine's own, from before a restart or from a write with an unknown outcome, or its holder
+        // is lost.
         await replace(lease.revision, ttlSeconds, signal)
       }
       return holds() ? 'leads' : 'follows'

@@ -1,24 +1,22 @@
 /**
- * When does a missing machine count as lost? Pure; time is an argument.
+ * Decides when a missing machine counts as lost. Pure; time is an argument.
  *
- * At once, if its key was seen to expire in a store that had been healthy for a whole TTL. If somebody deleted the key,
- * the machine gets a moment to write it again. In all other cases (it vanished during an outage, while the store stood
- * still, or before this engine started), after one full TTL in a healthy store: a live machine has registered again by
- * then. Source: docs/rules/fleet.md trap 5.
+ * It is lost at once if its key expired while the store had been healthy for a whole TTL. If the key was deleted, the
+ * machine gets a short grace period to write it again. If it vanished during an outage or before this engine started,
+ * it is lost after one full TTL with a healthy store, because a live machine registers again within that time. Source:
+ * docs/rules/fleet.md trap 5.
  */
 export type MachineLosses = {
   readonly vanished: (machine: string, loss: MachineLoss) => void
   readonly returned: (machine: string) => void
-  /** Everything was read anew: when and how machines vanished is not known any more. */
+  /** Forgets when and how machines vanished, because the registry was read again and events may have been missed. */
   readonly resynced: () => void
   /**
-   * When the loss of an absent machine is confirmed, on the clock of `healthySinceMs`; `undefined`: not before the
-   * store is healthy.
-   *
+   * The time at which the machine's loss is confirmed; `undefined` while the store is not healthy.
    * @param healthySinceMs since when the store has answered without a gap
    */
   readonly confirmedAtMs: (machine: string, healthySinceMs: number | undefined) => number | undefined
-  /** Whether the machine's end was watched and is certain at `nowMs`. False for a machine that was never there. */
+  /** Whether this process saw the machine's key vanish, and the loss is confirmed at `nowMs`. */
   readonly wasWatched: (machine: string, nowMs: number) => boolean
 }
 
@@ -40,7 +38,7 @@ export function createMachineLosses({
   readonly deletedGraceMs: number
 }): MachineLosses {
   const losses = new Map<string, MachineLoss>()
-  /** From when on the loss is certain by what was seen alone. */
+  /** When the observed event alone confirms the loss; `undefined` if the store had not been healthy long enough. */
   const certainFromMs = ({ how, atMs, healthySinceMs }: MachineLoss): number | undefined => {
     if (healthySinceMs === undefined || atMs - healthySinceMs < ttlMs) return undefined
     return how === 'expired' ? atMs : atMs + deletedGraceMs
@@ -55,7 +53,7 @@ export function createMachineLosses({
     resynced: () => losses.clear(),
     confirmedAtMs(machine, healthySinceMs) {
       const loss = losses.get(machine)
-      // Once seen it stays seen: a hiccup of the store afterwards does not bring the machine back.
+      // A later outage of the store does not undo a loss that was already observed.
       const fromMs = loss === undefined ? undefined : certainFromMs(loss)
       if (fromMs !== undefined) return fromMs
       return healthySinceMs === undefined ? undefined : healthySinceMs + ttlMs

@@ -1,7 +1,7 @@
 /**
- * Moves a cluster to another store while its units run. Engines would take a machine that uses the other store for lost,
- * and move its units. So while daemons are switched no engine places anything, in either store: each finds an engine
- * version there that is newer than its own, as after an upgrade, and takes no part. fleet's own engines know this, too.
+ * Migrates a cluster to another store while its units keep running. An engine would treat machines that use the other
+ * store as lost, and move their units. So both stores get a very high engine version during the switch, which makes
+ * every engine, including fleet's own, stop scheduling.
  */
 import { isBelow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { type Clock, isClusterError } from '@cluster/prelude'
@@ -15,7 +15,7 @@ export type Migration = {
   readonly from: Kv
   readonly to: Kv
   readonly keyspace: Keyspace
-  /** What is copied beside fleet's own keys: flannel's. */
+  /** Further prefixes to copy, such as flannel's. */
   readonly prefixes: readonly Key[]
   readonly clock: Clock
 }
@@ -29,14 +29,13 @@ export type CopyResult = {
 
 const heldVersion = String(migrationEngineVersion)
 
-/** So often a cluster may change while it is copied. */
+/** Maximum number of copy passes while the source keeps changing. */
 const passesMax = 10
 
 /**
- * Copies everything and compares it, until both stores have the same. May be repeated. What a machine says of itself and
- * of its units has a time to live and is not copied: the machine says it to the new store, once it uses that.
- *
- * @throws FleetError `fleet/store-in-use` when the other store has machines, or state that is of no earlier copy
+ * Copies and compares until both stores have the same keys. It is safe to repeat. Machine keys and unit states have a
+ * TTL and are not copied: each machine writes them to the new store when it switches.
+ * @throws FleetError `fleet/store-in-use` if the target has machines, or keys that are not from an earlier copy
  * @throws FleetError `fleet/migration-failed`; errors of both stores
  */
 export async function copyState(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
@@ -64,14 +63,13 @@ export async function copyState(migration: Migration, signal?: AbortSignal): Pro
 }
 
 /**
- * The last copy: from now on no engine places or moves a unit, in either store, and daemons may be switched one by one. If
- * it fails the old store is as it was, or the error says how to let its engines go on.
- *
+ * Pauses the engines in both stores and makes the final copy. The daemons can then be switched one by one. On failure
+ * the old store's engines are resumed, or the error explains how to do that.
  * @throws as `copyState`
  */
 export async function switchStore(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
   const { from, keyspace } = migration
-  // Most of it while the engines still work.
+  // Copy most keys while the engines still run, to keep the pause short.
   await copyState(migration, signal)
   const before = await from.get(keyspace.engineVersion, signal)
   try {
@@ -79,7 +77,7 @@ export async function switchStore(migration: Migration, signal?: AbortSignal): P
     await engineStandsDown(migration, signal)
     return await copyState(migration, signal)
   } catch (error) {
-    // An earlier switch may have come further than this one: what it holds stays held.
+    // If an earlier switch has paused the engines, leave them paused: some daemons may already use the new store.
     const isReleased = before?.value !== heldVersion && (await release(from, keyspace).catch(() => false))
     if (isReleased) throw error
     throw new FleetError(
@@ -94,12 +92,15 @@ export async function switchStore(migration: Migration, signal?: AbortSignal): P
 }
 
 export type FinishResult =
-  /** Machines that are not in the new store, though units are placed on them or they are still in the old one. */
+  /** `missing`: machines that have units or are still in the old store, and have not registered in the new one. */
   | { readonly kind: 'waits'; readonly missing: readonly string[] }
-  /** @property leftBehind units that only the old store has: submitted there after the last copy, or destroyed since */
+  /**
+   * `leftBehind`: units that only the old store has, because they were submitted there after the last copy or destroyed
+   * since.
+   */
   | { readonly kind: 'finished'; readonly leftBehind: readonly string[] }
 
-/** Of a store that is switched off, has lost its majority, or was restarted without the v2 API. */
+/** The errors of a store that is switched off, has lost its quorum, or was restarted without the v2 API. */
 const goneCodes = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'] as const
 
 /**
@@ -125,7 +126,10 @@ export async function finishMigration(
   return { kind: 'finished', leftBehind: [...before.units].filter((unit) => !after.units.has(unit)).sort() }
 }
 
-/** Marks the target as a copy, so that no engine acts on half of one, and the next copy may replace it. */
+/**
+ * Pauses engines in the target, so that none acts on a partial copy. This also marks the target as a copy that may be
+ * overwritten.
+ */
 async function claimTarget(migration: Migration, signal: AbortSignal | undefined): Promise<void> {
   const { to, keyspace, prefixes } = migration
   const overlapping = prefixes.find(
@@ -166,7 +170,10 @@ async function claimTarget(migration: Migration, signal: AbortSignal | undefined
   await to.put(keyspace.engineVersion, heldVersion, { signal })
 }
 
-/** Whoever is killed in here has done no harm: the key means nothing to a daemon, and ends by itself. */
+/**
+ * Writes a probe key to the target and looks for it in the source. Daemons ignore the key and it has a TTL, so a crash
+ * here is harmless.
+ */
 async function isSameStore(
   { from, to, keyspace, clock }: Migration,
   signal: AbortSignal | undefined,
@@ -183,7 +190,7 @@ async function compare({ from, to, keyspace, prefixes }: Migration, signal: Abor
     const { entries } = await store.range(prefix, signal)
     return prefix === keyspace.prefix ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
   }
-  // Only if there are any: the store's user may have no right to them.
+  // Copy password hashes only if there are any, because the store's user may not be allowed to read their prefix.
   const { users } = decodeAccess((await from.get(keyspace.access, signal))?.value)
   const passwords = [...users.values()].some(({ passwordId }) => passwordId !== undefined) ? [keyspace.passwords] : []
   return Promise.all(
@@ -194,18 +201,18 @@ async function compare({ from, to, keyspace, prefixes }: Migration, signal: Abor
   )
 }
 
-/** Whether it outlives the daemon that wrote it, and says nothing of who uses the store. */
+/** Whether the entry is copied: it has no TTL, and is no machine key, engine lease or engine version. */
 function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
   const { kind } = keyspace.parse(key)
   return ttlSeconds === undefined && kind !== 'machine' && kind !== 'engine-lease' && kind !== 'engine-version'
 }
 
-/** An engine that works on a plan goes on until its lease ends, and renews it no more. */
+/** Waits until the engine lease has expired. A paused engine may finish its plan, but no longer renews the lease. */
 async function engineStandsDown({ from, keyspace, clock }: Migration, signal: AbortSignal | undefined): Promise<void> {
   const untilMs = clock.monotonicMs() + 60_000
   for (;;) {
     const lease = await from.get(keyspace.engineLease, signal)
-    // Engines do not take one without an end for a lease.
+    // Engines ignore a lease without a TTL.
     if (lease?.ttlSeconds === undefined) return
     if (clock.monotonicMs() > untilMs) break
     await clock.sleep(500, signal)
@@ -215,7 +222,7 @@ async function engineStandsDown({ from, keyspace, clock }: Migration, signal: Ab
   })
 }
 
-/** Without a version the next engine writes its own. */
+/** Resumes the engines by deleting the version key. The next engine writes its own version. */
 async function release(kv: Kv, keyspace: Keyspace): Promise<true> {
   await kv.delete(keyspace.engineVersion, { onlyIf: { kind: 'value', value: heldVersion } })
   return true

@@ -1,4 +1,4 @@
-/** What has to change in one store so that it holds the state of another. Pure. */
+/** Computes the writes that make one store's keys equal to another's. Pure. */
 import type { Key, KvEntry } from '@cluster/kv'
 
 export type CopyPlan = {
@@ -9,8 +9,8 @@ export type CopyPlan = {
 }
 
 /**
- * Compares two trees. An entry with a time to live belongs to a program that renews it, so the one that lives longer is
- * the newer one, and none is removed: what nobody renews ends by itself.
+ * Compares two key ranges. An entry with a TTL belongs to a program that renews it, so the copy with the longer TTL is
+ * the newer one. Such entries are never deleted, because they expire by themselves.
  */
 export function planCopy(source: readonly KvEntry[], target: readonly KvEntry[]): CopyPlan {
   const there = new Map(target.map((entry) => [entry.key, entry]))
@@ -21,7 +21,7 @@ export function planCopy(source: readonly KvEntry[], target: readonly KvEntry[])
   return { puts, deletes: deletes.map(({ key }) => key), lost: [...replaced, ...deletes].map(({ key }) => key) }
 }
 
-/** Two readings of one entry may be this far apart. */
+/** Tolerance when TTLs are compared, because the two stores are read at different times. */
 const slackSeconds = 60
 
 function isNewer(entry: KvEntry, there: KvEntry | undefined): boolean {

@@ -1,6 +1,6 @@
 /**
- * What a machine writes about itself and its units. All of it expires, so it is written again and again. If it has not
- * changed, this is a refresh, which wakes no other machine. Source: docs/rules/fleet.md §6.4, §7.
+ * The agent's writes: the machine key, and the states and heartbeats of its units. These keys have a TTL. An unchanged
+ * one is renewed with a refresh, which wakes no watcher. Source: docs/rules/fleet.md §6.4, §7.
  */
 import type { Conflict, Kv, Precondition, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
@@ -9,14 +9,14 @@ import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type AgentWrites = {
-  /** Registers the machine, or says something new of it. A conflict when the condition does not hold. */
+  /** Writes the machine key. Returns a conflict if the precondition fails. */
   readonly writeMachine: (
     machine: MachineObject,
     ttlSeconds: number,
     onlyIf: Precondition,
     signal?: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
-  /** "Still here." A conflict when the key has gone, or says something else. */
+  /** Renews the TTL of the machine key. Returns a conflict if the key is gone or has another value. */
   readonly refreshMachine: (
     machine: MachineObject,
     ttlSeconds: number,
@@ -24,24 +24,27 @@ export type AgentWrites = {
   ) => Promise<Result<Revision, Conflict>>
   readonly removeMachine: (machine: string, signal?: AbortSignal) => Promise<void>
 
-  /** "I launched it." The key is made; use it only for a unit that is there. */
+  /** Records that this machine has launched the unit. It creates the key, so call it only for a unit that exists. */
   readonly startHeartbeat: (unit: string, machine: string, ttlSeconds: number, signal?: AbortSignal) => Promise<void>
-  /** "It is still launched." A conflict when the key has gone, so that a destroyed unit stays destroyed. */
+  /**
+   * Renews the heartbeat's TTL. Returns a conflict if the key is gone, so that it never recreates keys of a destroyed
+   * unit.
+   */
   readonly refreshHeartbeat: (
     unit: string,
     machine: string,
     ttlSeconds: number,
     signal?: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
-  /** Ends it, if it is this machine's. */
+  /** Deletes the heartbeat if it names this machine. */
   readonly stopHeartbeat: (unit: string, machine: string, signal?: AbortSignal) => Promise<void>
 
   readonly publishState: (unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal) => Promise<void>
-  /** The state is as it was published. What is gone is written again. */
+  /** Renews the TTL of an unchanged state, or writes it again if it has expired. */
   readonly refreshState: (unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal) => Promise<void>
-  /** Removes this machine's state of the unit and no other's. */
+  /** Deletes this machine's state of the unit, and leaves those of other machines. */
   readonly removeState: (unit: string, machine: string, signal?: AbortSignal) => Promise<void>
-  /** Keeps how a unit ended; `undefined`: it has not. */
+  /** Writes the unit's `ended` key; `undefined` deletes it. */
   readonly keepEnd: (unit: string, end: EndedRun | undefined, signal?: AbortSignal) => Promise<void>
 }
 

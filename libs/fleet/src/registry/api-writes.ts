@@ -1,6 +1,6 @@
 /**
- * Writes for the API: what people want from the cluster. If a change needs several keys, their order makes sure that
- * readers never see half of it. Source: docs/rules/fleet.md §4, traps 2, 3, 7.
+ * The API's writes to the registry. A change of several keys is ordered so that readers never see it half done. Source:
+ * docs/rules/fleet.md §4, traps 2, 3, 7.
  */
 import type { Conflict, Kv, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
@@ -15,16 +15,15 @@ export type UnitContent = { readonly name: string /** 40 hex digits. */; readonl
 export type ApiWrites = {
   /** Single keys, for reads and writes that need no particular order. */
   readonly keys: KeyClient<'api'>
-  /** A new unit. Its object comes last: readers see nothing of it before. */
+  /** Creates a unit. Its object is written last, because readers ignore the other keys until it exists. */
   readonly createUnit: (content: UnitContent, targetState: TargetState, signal?: AbortSignal) => Promise<void>
-  /** New content for a unit that is there. */
+  /** Replaces the text and target state of an existing unit. */
   readonly replaceUnit: (content: UnitContent, targetState: TargetState, signal?: AbortSignal) => Promise<void>
   readonly setTargetState: (unit: string, targetState: TargetState, signal?: AbortSignal) => Promise<void>
   /**
-   * Has something done once, by one machine or by all that have the unit. A conflict when somebody else has given an
-   * order to the same meanwhile.
-   *
-   * @param before what stands there
+   * Writes an order for one machine, or for all that have the unit. Returns a conflict if another order was written to
+   * the same key meanwhile.
+   * @param before the order that the key is expected to hold
    */
   readonly giveOrder: (
     unit: string,
@@ -32,39 +31,40 @@ export type ApiWrites = {
     before: StoredOrder | undefined,
     signal?: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
-  /** Removes everything of the unit but its text, which others may share. Not there: nothing happens. */
+  /**
+   * Deletes all keys of the unit except its text, which other units may share. Does nothing if the unit does not exist.
+   */
   readonly destroyUnit: (unit: string, signal?: AbortSignal) => Promise<void>
-  /** Sets a piece of dynamic metadata; `''` hides what the machine itself configured. */
+  /** Sets one dynamic metadata value. `''` hides the value from the machine's own configuration. */
   readonly setMetadata: (machine: string, name: string, value: string, signal?: AbortSignal) => Promise<void>
-  /** Keeps further units off a machine, up or not; `undefined`: no longer. */
+  /** Cordons a machine, whether it is registered or not; `undefined` uncordons it. */
   readonly setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) => Promise<void>
   /** Lets units leave these lost machines for ten minutes at most. */
   readonly releaseBrake: (machines: readonly string[], signal?: AbortSignal) => Promise<void>
-  /** Keeps the hash of a password. It counts once `changeAccess` gives its ID to a user. */
+  /** Stores a password hash. It takes effect when `changeAccess` assigns its ID to a user. */
   readonly addPassword: (id: string, hash: string) => Promise<void>
   /**
-   * Also removes the hashes of passwords that the change ends.
-   *
-   * @param change may be called again, with what somebody else has written meanwhile
+   * Updates the access rules with a compare-and-set loop, and deletes the password hashes that are no longer used.
+   * @param change is called again with the new rules after a conflict
    */
   readonly changeAccess: (change: (rules: AccessRules) => AccessRules, signal?: AbortSignal) => Promise<void>
 }
 
-/** How long a release holds at most; it ends sooner, when nothing is left of what it was for. */
+/** TTL of a brake release. The engine deletes it earlier, when no released machine has units left. */
 export const releaseTtlSeconds = 600
 
-/** A machine that was away for longer does not do what nobody waits for any more. */
+/** Orders expire, so that a machine that returns after a long outage does not carry out stale ones. */
 const orderTtlSeconds = 30
 
 export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
   const keys = createKeyClient(kv, keyspace, 'api')
-  /** The text under its hash. There already: nothing happens; the same hash is the same text. */
+  /** Stores the text under its hash, unless that key exists: the same hash means the same text. */
   const writeText = (content: UnitContent, signal: AbortSignal | undefined): Promise<Result<Revision, Conflict>> =>
     keys.unitText(content.hash).put(content.text, { onlyIf: { kind: 'absent' }, signal })
 
   /**
-   * A text that was there already may have been collected as unreferenced a moment ago, or be about to be. Written
-   * again behind the object that refers to it, it is there, and at a revision that no collector has in mind.
+   * Writes an existing text again after the object that refers to it. The garbage collector may just have deleted the
+   * text or be about to; the new revision restores it and makes the collector's conditional delete fail.
    */
   const keepText = async (content: UnitContent, signal: AbortSignal | undefined): Promise<void> => {
     await keys.unitText(content.hash).put(content.text, { signal })
@@ -79,7 +79,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
     targetState: TargetState,
     signal: AbortSignal | undefined,
   ): Promise<void> => {
-    // Launched again later, it is to run again.
+    // Clear `ended`, so that the unit runs again when it is next launched.
     if (targetState !== 'launched') await keys.ended(unit).delete({ signal })
     await keys.targetState(unit).put(targetState, { signal })
   }
@@ -89,7 +89,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
     async createUnit(content, targetState, signal) {
       const [written] = await Promise.all([
         writeText(content, signal),
-        // Readers take a unit without this key for one nobody decided on, so it stands there before the unit does (trap 7).
+        // Write the target state before the object, so that no reader sees the unit without one (trap 7).
         setTargetState(content.name, targetState, signal),
       ])
       await writeObject(content, signal)

@@ -1,6 +1,6 @@
 /**
- * Claims on units with `AtMostOne=true`. A machine writes a key of its own and then looks for those of others. Of two that
- * try at once, the later one sees the earlier one. So nobody needs the right to write another machine's key.
+ * Claims on units with `AtMostOne=true`. A machine writes its own claim key and then checks for those of others, so of
+ * two concurrent attempts at least one sees the other. No machine needs the right to write another machine's key.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
 import { createKeyClient } from './key-client.ts'
@@ -9,20 +9,20 @@ import type { Keyspace } from './keyspace.ts'
 export type Claim = {
   readonly unit: string
   readonly machine: string
-  /** Tells a restarted daemon from another machine with the same ID. */
+  /** Distinguishes a restarted fleetd from another machine with the same ID. */
   readonly bootId: string
-  /** Another one for each attempt: a request that arrives late must not touch a later claim. */
+  /** Differs for each attempt, so that a delayed request cannot touch a later claim. */
   readonly token: string
 }
 
 export type ClaimOutcome =
   | { readonly kind: 'held' }
-  /** `machine` is absent when the attempt was disturbed, and nobody is known to hold it. */
+  /** `machine` is the holder. It is absent if the attempt failed and no holder is known. */
   | { readonly kind: 'taken'; readonly machine?: string }
 
 export type ClaimWrites = {
   readonly take: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<ClaimOutcome>
-  /** Whether the claim still stood. */
+  /** Renews the claim's TTL. Resolves to `false` if the claim is gone. */
   readonly renew: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<boolean>
   readonly release: (claim: Claim, signal: AbortSignal) => Promise<void>
 }
@@ -55,11 +55,11 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
       const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, signal })
       if (!written.ok) return { kind: 'taken' }
       const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
-      // An answer without our write is from a member that is behind.
+      // A result without this write came from a store member that lags behind.
       if (!entries.some(({ value }) => value === textOf(claim))) return { kind: 'taken' }
       const rival = rivalAmong(entries, claim)
       if (rival === undefined) return { kind: 'held' }
-      // A key that stood before may still protect a running unit.
+      // Keep a key that existed before this attempt, because it may still protect a running unit.
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
     },

@@ -1,5 +1,5 @@
 /**
- * The state of a cluster as values; `view-reader.ts` makes it from the entries of the registry. Damaged values are left
+ * An immutable view of the cluster, which `view-reader.ts` builds from the registry's entries. Invalid values are left
  * out and listed in `problems`. A unit whose text cannot be read never counts as removed. Source: docs/rules/fleet.md
  * §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
  */
@@ -18,34 +18,34 @@ import type {
 } from './codec.ts'
 import type { Records } from './view-records.ts'
 
-/** A unit as planners want it, and what else stands there of it. */
+/** The scheduler's `Unit`, with its text and its other keys from the registry. */
 export type RegistryUnit = Unit & {
-  /** As stored; what agents write to disk. */
+  /** The unit file as stored, which agents write to disk. */
   readonly text: string
   readonly options: readonly UnitOption[]
-  /** Machine that says it launched the unit. */
+  /** ID of the machine that reports having launched the unit. */
   readonly heartbeat?: string | undefined
-  /** Machine that it was taken from last: where its older log is. */
+  /** ID of the unit's previous machine, which has its older logs. */
   readonly cameFrom?: string | undefined
-  /** With this text it has ended by itself. */
+  /** Present if the unit, with its current text, has exited by itself. */
   readonly ended?: EndedRun | undefined
 }
 
-/** An order, and the machine it is for; absent: all that have the unit. */
+/** An order with its target machine. Without `machine` it is for all machines that have the unit. */
 export type RegistryOrder = StoredOrder & { readonly machine?: string | undefined }
 
-/** A unit that is there, but whose object or text cannot be used. Nobody touches it until it can be read again. */
+/** A unit whose object or text cannot be decoded. Engine and agent leave it alone until it can. */
 export type UnreadableUnit = { readonly name: string; readonly machine?: string | undefined; readonly problem: string }
 
 export type RegistryMachine = MachineObject & {
-  /** What the machine says of itself, overlaid by what was set through the API. */
+  /** The machine's configured metadata, overridden by the metadata that was set through the API. */
   readonly effectiveMetadata: Readonly<Record<string, string>>
   readonly cordon?: Cordon | undefined
 }
 
 export type RegistryLease = EngineLease & { readonly revision: Revision; readonly ttlSeconds?: number | undefined }
 
-/** A key, and the write that gave it its value. */
+/** A key with the revision of its last write. */
 export type KeyAt = { readonly key: Key; readonly revision: Revision }
 
 export type RegistryProblem = { readonly key: Key; readonly problem: string }
@@ -54,23 +54,23 @@ export type ClusterView = {
   readonly revision: Revision
   readonly units: ReadonlyMap<string, RegistryUnit>
   readonly unreadableUnits: ReadonlyMap<string, UnreadableUnit>
-  /** Leftovers under `job/` of units that do not exist: keys other than the object. */
+  /** For each unit name without an object, the keys that remain under `job/`. */
   readonly leftovers: ReadonlyMap<string, { readonly machine?: string | undefined; readonly keys: readonly KeyAt[] }>
   readonly machines: ReadonlyMap<string, RegistryMachine>
-  /** Dynamic metadata by machine, also of machines that are away. An empty value hides a configured one. */
+  /** Metadata that was set through the API, also for unregistered machines. An empty value hides a configured one. */
   readonly dynamicMetadata: ReadonlyMap<string, Readonly<Record<string, string>>>
-  /** By machine, also of machines that are away. */
+  /** The cordon of each machine, also of unregistered ones. */
   readonly cordons: ReadonlyMap<string, Cordon>
-  /** What the engine's brake holds back; absent: nothing. */
+  /** Present while the engine's brake holds moves back. */
   readonly brake?: BrakeRecord | undefined
-  /** What somebody let go; absent: nothing. */
+  /** Present while an operator has released the brake for some machines. */
   readonly brakeRelease?: BrakeRelease | undefined
-  /** By unit, then by machine. */
+  /** The published unit states, by unit name and then by machine ID. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
-  /** By unit, those that have not expired; the latest last. */
+  /** The unexpired orders of each unit, oldest first. */
   readonly orders: ReadonlyMap<string, readonly RegistryOrder[]>
   readonly lease?: RegistryLease | undefined
-  /** 0 when nobody wrote one yet. */
+  /** 0 if no engine has written its version yet. */
   readonly engineVersion: number
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
@@ -79,7 +79,7 @@ export type ClusterView = {
   readonly problems: readonly RegistryProblem[]
 }
 
-/** Configured metadata overlaid by dynamic; an empty dynamic value takes the key away. */
+/** Merges dynamic metadata over configured metadata. An empty dynamic value removes the key. */
 export function overlayMetadata(
   configured: Readonly<Record<string, string>>,
   dynamic: Readonly<Record<string, string>> | undefined,
@@ -89,9 +89,8 @@ export function overlayMetadata(
 }
 
 /**
- * What the planners are given.
- *
- * @param unconfirmedMachines machines that are not listed but may be alive
+ * Converts a view into the scheduler's input.
+ * @param unconfirmedMachines machines that are not registered but may be alive
  */
 export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly string[] = []): ClusterState {
   const orphanTargets = [...view.leftovers].flatMap(([unit, { machine }]) =>
@@ -105,7 +104,7 @@ export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly 
   }
 }
 
-/** A machine for planning; one that is drained is cordoned too. */
+/** Converts a machine into the scheduler's form. A drained machine is also cordoned. */
 export const plannedMachine = ({ id, effectiveMetadata, cordon }: RegistryMachine): Machine => ({
   id,
   metadata: effectiveMetadata,
@@ -113,7 +112,7 @@ export const plannedMachine = ({ id, effectiveMetadata, cordon }: RegistryMachin
   isDrained: cordon?.drain === true,
 })
 
-/** What machines say of a unit, by machine. What a lost one said last counts no more. */
+/** The states of a unit on all registered machines. States from lost machines are ignored. */
 export function statesOf(
   { states, machines }: Pick<ClusterView, 'states' | 'machines'>,
   unit: string,
@@ -123,8 +122,8 @@ export function statesOf(
 }
 
 /**
- * How far a unit has come, as fleet computes it: launched means that its machine said so and publishes a state of it,
- * not that systemd calls it active. One that its machine could not load is nowhere.
+ * The unit's `currentState`, as fleet computes it. `launched` means that its machine publishes a heartbeat and a state
+ * for it, not that systemd calls it active. A unit that failed to load is `inactive`.
  */
 export function currentStateOf(view: Pick<ClusterView, 'states' | 'machines'>, unit: RegistryUnit): TargetState {
   const state = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine)

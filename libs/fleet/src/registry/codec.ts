@@ -1,8 +1,7 @@
 /**
- * The values of fleet's keys. They are written byte for byte as the original writes them. When they are read, unknown
- * fields are skipped, and names match in upper and lower case. A value that cannot be read is a result, never an
- * exception. `stored-value.ts` checks what each field may contain. Source: docs/rules/fleet.md §4 "Unit state JSON",
- * "Reading rules", "Old registries".
+ * Codecs for the values of registry keys. Encoders produce the same bytes as fleet. Decoders ignore unknown fields,
+ * match names case-insensitively as Go does, and return an error instead of throwing. `stored-value.ts` sanitizes the
+ * fields. Source: docs/rules/fleet.md §4 "Unit state JSON", "Reading rules", "Old registries".
  */
 import type { UnitOrder, UnitReason, UnitReport } from '@cluster/fleet-api'
 import { encodeReport } from '@cluster/fleet-api/internal'
@@ -28,23 +27,26 @@ import {
 
 export type JobObject = { readonly name: string /** 40 hex digits. */; readonly hash: string }
 
-/** What a machine says of itself. */
+/** The value that a machine publishes under its machine key. */
 export type MachineObject = {
   readonly id: string
   readonly publicIp: string
   readonly metadata: Readonly<Record<string, string>>
-  /** Never leads. */
+  /** The machine never becomes the leader. */
   readonly engineDisabled: boolean
-  /** Its certificate does not let it keep the store. Only for advice: a machine can say anything. */
+  /**
+   * The machine has an agent's certificate, so it cannot be a store member. Informational only: the machine reports
+   * this itself.
+   */
   readonly isAgent?: boolean | undefined
   readonly version: string
-  /** Absent: an original daemon wrote it. */
+  /** Absent if the original fleetd wrote the value. */
   readonly hostName?: string | undefined
-  /** It follows only its own part of the registry, and needs notices from the leader. */
+  /** The machine has `agent_view = slice`, so the leader must write an assignment for it. */
   readonly seesSlice?: true | undefined
 }
 
-/** What systemd says of a unit on one machine. */
+/** systemd's state of a unit on one machine, as the agent publishes it. */
 export type UnitState = {
   readonly loadState: string
   readonly activeState: string
@@ -52,33 +54,33 @@ export type UnitState = {
   readonly machine: string
   /** 40 hex digits. */
   readonly hash: string
-  /** Absent: an original agent wrote it. */
+  /** Absent if the original fleetd wrote the value. */
   readonly report?: UnitReport | undefined
 }
 
 export type EngineLease = {
   readonly machine: string
-  /** 0: written by an engine that knew no versions; such a lease may be taken over. */
+  /** The engine's version. 0 is a lease from before versions existed, which a newer engine may take over. */
   readonly version: number
 }
 
-/** Who may use the API for what. Ours. */
+/** The users and roles of the API. Not in fleet. */
 export type AccessRules = {
-  /** Off: whoever can reach the API may do everything. */
+  /** If `false`, every client that can reach the API may do everything. */
   readonly isOn: boolean
   readonly users: ReadonlyMap<string, AccessUser>
 }
 
 export type AccessUser = {
-  /** As `fleetRules` of `@cluster/auth` know them. */
+  /** Role names, as `fleetRules` of `@cluster/auth` defines them. */
   readonly roles: readonly string[]
   /** SHA-256 of the user's token, in hex digits. */
   readonly tokenHash?: string | undefined
-  /** Names the key with the hash of the user's password. Each password has a new one. */
+  /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
   readonly passwordId?: string | undefined
 }
 
-/** The value of `access/rules`. */
+/** Encodes the value of `access/rules`. */
 export const encodeAccess = ({ isOn, users }: AccessRules): string =>
   renderGoJson({
     on: isOn,
@@ -87,7 +89,9 @@ export const encodeAccess = ({ isOn, users }: AccessRules): string =>
     ),
   })
 
-/** Without a value, access is not limited. With one that cannot be read, it is: nobody has a role. */
+/**
+ * Decodes the access rules. A missing value means unrestricted access. An invalid one fails closed: no user has a role.
+ */
 export function decodeAccess(value: string | undefined): AccessRules {
   if (value === undefined) return { isOn: false, users: new Map() }
   const fields = readFields(value)
@@ -106,7 +110,7 @@ export function decodeAccess(value: string | undefined): AccessRules {
   return { isOn: fields.value.get('on') !== false, users: new Map(users) }
 }
 
-/** The value of `unit/HASH`. */
+/** Encodes the value of `unit/HASH`. */
 export const encodeUnitText = (text: string): string => renderGoJson({ Raw: text })
 
 export function decodeUnitText(value: string): Result<string, DecodeError> {
@@ -116,7 +120,7 @@ export function decodeUnitText(value: string): Result<string, DecodeError> {
   return typeof text === 'string' ? ok(text) : err({ message: '"Raw" is missing or no text' })
 }
 
-/** The value of `job/N/object`. */
+/** Encodes the value of `job/N/object`. */
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
@@ -135,7 +139,10 @@ export function decodeJobObject(value: string): Result<JobObject, DecodeError> {
 const isByte = (value: unknown): value is number =>
   typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 255
 
-/** The value of `machines/ID/object`. Metadata keys are sorted. Original readers pass the host name over. */
+/**
+ * Encodes the value of `machines/ID/object`, with sorted metadata keys. The original fleet ignores our additional
+ * fields.
+ */
 export const encodeMachine = ({
   id,
   publicIp,
@@ -175,7 +182,7 @@ export function decodeMachine(value: string): Result<MachineObject, DecodeError>
   })
 }
 
-/** The value of `states/N/ID` and, without a report, of `state/N`. Original readers pass the report over. */
+/** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export const encodeUnitState = ({ loadState, activeState, subState, machine, hash, report }: UnitState): string =>
   renderGoJson({
     loadState,
@@ -186,7 +193,7 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     report: report === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
-/** A state without a machine is none of use: its `machine` is `''`. */
+/** Decodes a unit state. `machine` is `''` if the value names none. */
 export function decodeUnitState(value: string): Result<UnitState, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
@@ -202,10 +209,10 @@ export function decodeUnitState(value: string): Result<UnitState, DecodeError> {
   })
 }
 
-/** Something to be done once with a unit. IDs of one unit's orders ascend as texts. Ours. */
+/** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */
 export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
 
-/** The value of `job/N/order` and `job/N/order-ID`. */
+/** Encodes the value of `job/N/order` and `job/N/order-ID`. */
 export const encodeOrder = ({ id, kind }: StoredOrder): string => renderGoJson({ id, kind })
 
 export function decodeOrder(value: string): Result<StoredOrder, DecodeError> {
@@ -220,20 +227,22 @@ export function decodeOrder(value: string): Result<StoredOrder, DecodeError> {
   return ok({ id, kind })
 }
 
-/** Where and with which text a unit has ended by itself, so that it does not run again when it moves. Ours. */
+/** Records that a unit has exited by itself, so that it does not run again when it moves. Not in fleet. */
 export type EndedRun = {
   readonly machine: string
-  /** After another boot of the machine the unit runs again, as it does with systemd alone. Empty: it ran elsewhere. */
+  /**
+   * The boot in which it ran. After a reboot it runs again, as with systemd alone. Empty if it ran on another machine.
+   */
   readonly bootId: string
-  /** 40 hex digits. Another text has not run yet. */
+  /** Hash of the text that ran, 40 hex digits. The record does not apply to another text. */
   readonly hash: string
-  /** Why it ended, if it should not have. */
+  /** The diagnosis, if the exit was a problem. */
   readonly reason?: UnitReason | undefined
-  /** ID of the last order that its machine had taken: the next one is not to take it again. */
+  /** ID of the last order that the machine had taken, so that the next machine does not repeat it. */
   readonly order?: string | undefined
 }
 
-/** The value of `job/N/ended`. */
+/** Encodes the value of `job/N/ended`. */
 export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): string =>
   renderGoJson({
     bootId,
@@ -258,13 +267,13 @@ export function decodeEndedRun(value: string): Result<EndedRun, DecodeError> {
   })
 }
 
-/** The version of the engine's rules. A registry with a higher one is left to newer engines. */
+/** The version of this engine. If the registry has a higher one, this engine does not schedule. */
 export const engineVersion = 1
 
-/** Newer than every engine that there will be: while a cluster moves to another store, none of them acts. */
+/** Higher than any real engine version, so that all engines pause during a migration to another store. */
 export const migrationEngineVersion = 999
 
-/** The value of `lease/engine-leader`. */
+/** Encodes the value of `lease/engine-leader`. */
 export const encodeLease = ({ machine, version }: EngineLease): string =>
   renderGoJson({ MachineID: machine, Version: version })
 
@@ -275,13 +284,13 @@ export function decodeLease(value: string): EngineLease {
   return { machine: lineOr(fields.value.get('machineid')), version: countOr(fields.value.get('version')) }
 }
 
-/** A machine that is to get no further scheduled units. Ours; the original knows none. */
+/** Marks a machine as unschedulable. Not in fleet. */
 export type Cordon = {
-  /** Its units are to move elsewhere, as far as they fit there. */
+  /** Whether the machine's units are also moved away, as far as they fit elsewhere. */
   readonly drain: boolean
 }
 
-/** The value of `cordon/ID`. */
+/** Encodes the value of `cordon/ID`. */
 export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
 
 export function decodeCordon(value: string): Result<Cordon, DecodeError> {
@@ -289,13 +298,13 @@ export function decodeCordon(value: string): Result<Cordon, DecodeError> {
   return fields.ok ? ok({ drain: fields.value.get('drain') === true }) : fields
 }
 
-/** What the brake holds back, and why. Ours. */
+/** The published state of the brake while it holds moves back. Not in fleet. */
 export type BrakeRecord = BrakeReason & {
-  /** Since when, in milliseconds since 1970. */
+  /** When the brake began to hold, in milliseconds since 1970. */
   readonly sinceMs: number
 }
 
-/** The value of `brake/held`. */
+/** Encodes the value of `brake/held`. */
 export const encodeBrakeRecord = ({
   lostMachines,
   wouldMove,
@@ -320,10 +329,10 @@ export function decodeBrakeRecord(value: string): Result<BrakeRecord, DecodeErro
   })
 }
 
-/** That units may leave these lost machines all the same. Ours. */
+/** An operator's permission to move units off these lost machines despite the brake. Not in fleet. */
 export type BrakeRelease = { readonly machines: readonly string[] }
 
-/** The value of `brake/release`. */
+/** Encodes the value of `brake/release`. */
 export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
 
 export function decodeBrakeRelease(value: string): Result<BrakeRelease, DecodeError> {
@@ -333,14 +342,17 @@ export function decodeBrakeRelease(value: string): Result<BrakeRelease, DecodeEr
   return machines === undefined ? err({ message: '"machines" is not a list of texts' }) : ok({ machines })
 }
 
-/** What a machine that sees only its slice has to read, and from which revision on a reading is current. Ours. */
+/**
+ * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is
+ * that revision for the machine's own keys. Not in fleet.
+ */
 export type Assignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
 
-/** The value of `PREFIX-slices/ID/notice`. */
+/** Encodes the value of `PREFIX-slices/ID/notice`. */
 export const encodeAssignment = ({ machine, units }: Assignment): string =>
   JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
 
-/** `undefined` for one that cannot be read: it is as good as none. */
+/** Returns `undefined` for an invalid value, which counts as no assignment. */
 export function decodeAssignment(value: string): Assignment | undefined {
   const fields = readFields(value, registryLimits.unitLengthMax)
   if (!fields.ok) return undefined

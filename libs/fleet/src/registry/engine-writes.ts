@@ -1,6 +1,6 @@
 /**
- * What the leading engine writes: where units are placed, its lease, what the brake holds, and the removal of unused
- * keys. Every write has a condition, so two engines do no harm. Source: docs/rules/fleet.md §4, §5.1.
+ * The leader's writes: placements, its lease, the brake's state, assignments and garbage collection. Placements and the
+ * lease are conditional writes, so two engines that both act do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
 import type { Conflict, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
@@ -15,11 +15,11 @@ export type EngineWrites = {
   readonly keys: KeyClient<'engine'>
   /** Places a unit that has no machine yet. */
   readonly schedule: (unit: string, machine: string, signal?: AbortSignal) => Promise<Result<Revision, Conflict>>
-  /** Takes a unit from the machine it is on, and keeps which that was. */
+  /** Unschedules a unit if it is still on that machine, and records the machine in `came-from`. */
   readonly unschedule: (unit: string, machine: string, signal?: AbortSignal) => Promise<Result<Revision, Conflict>>
 
   readonly readLease: (signal?: AbortSignal) => Promise<RegistryLease | undefined>
-  /** Takes or renews the lease, if it stands as it did at `before`; `undefined`: if nobody has it. */
+  /** Takes or renews the lease if its revision is still `before`, or if it is absent for `undefined`. */
   readonly takeLease: (
     machine: string,
     ttlSeconds: number,
@@ -27,21 +27,26 @@ export type EngineWrites = {
     signal?: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
   readonly releaseLease: (revision: Revision, signal?: AbortSignal) => Promise<Result<Revision, Conflict>>
-  /** Raises the engine version from `present` (0: not there) to ours. */
+  /** Raises the stored engine version from `present` (0 if the key is absent) to this engine's. */
   readonly raiseEngineVersion: (present: number, signal?: AbortSignal) => Promise<void>
 
-  /** Tells everybody what the brake holds back; `undefined`: nothing. */
+  /** Publishes the brake's state; `undefined` deletes it. */
   readonly writeBrake: (record: BrakeRecord | undefined, signal?: AbortSignal) => Promise<Revision | undefined>
-  /** Leaves some machines of a release, for another ten minutes, or none; a conflict when it is another by now. */
+  /**
+   * Reduces a release to these machines and renews its TTL, or deletes it if there are none. Returns a conflict if it
+   * has changed.
+   */
   readonly narrowBrakeRelease: (
     before: BrakeRelease,
     machines: readonly string[],
     signal?: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
 
-  /** The stored notices by machine. */
+  /** Reads the stored assignment of each machine. */
   readonly readAssignments: (signal: AbortSignal) => Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>>
-  /** Replaces the notice of a machine, if it is still of the revision `before`; `undefined` stands for none. */
+  /**
+   * Replaces a machine's assignment if its revision is still `before`. `undefined` means absent, for both arguments.
+   */
   readonly swapAssignment: (
     machine: string,
     before: Revision | undefined,
@@ -49,9 +54,12 @@ export type EngineWrites = {
     signal: AbortSignal,
   ) => Promise<Result<Revision, Conflict>>
 
-  /** Removes a text, provided nobody wrote it again since `revision`. */
+  /** Deletes a text, unless it was written again after `revision`. */
   readonly removeText: (hash: string, revision: Revision, signal?: AbortSignal) => Promise<Result<Revision, Conflict>>
-  /** Removes keys that belong to no unit, except those that were written again meanwhile: a unit is being created. */
+  /**
+   * Deletes keys that belong to no unit. A key that was written again meanwhile is kept, because its unit is being
+   * created.
+   */
   readonly removeLeftovers: (keys: readonly KeyAt[], signal?: AbortSignal) => Promise<void>
 }
 

@@ -1,6 +1,7 @@
 /**
- * Follows the part of the registry that one machine needs. The leader's notice only says where to look: every value comes
- * from the registry itself, and the units that the machine has are always read. So a late or wrong notice stops no unit.
+ * Follows only the part of the registry that one machine needs. The leader's assignment merely says which units to
+ * read: all values come from the registry, and the machine's loaded units are always read. So a late or wrong
+ * assignment stops no unit.
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
@@ -31,11 +32,11 @@ export type SliceOptions = FollowOptions & {
   readonly random: Random
 }
 
-/** A safety net for a watch that has come loose, and for a change that was undone before the leader saw it. */
+/** Interval of a full resync. It repairs a stalled watch, and a change that was undone before the leader saw it. */
 const readAllEveryMs = 600_000
 const retryMs = 1000
 
-/** As `follow`. Each unit is read by itself, so a view is not of one revision. */
+/** Like `follow` of `@cluster/kv`, for one machine's slice. Units are read separately, so a view may mix revisions. */
 export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOptions): AsyncGenerator<FollowUpdate> {
   const { machine, signal, clock, random } = options
   const slice = createSliceReader(kv, keyspace, options)
@@ -53,7 +54,8 @@ export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOpt
         yield { ...view, resync: resync || view.resync }
         isAway = false
         resync = false
-        // It registers in a moment, and the leader may not notice that it was gone.
+        // The machine key is missing. Read again soon: the machine registers again, and the leader may never notice the
+        // gap.
         if (!view.entries.has(keyspace.machine(machine))) break
       }
       if (session.signal.aborted) slice.forget()
@@ -99,7 +101,10 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
 
   return {
     forget: () => units.clear(),
-    /** Reads what is older than the notice asks for, one unit after the other: a thousand machines may do so at once. */
+    /**
+     * Reads the units that are older than the assignment requires. It reads one at a time, because a thousand machines
+     * may do so at once.
+     */
     async read(update: FollowView): Promise<FollowView> {
       const isRewound = update.resync && update.revision < mirror.revision()
       if (isRewound) units.clear()
@@ -125,7 +130,8 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       const parts = [...units.values(), ...own]
       const revision = toRevision(Math.max(update.revision, ...parts.map((part) => part.revision)))
       const change = mirror.applySnapshot({ revision, entries: parts.flatMap(({ entries }) => entries) })
-      // The machine does not hear its own writes. So what it wrote may have come and gone between two readings.
+      // The watch does not see this machine's own writes, so they may have expired unnoticed. Report these keys as
+      // changed.
       const written = due.flatMap((name) => [keyspace.unitState(name, machine), keyspace.ended(name)])
       const changedKeys = new Set([...change.changedKeys, ...written])
       return { ...change, kind: 'view', entries: mirror.entries, changedKeys, resync: isRewound }

@@ -1,6 +1,6 @@
 /**
- * The registry of a cluster: its state, and all writes, grouped by who makes them. If another writer may interfere, the
- * write has a condition. Source: docs/rules/fleet.md §4.
+ * Access to a cluster's state in the store: reads, and all writes grouped by their writer. A write that may race with
+ * another has a precondition. Source: docs/rules/fleet.md §4.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
 import { runYielding } from '../yielding.ts'
@@ -15,19 +15,19 @@ import { createViewReader } from './view-reader.ts'
 
 /** All methods throw the KvErrors of the store. */
 export type Registry = {
-  /** Everything, read now. */
+  /** Reads the whole registry from the store. */
   readonly readView: (signal?: AbortSignal) => Promise<ClusterView>
-  /** The same of one unit only, with its machine, states and orders; `undefined` when there is no such unit. */
+  /** Reads a view of one unit, with its machine, states and orders; `undefined` if there is no such unit. */
   readonly readUnit: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
   /**
-   * What machines say of one unit, and those machines. `undefined` where it takes the whole view: for a unit that is on many
-   * machines, while the brake holds, and for an odd name.
+   * Reads a view of one unit's states and their machines. Returns `undefined` if the caller must use `readView`: for a
+   * unit on many machines, while the brake holds, and for an unusual name.
    */
   readonly readStates: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
-  /** The key of a machine as it stands now; `undefined`: the machine is not listed. */
+  /** Reads a machine's key; `undefined` if the machine is not registered. */
   readonly readMachine: (machine: string, signal?: AbortSignal) => Promise<KvEntry | undefined>
   readonly readAccess: (signal?: AbortSignal) => Promise<AccessRules>
-  /** Empty: there is none. */
+  /** Returns `''` if there is no such hash. */
   readonly readPasswordHash: (id: string) => Promise<string>
   readonly api: ApiWrites
   readonly engine: EngineWrites
@@ -37,7 +37,9 @@ export type Registry = {
 
 const machineReadsMax = 8
 
-/** The registry of one cluster, over any store. Legacy states are keys that all machines share, for original readers. */
+/**
+ * Creates the registry on any store. `hasLegacyStates`: also write the `state/N` keys, which old fleet clients read.
+ */
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): Registry {
   const reader = createViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
@@ -50,7 +52,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
         reader.takeChanged()
         return view
       }
-      // One at a time: the reader keeps what it read.
+      // Serialize the reads, because the reader is stateful.
       const reading = lastRead.then(read, read)
       lastRead = reading
       return await reading

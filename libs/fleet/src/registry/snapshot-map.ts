@@ -1,24 +1,24 @@
 /**
- * A map that can hand out its current state: a read-only map that never changes, while the original does. This copies
- * only the changes since the last full copy, about the square root of the map's size.
+ * A mutable map with cheap immutable snapshots. A snapshot is a shared base map plus an overlay of recent changes. The
+ * overlay is merged when it reaches about the square root of the map's size.
  */
 export type SnapshotMap<K, V> = {
   readonly get: (key: K) => V | undefined
   readonly set: (key: K, value: V) => void
   readonly delete: (key: K) => void
-  /** The map as it is now; it never changes. */
+  /** An immutable snapshot of the current contents. */
   readonly snapshot: () => ReadonlyMap<K, V>
 }
 
-/** A key that the whole map has and that is deleted; no value is this one. */
+/** Tombstone in the overlay for a key that was deleted from the base map. */
 const gone = Symbol('gone')
 
-/** So many changes are carried along whatever the size. */
+/** The overlay is never merged below this size. */
 const changesMin = 64
 
-/** An empty one. */
+/** Creates an empty map. */
 export function createSnapshotMap<K, V>(): SnapshotMap<K, V> {
-  /** Whole but for `changes`; as long as it was never handed out it has no changes but is changed itself. */
+  /** The base map. It is modified in place until a snapshot shares it; later changes go into `changes`. */
   let whole = new Map<K, V>()
   let changes = new Map<K, V | typeof gone>()
   let size = 0
@@ -72,7 +72,7 @@ export function createSnapshotMap<K, V>(): SnapshotMap<K, V> {
   }
 }
 
-/** One map over another, neither of which changes any more. */
+/** A read-only map of a base and an overlay, both immutable. */
 function layered<K, V>(whole: ReadonlyMap<K, V>, changes: ReadonlyMap<K, V | typeof gone>, size: number) {
   function* entries(): Generator<[K, V], undefined> {
     for (const [key, value] of whole) {

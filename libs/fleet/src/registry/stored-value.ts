@@ -1,23 +1,24 @@
 /**
- * Checks values that others wrote to the store. Whoever can write there is a stranger. So here, and only here, their
- * values get limits of size and depth, the types and ranges that readers rely on, and lose control characters. A value
- * that cannot be used is reported as damaged or left out; nothing throws.
+ * Sanitizes values from the store, which are untrusted. This is the only place that limits their size, checks their
+ * types and ranges, and escapes control characters. An invalid value is reported or left out; nothing throws.
  */
 import type { UnitReason, UnitReport } from '@cluster/fleet-api'
 import { decodeReport } from '@cluster/fleet-api/internal'
 import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
 
-/** Why a stored value cannot be used. */
+/** Why a stored value cannot be decoded. */
 export type DecodeError = { readonly message: string }
 
-/** Members of a JSON object by their names in lower case; of two that differ in case only the later counts, as in fleet. */
+/**
+ * The fields of a JSON object by lower-case name. As in fleet, the later of two names that differ only in case wins.
+ */
 export type StoredFields = ReadonlyMap<string, unknown>
 
-/** What is read of the registry, in UTF-16 units. docs/operating.md shows these numbers. */
+/** Size limits for registry values and names, in UTF-16 code units. docs/operating.md shows these numbers. */
 export const registryLimits = {
-  /** Far more than any of our own values has. */
+  /** Far larger than any value that fleetd writes. */
   valueLengthMax: 256 * 1024,
-  /** The largest unit, with every byte spelled in six characters. */
+  /** Fits the largest unit file even if every byte is escaped as `\uXXXX`. */
   unitLengthMax: 6.5 * 1024 * 1024,
   nameLengthMax: 256,
 } as const
@@ -25,7 +26,7 @@ const lineLengthMax = 1000
 const logLinesMax = 10
 const entriesMax = 1000
 
-/** The members of a stored object. */
+/** Parses a stored value as a JSON object. */
 export function readFields(
   value: string,
   lengthMax: number = registryLimits.valueLengthMax,
@@ -45,23 +46,23 @@ export function readFields(
 export const foldNames = (value: object): StoredFields =>
   new Map(Object.entries(value).map(([name, field]) => [name.toLowerCase(), field]))
 
-/** One line for people, or an identity; `''` for what is no text. */
+/** The value as one line of limited length with visible control characters; `''` if it is not a string. */
 export function lineOr(value: unknown): string {
   if (typeof value !== 'string') return ''
   return visibleControls(value.length > lineLengthMax ? `${value.slice(0, lineLengthMax - 1)}…` : value)
 }
 
-/** A count or a time: a whole number that is not negative, else 0. */
+/** The value if it is a non-negative safe integer, otherwise 0. */
 export const countOr = (value: unknown): number =>
   typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : 0
 
-/** The time in milliseconds since 1970; 0 for one that no calendar has. */
+/** The value as milliseconds since 1970; 0 if it is outside the range of `Date`. */
 export const timeOr = (value: unknown): number => (countOr(value) <= 8.64e15 ? countOr(value) : 0)
 
 export const objectOr = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : {}
 
-/** Names and texts of an object; what is no text is left out. */
+/** The string fields of an object, sanitized. Other fields are dropped. */
 export const textsOf = (value: unknown): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(objectOr(value))
@@ -70,19 +71,19 @@ export const textsOf = (value: unknown): Readonly<Record<string, string>> =>
       .map(([name, text]) => [lineOr(name), lineOr(text)]),
   )
 
-/** A list of lines; `undefined` for anything else. */
+/** The value as a list of sanitized lines; `undefined` if it is not an array of strings. */
 export const linesOr = (value: unknown): readonly string[] | undefined =>
   Array.isArray(value) && value.length <= entriesMax && value.every((each) => typeof each === 'string')
     ? value.map(lineOr)
     : undefined
 
-/** What a machine says of a unit beyond its states; `undefined` for what is none. */
+/** The value as a sanitized unit report; `undefined` if it is not one. */
 export function reportOr(value: unknown): UnitReport | undefined {
   const report = decodeReport(value)
   return report && sanitizeReport(report)
 }
 
-/** The report as everybody reads it. Written so, too: it is compared with what stands there. */
+/** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
 export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
   invocation: lineOf(invocation),
   job: job && { kind: job.kind, result: lineOr(job.result) },
@@ -112,9 +113,12 @@ export const isOrderId = (id: string): boolean => /^\d{1,13}$/.test(id)
 
 const dayMs = 86_400_000
 
-/** Whether an order can have been given by now, by the clock of any machine: none comes after one from the far future. */
+/**
+ * Whether an order's time is plausible, allowing a day of clock skew. An order from the far future would block all
+ * later ones.
+ */
 export const isTimelyOrder = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
 
-/** Whether a part of a key can be the name of a unit, a machine or a piece of metadata. */
+/** Whether a key segment is acceptable as a unit name, machine ID or metadata name. */
 export const isPlainName = (name: string): boolean =>
   name.length <= registryLimits.nameLengthMax && !name.includes('\t') && visibleControls(name) === name

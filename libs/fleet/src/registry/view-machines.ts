@@ -1,4 +1,4 @@
-/** The machines of a view: what each one published, what was set through the API, and its cordon. */
+/** Builds the machines of a view from their machine keys, dynamic metadata and cordons. */
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
 import { forEachYielding, type Yielding } from '../yielding.ts'
@@ -12,9 +12,9 @@ import type { ViewProblems } from './view-problems.ts'
 export type MachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
 
 export type ViewMachines = {
-  /** Takes one key as it is now; `undefined`: gone. */
+  /** Applies the current entry of a key; `undefined` means deleted. */
   readonly take: (meaning: MachineKey, entry: KvEntry | undefined) => void
-  /** Makes the machines whole again that were touched, and tells which. */
+  /** Rebuilds the machines whose keys have changed, and returns their IDs. */
   readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
   readonly snapshot: () => Pick<ClusterView, 'machines' | 'dynamicMetadata' | 'cordons'>
 }
@@ -55,7 +55,7 @@ export function createViewMachines({ report, usable }: ViewProblems): ViewMachin
         }
       } else if (kind === 'machine-metadata') takeMetadata(machine, meaning.name, entry)
       else if (entry === undefined) cordons.delete(machine)
-      // Whatever stands there, somebody wanted the machine to get no more units.
+      // A cordon with an invalid value still counts as a cordon.
       else cordons.set(machine, usable(entry, decodeCordon) ?? { drain: false })
     },
     *settle(batchSize) {

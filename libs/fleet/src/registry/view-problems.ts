@@ -1,4 +1,4 @@
-/** The keys of the registry that cannot be used, and why. */
+/** Collects the registry keys whose values are invalid, with the reasons. */
 import type { Key, KvEntry } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import type { RegistryProblem } from './cluster-view.ts'
@@ -6,11 +6,11 @@ import { createSnapshotMap } from './snapshot-map.ts'
 import type { DecodeError } from './stored-value.ts'
 
 export type ViewProblems = {
-  /** @param problem `undefined`: there is none any more */
+  /** Sets the problem of a key; `undefined` clears it. */
   readonly report: (key: Key, problem: string | undefined) => void
-  /** What an entry says; `undefined` when it cannot be read, which is reported. */
+  /** Decodes an entry. On failure it records the problem and returns `undefined`. */
   readonly usable: <T>(entry: KvEntry, decode: (value: string) => Result<T, DecodeError>) => T | undefined
-  /** In order of keys. The same list as long as nothing has changed. */
+  /** All problems, sorted by key. Returns the same array until they change. */
   readonly list: () => readonly RegistryProblem[]
 }
 

@@ -1,6 +1,6 @@
 /**
- * Turns entries of the registry into the state of the cluster. After a change, it reads only what the changed keys
- * stand for. Pure. Source: docs/rules/fleet.md §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
+ * Builds a `ClusterView` from the registry's entries. After a change it decodes only the changed keys. Pure. Source:
+ * docs/rules/fleet.md §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
  */
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
@@ -13,41 +13,40 @@ import { createViewRecords } from './view-records.ts'
 import { createViewStates } from './view-states.ts'
 import { createViewUnits } from './view-units.ts'
 
-/** What a view shows differently from an earlier one, or may. */
+/** The units and machines that may differ between two views. */
 export type ChangedNames = {
-  /** Names of units that came, went, or have another text, target state or place. */
+  /** Names of units that were created or destroyed, or whose text, target state or machine has changed. */
   readonly units: ReadonlySet<string>
-  /** IDs of machines that came, went, or have other metadata or another cordon. */
+  /** IDs of machines that have joined or left, or whose metadata or cordon has changed. */
   readonly machines: ReadonlySet<string>
 }
 
 export type ViewReader = {
-  /** The view of exactly these entries. Each is compared with what it was at the last call. */
+  /** Builds the view of exactly these entries. Only values that differ from the last call are decoded. */
   readonly read: (entries: Iterable<KvEntry>, revision: Revision) => ClusterView
-  /** The same with pauses, in which neither the entries may change nor the reader be asked for anything else. */
+  /** Like `read`, but yields. Until it is finished, the entries must not change and no other method may be called. */
   readonly readYielding: (entries: Iterable<KvEntry>, revision: Revision) => Yielding<ClusterView>
   /**
-   * The view after changes of these keys: as `read` of all entries gives it, at the price of the changes and of copying
-   * the maps they are in.
-   *
-   * @param changedKeys every key that appeared, vanished or got another value since the last call of either
+   * Updates the view for the changed keys. The result equals `read` of all entries, and the cost depends on the
+   * changes.
+   * @param changedKeys every key that was created, deleted or changed since the last `read` or `update`
    * @param entries all entries
    */
   readonly update: (changedKeys: Iterable<Key>, entries: ReadonlyMap<Key, KvEntry>, revision: Revision) => ClusterView
-  /** The same with pauses; see `readYielding`. */
+  /** Like `update`, but yields; see `readYielding`. */
   readonly updateYielding: (
     changedKeys: Iterable<Key>,
     entries: ReadonlyMap<Key, KvEntry>,
     revision: Revision,
   ) => Yielding<ClusterView>
-  /** What the views since the last call of this show differently. */
+  /** Returns the units and machines that have changed since the last call. */
   readonly takeChanged: () => ChangedNames
 }
 
-/** So many keys, or units, are read before others get their turn: some milliseconds in a process that just began. */
+/** Number of keys or units between two yields. A batch takes a few milliseconds before the JIT has warmed up. */
 const batchSize = 128
 
-/** A reader of views; it keeps what it read from one call to the next. */
+/** Creates a view reader. It caches decoded values from one call to the next. */
 export function createViewReader(keyspace: Keyspace): ViewReader {
   const known = new Map<Key, string>()
   const problems = createViewProblems()
@@ -58,7 +57,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
   let touchedUnits = new Set<string>()
   let touchedMachines = new Set<string>()
 
-  /** Takes one key as it is now; what depends on it is read later. */
+  /** Applies the current entry of a key. Derived values are rebuilt later, in `settle`. */
   const take = (key: Key, entry: KvEntry | undefined): void => {
     if (entry !== undefined) known.set(key, entry.value)
     else {
@@ -96,7 +95,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
     yield* states.settle(batchSize)
   }
 
-  /** Revisions move when a value is written again, which is no change: they are looked up. */
+  /** Revisions are looked up in `entries`, because rewriting a key with the same value changes only its revision. */
   const viewOf = (entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView => {
     const at = (key: Key): KeyAt => ({ key, revision: entries.get(key)?.revision ?? revision })
     const stored = records.snapshot()

@@ -1,4 +1,4 @@
-/** What machines publish about units, and their orders. */
+/** Builds the unit states and orders of a view. */
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
 import { forEachYielding, type Yielding } from '../yielding.ts'
@@ -11,7 +11,7 @@ import type { ViewProblems } from './view-problems.ts'
 export type StateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
 
 export type ViewStates = {
-  /** Takes one key as it is now; `undefined`: gone. */
+  /** Applies the current entry of a key; `undefined` means deleted. */
   readonly take: (meaning: StateKey, entry: KvEntry | undefined) => void
   readonly settle: (batchSize: number) => Yielding<void>
   readonly snapshot: () => Pick<ClusterView, 'states' | 'orders'>
@@ -33,7 +33,8 @@ export function createViewStates({ report, usable }: ViewProblems): ViewStates {
 
   const takeState = (unit: string, machine: string, entry: KvEntry | undefined): void => {
     const found = entry && usable(entry, decodeUnitState)
-    // An old writer leaves the machine out of the value; the key names it all the same. Nobody speaks for another.
+    // Old fleet versions omit the machine from the value, so it comes from the key. A value that names another machine
+    // is rejected.
     const isOwn = found?.machine === '' || found?.machine === machine
     if (entry !== undefined && found !== undefined && !isOwn) {
       report(entry.key, `it is said to be of machine "${excerpt(found.machine)}", unlike the key`)
@@ -67,6 +68,6 @@ export function createViewStates({ report, usable }: ViewProblems): ViewStates {
   }
 }
 
-/** Orders for one machine and for all may have come at the same moment. */
+/** An order for one machine and an order for all may have the same ID, so the machine breaks the tie. */
 const byOrderId = (one: RegistryOrder, other: RegistryOrder): number =>
   one.id < other.id || (one.id === other.id && (one.machine ?? '') < (other.machine ?? '')) ? -1 : 1

@@ -1,6 +1,6 @@
 /**
- * The units of a view: an object that names a text, the text, and the keys beside the object. A unit whose object or
- * text cannot be read still exists. Source: docs/rules/fleet.md §4 "Reading rules", traps 2, 6, 7, 56.
+ * Builds the units of a view from their objects, texts and other keys. A unit whose object or text cannot be decoded
+ * still exists. Source: docs/rules/fleet.md §4 "Reading rules", traps 2, 6, 7, 56.
  */
 import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
@@ -14,7 +14,7 @@ import { createSnapshotMap } from './snapshot-map.ts'
 import { type DecodeError, lineOr } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
-/** What is below the directory of a unit beside its object. */
+/** The kinds of keys in a unit's directory that are garbage if the unit has no object. */
 const leftoverKinds = ['heartbeat', 'target', 'target-state', 'ended', 'came-from'] as const
 type JobKind = 'job-object' | (typeof leftoverKinds)[number]
 type Job = Map<JobKind, KvEntry>
@@ -22,9 +22,9 @@ type Job = Map<JobKind, KvEntry>
 export type UnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' }>
 
 export type ViewUnits = {
-  /** Takes one key as it is now; `undefined`: gone. */
+  /** Applies the current entry of a key; `undefined` means deleted. */
   readonly take: (meaning: UnitKey, entry: KvEntry | undefined) => void
-  /** Reads the units again that were touched, and tells which. */
+  /** Rebuilds the units whose keys have changed, and returns their names. */
   readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
   readonly snapshot: () => Pick<ClusterView, 'units' | 'unreadableUnits'>
   /** Keys of units that have no object. */
@@ -37,13 +37,13 @@ type ParsedText = { readonly text: string; readonly options: readonly UnitOption
 
 export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
   const jobs = new Map<string, Job>()
-  /** By hash; `undefined`: it is there and cannot be parsed. */
+  /** Parsed texts by hash. The value is `undefined` if the text exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
   const users = createTextUsers()
   const leftoverUnits = new Set<string>()
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
-  /** What the units say of themselves. */
+  /** Each unit's explicit requirements, cached until its text changes. */
   const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements'>>()
   const affinity = createTriggerAffinity()
   const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
@@ -70,7 +70,7 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
     use(name, object?.name === name ? object.hash : undefined)
     if (object === undefined) return { name, machine, problem: 'its object cannot be read' }
     if (object.name !== name) {
-      // Every other key of the unit is found by the directory, so a name of its own would only split it in two.
+      // The unit's other keys are found by the directory name, so a different name in the object is invalid.
       report(stored.key, `"Name" is "${excerpt(object.name)}", unlike the key`)
       return { name, machine, problem: 'its object names another unit' }
     }
@@ -174,14 +174,14 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
   }
 }
 
-/** Which units refer to which text. */
+/** An index from each text's hash to the units that refer to it. */
 function createTextUsers() {
   const users = new Map<string, Set<string>>()
   const hashOfUser = new Map<string, string>()
   const nobody: ReadonlySet<string> = new Set()
   return {
     of: (hash: string): ReadonlySet<string> => users.get(hash) ?? nobody,
-    /** Notes which text a unit refers to; `undefined`: none. Returns the texts that have other users now. */
+    /** Sets the text that a unit refers to, or none. Returns the hashes whose set of users has changed. */
     use(unit: string, hash: string | undefined): readonly string[] {
       const before = hashOfUser.get(unit)
       if (before === hash) return []

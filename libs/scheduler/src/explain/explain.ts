@@ -1,4 +1,4 @@
-/** Why a unit is where it is, or nowhere: verdicts of all machines, and what is wrong with the units it waits for. */
+/** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
@@ -15,9 +15,8 @@ import { findMachineOfCycles } from './machine-of-cycles.ts'
 import { createRuleLines } from './rule-line.ts'
 
 /**
- * What becomes of a unit. A state is planned first, so that the answer is about what remains when the engine has done
- * what it can; a planner is asked as it stands, without planning again.
- *
+ * Explains where a unit runs, or why it cannot. A cluster state is planned first, so the answer describes the cluster
+ * after the engine's tasks. A planner is queried as it is.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function explain(
@@ -62,7 +61,7 @@ function withLines(
   return verdicts.map((each) => ({ ...each, line: lineOf(unit, each.verdict) }))
 }
 
-/** Drained machines take nothing, and go on with what fits nowhere else. */
+/** Adds verdicts for drained machines: they accept no unit, but keep those that fit nowhere else. */
 const withDrained = (
   verdicts: readonly MachineVerdict[],
   drained: readonly Machine[],
@@ -73,7 +72,7 @@ const withDrained = (
     ...drained.map(({ id }): MachineVerdict => ({ machine: id, verdict: id === here ? fits : { kind: 'cordoned' } })),
   ].sort((one, other) => compareText(one.machine, other.machine))
 
-/** Names that differ in little: another suffix, instance or case. */
+/** Suggests existing names that differ only in suffix, instance or case. */
 function unknown(planner: Planner, name: string): Situation {
   const stem = (text: string): string => text.toLowerCase().split(/[@.]/)[0] ?? ''
   const names = planner.state().units.map((unit) => unit.name)
@@ -81,10 +80,10 @@ function unknown(planner: Planner, name: string): Situation {
 }
 
 type Surroundings = {
-  /** Its machine before the first plan of the planner, if that is what is asked about. */
+  /** The unit's machine before the planner's first plan. */
   readonly from: string | undefined
   readonly verdicts: readonly MachineVerdict[]
-  /** IDs of machines that the planner does not know of. */
+  /** IDs of drained machines, which the planner was not given. */
   readonly drained: readonly string[]
 }
 
@@ -104,7 +103,7 @@ function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: 
   return { kind: 'about-to-move', machine, from, reason: reason ?? '' }
 }
 
-/** The situation of a unit that the engine has no machine for, because it should not run or runs everywhere. */
+/** The situation of a unit that the engine does not schedule, because it should not run or is global. */
 function generalSituation(policy: Policy, unit: Unit, verdicts: readonly MachineVerdict[]): Situation | undefined {
   if (!isWanted(unit, policy)) return { kind: 'not-wanted', reason: whyNotWanted(unit) }
   if (!unit.requirements.global) return undefined
@@ -117,7 +116,7 @@ function whyNotWanted(unit: Unit): 'inactive' | 'target-state-missing' | 'target
   return unit.unknownTargetState === undefined ? 'target-state-missing' : 'target-state-unknown'
 }
 
-/** The verdicts of the agents, who decide about global units, once the plan is done. */
+/** Verdicts for a global unit. Agents place these, not the engine, so the agents' rules apply. */
 function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[] {
   const { machines, units } = planner.state()
   const globals = units.filter(({ requirements }) => requirements.global)
@@ -147,7 +146,7 @@ function peerState(find: Find, peer: string, policy: Policy): PeerState {
   return unit.machine === undefined ? { peer, kind: 'waiting' } : { peer, kind: 'placed', machine: unit.machine }
 }
 
-/** The first cycle that following MachineOf from the unit leads into. */
+/** The first cycle that is reachable from the unit along `MachineOf=`. */
 function cycleAhead(find: Find, name: string): readonly string[] | undefined {
   const ahead = new Set([name])
   for (const each of ahead) for (const peer of find(each)?.requirements.machineOf ?? []) ahead.add(peer)

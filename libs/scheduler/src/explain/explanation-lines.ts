@@ -1,11 +1,11 @@
-/** Verdicts and explanations in words. */
+/** Renders verdicts and explanations as text. */
 
 import type { MissingMetadata } from '../rules/metadata.ts'
 import type { Verdict } from '../rules/placement-rules.ts'
 import type { Explanation, PeerState } from './explanation.ts'
 import { type RuleLine, ruleLineText } from './rule-line.ts'
 
-/** One verdict as half a sentence: `metadata disk=ssd is required, the machine has disk=hdd`. */
+/** Renders a verdict as a clause: `metadata disk=ssd is required, the machine has disk=hdd`. */
 export function verdictText(verdict: Verdict): string {
   switch (verdict.kind) {
     case 'fits':
@@ -40,10 +40,10 @@ function metadataText({ key, allowed, found }: MissingMetadata): string {
   return `metadata ${wanted} is required, the machine has ${found === undefined ? `no ${key}` : `${key}=${found}`}`
 }
 
-/** An explanation before it is put into words. */
+/** An explanation without its text. */
 type Facts = Omit<Explanation, 'summary' | 'lines'>
 
-/** What becomes of the unit, then why, one line each: without what single machines say, and with it. */
+/** Renders the unit's situation and its causes, one line each. `lines` has a line per machine; `summary` does not. */
 export function explanationLines(facts: Facts): Pick<Explanation, 'summary' | 'lines'> {
   const { situation } = facts
   const head = headLine(facts)
@@ -91,7 +91,7 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
       const left = from === undefined ? goesOn : `; it leaves ${from}: ${reason ?? ''}`
       if (machineCount === 0) return `${unit}: waits, there is no machine${left}`
       const able = machines.filter(({ verdict }) => verdict.kind === 'fits' || verdict.kind === 'replace').length
-      // Only under a policy that plans one round at a time.
+      // A unit can wait while a machine fits only under a policy that plans one round at a time.
       const next = able > 0 ? '; the next round places it' : ''
       return `${unit}: waits, ${count(able)} can run it${next}${left}`
     }
@@ -100,7 +100,7 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
   }
 }
 
-/** Only peers that explain why the unit waits. */
+/** The line for one `MachineOf=` peer of a waiting unit. */
 function peerLine(state: PeerState): string {
   const { peer } = state
   switch (state.kind) {

@@ -1,25 +1,27 @@
-/** What there is to say about where a unit runs. */
+/** The types that `explain` returns. */
 import type { TargetState } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { MachineVerdict } from '../rules/placement-rules.ts'
 import type { RuleLine, TextOf } from './rule-line.ts'
 
-/** Where a unit is, or why it is nowhere. */
+/** Where a unit is placed, or why it is not. */
 export type Situation =
-  /** Nobody has a unit of this name. `similar`: names that differ in little. */
+  /** There is no unit of this name. `similar` lists near matches. */
   | { readonly kind: 'unknown'; readonly similar: readonly string[] }
-  /** `reason`: it should not run, or the registry does not say (`targetState` is absent, or a word nobody knows). */
+  /** The unit should not run: its target state is `inactive`, missing, or not a known value. */
   | { readonly kind: 'not-wanted'; readonly reason: 'inactive' | 'target-state-missing' | 'target-state-unknown' }
-  /** It runs on every machine that fits. */
+  /** A global unit, which runs on every machine that fits. */
   | { readonly kind: 'global'; readonly machines: readonly string[] }
-  /** `isDrained`: it is to leave the machine, and fits nowhere else. */
+  /** The unit has a machine. `isDrained`: that machine is drained, but the unit fits nowhere else. */
   | {
       readonly kind: 'placed'
       readonly machine: string
       readonly isConfirmed: boolean
       readonly isDrained?: boolean | undefined
     }
-  /** The next plan puts it there; `from` is where it is until then, `reason` why it leaves or comes. */
+  /**
+   * The next plan schedules the unit on `machine`. `from` is its current machine, and `reason` the reason of the task.
+   */
   | {
       readonly kind: 'about-to-move'
       readonly machine: string
@@ -27,8 +29,8 @@ export type Situation =
       readonly reason: string
     }
   /**
-   * No machine can have it. `from` is where it is until the next plan takes it away, `lost` the machine that is gone
-   * and on which it would go on.
+   * No machine can run the unit. `from`: the machine that the next plan takes it off. `lost`: the lost machine that it
+   * stays assigned to.
    */
   | {
       readonly kind: 'waiting'
@@ -37,37 +39,37 @@ export type Situation =
       readonly lost?: string | undefined
     }
 
-/** What a unit named in MachineOf is doing. */
+/** The state of a unit that is named in `MachineOf=`. */
 export type PeerState =
   | { readonly peer: string; readonly kind: 'missing' | 'waiting' | 'inactive' | 'global' }
   | { readonly peer: string; readonly kind: 'placed'; readonly machine: string }
 
-/** What a machine says to a unit, and the line of a unit file that decides it. */
+/** The verdict for one machine, with the line of the unit file that causes it. */
 export type MachineExplanation = MachineVerdict & {
-  /** Absent when no line decides (`fits`, `cordoned`, `machine-gone`), or the text is not at hand. */
+  /** Absent if no line causes the verdict (`fits`, `cordoned`, `machine-gone`), or if the text was not given. */
   readonly line?: RuleLine | undefined
 }
 
-/** What an explanation may draw on beside the cluster. */
+/** Options of `explain`. */
 export type ExplainOptions = {
-  /** By which rules a cluster state is planned; a planner has its own. Default `defaultPolicy`. */
+  /** The policy for planning a cluster state; a planner uses its own. Default `defaultPolicy`. */
   readonly policy?: Policy | undefined
-  /** Texts of unit files: with them every verdict that rests on a line has it, in `machines` and in `lines`. */
+  /** Returns the texts of unit files, so that verdicts in `machines` and `lines` can cite their line. */
   readonly textOf?: TextOf | undefined
 }
 
-/** All that there is to say about one unit: for programs in its fields, for people in `lines`. */
+/** The explanation of one unit's placement: as data in the fields, and as text in `summary` and `lines`. */
 export type Explanation = {
   readonly unit: string
   readonly targetState?: TargetState | undefined
   readonly situation: Situation
-  /** By machine ID; what each would say once the plan is done. */
+  /** The verdict for each machine after the plan is done, in ID order. */
   readonly machines: readonly MachineExplanation[]
   readonly peers: readonly PeerState[]
-  /** A chain of MachineOf that leads back to where it began, when the unit is in one or waits for one. */
+  /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined
-  /** For a person: what becomes of it, then what it waits for beside machines, one line each. */
+  /** Text for people: the unit's situation, then the peers that it waits for, one line each. */
   readonly summary: readonly string[]
-  /** The same, with a line for each machine behind the first. */
+  /** Like `summary`, with one line per machine after the first line. */
   readonly lines: readonly string[]
 }

@@ -1,11 +1,11 @@
-/** Units that wait for each other by MachineOf: none of them can ever be placed first (docs/rules/fleet.md trap 40). */
+/** Finds `MachineOf=` cycles. No unit in one can be placed first (docs/rules/fleet.md trap 40). */
 import type { Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 
 /**
- * Every group of units that wait for each other, as a chain that starts with its smallest name and leads back to it:
- * each unit names the next one in MachineOf, the last one the first. A unit that names itself is a chain of one.
- * A group with several cycles is told by one of its shortest through the smallest name. In name order.
+ * Returns one cycle per strongly connected group of units, in name order. Each unit in a cycle names the next in
+ * `MachineOf=`, and the last names the first. The cycle starts at the group's smallest name and is a shortest one
+ * through it. A unit that names itself is a cycle of one.
  */
 export function findMachineOfCycles(
   units: readonly Pick<Unit, 'name' | 'requirements'>[],
@@ -13,7 +13,7 @@ export function findMachineOfCycles(
   const peers = new Map(units.map(({ name, requirements }) => [name, requirements.machineOf]))
   const cycles: (readonly string[])[] = []
   const told = new Set<string>()
-  // A cycle needs both a peer and a follower: all others are left out, layer by layer.
+  // A unit in a cycle has both a peer and a follower, so all other units are pruned first.
   const inside = [...withoutEnds(peers)]
   const leading = withoutEnds(followersIn(new Map(inside.map((name) => [name, peers.get(name) ?? []]))))
   for (const name of inside.filter((each) => leading.has(each)).sort(compareText)) {
@@ -28,7 +28,7 @@ export function findMachineOfCycles(
 
 type Peers = ReadonlyMap<string, readonly string[]>
 
-/** Names that still have a peer once every unit without one is taken away, again and again. */
+/** Repeatedly removes the units that have no peer, and returns the rest. */
 function withoutEnds(peers: Peers): ReadonlySet<string> {
   const followers = followersIn(peers)
   const open = new Map([...peers].map(([name, list]) => [name, new Set(list.filter((peer) => peers.has(peer))).size]))
@@ -56,7 +56,7 @@ function followersIn(peers: Peers): ReadonlyMap<string, readonly string[]> {
   return followers
 }
 
-/** Breadth first, from a unit along MachineOf until it comes up again. */
+/** Breadth-first search along `MachineOf=` for a path from the unit back to itself. */
 function shortestWayBack(start: string, peers: Peers): readonly string[] | undefined {
   const cameFrom = new Map<string, string>()
   const queue = [start]
@@ -80,7 +80,7 @@ function wayTo(end: string, start: string, cameFrom: ReadonlyMap<string, string>
   return way
 }
 
-/** Everything that can be reached from a unit and from which it can be reached. */
+/** The strongly connected component that contains the unit. */
 function strongGroup(start: string, peers: Peers): readonly string[] {
   const ahead = reachable(start, peers)
   const behind = reachable(start, followersIn(peers))

@@ -1,4 +1,4 @@
-/** For a unit that nobody can run: the smallest changes that would make it fit, each tried before it is offered. */
+/** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 import { matchGlob } from '@cluster/unit-file'
 import type { ClusterChange } from '../change.ts'
 import type { Attempt } from '../dry-run.ts'
@@ -7,13 +7,13 @@ import { compareText } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import type { MachineVerdict } from '../rules/placement-rules.ts'
 
-/** What to do; `remedyText` says it in words. */
+/** A suggested action. `remedyText` renders it. */
 export type Repair =
   | { readonly kind: 'uncordon'; readonly machine: string }
-  /** `metadata`: what the machine lacks. */
+  /** Adds the missing `metadata` to the machine. */
   | { readonly kind: 'relabel'; readonly machine: string; readonly metadata: Machine['metadata'] }
   | { readonly kind: 'start-peer'; readonly peer: string }
-  /** `unit` declares the conflict with `other`, by these globs. */
+  /** Removes from `unit` the `Conflicts=` globs that match `other`. */
   | {
       readonly kind: 'drop-conflict'
       readonly unit: string
@@ -23,33 +23,32 @@ export type Repair =
     }
   | { readonly kind: 'drop-peer'; readonly unit: string; readonly peer: string }
   | { readonly kind: 'drop-machine-id'; readonly unit: string; readonly required: string }
-  /** `machine`: the one that the unit asks for by its ID. */
+  /** Adds a machine. `machine` is set if the unit's `MachineID=` requires a particular one. */
   | { readonly kind: 'add-machine'; readonly machine?: string | undefined; readonly metadata: Machine['metadata'] }
 
-/** A change after which a unit that nobody could run has a machine. */
+/** A suggested action that a dry run has shown to place the unit. */
 export type Remedy = Repair & {
-  /** How much it changes: of a relabelled machine its labels, else 1. */
+  /** The size of the change: the number of labels for `relabel`, otherwise 1. */
   readonly size: number
-  /** One change of the cluster; of a new machine the ID stands for any. */
+  /** The action as a change for the planner. The ID of an added machine is a placeholder. */
   readonly change: ClusterChange
-  /** Where it leads: the unit is among the moves. */
+  /** The result of the dry run. The unit is among its moves. */
   readonly outcome: Attempt
 }
 
-/** How much effort goes into remedies. */
+/** Limits of the search for remedies. */
 export type RemedyLimits = {
-  /** At most this many are given. Default 5. */
+  /** Maximum number of remedies to return. Default 5. */
   readonly most?: number | undefined
-  /** At most this many are tried, the smallest first. Default 100. */
+  /** Maximum number of dry runs; the smallest changes are tried first. Default 100. */
   readonly tries?: number | undefined
 }
 
 /**
- * Single changes after which the unit has a machine, the smallest first: what leaves no other unit without a place comes
- * before what does, then the order of `Remedy['kind']`, then `size`, then what moves fewest units. None for a unit that
- * has a place, is global or should not run, and none when only several changes together help.
- *
- * @param planner holds the cluster; it is as before afterwards
+ * Returns single changes that would place the unit. They are sorted by the number of other units that they leave
+ * unplaced, then by kind, `size` and number of moves. The result is empty if the unit is placed, global or inactive, or
+ * if only several changes together would help.
+ * @param planner is left unchanged
  */
 export function findRemedies(
   planner: Planner,
@@ -66,7 +65,7 @@ export function findRemedies(
   return found.sort(bySize).slice(0, most)
 }
 
-/** A remedy for a person: `relabel m3 disk=ssd`. */
+/** Renders a remedy: `relabel m3 disk=ssd`. */
 export function remedyText(repair: Repair): string {
   switch (repair.kind) {
     case 'uncordon':
@@ -122,7 +121,7 @@ function bySize(one: Remedy, other: Remedy): number {
   return difference ?? compareText(remedyText(one), remedyText(other))
 }
 
-/** Every idea once, the smallest kinds first. */
+/** The candidate changes without duplicates, the smallest first. */
 function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   const machines = new Map(planner.machines().map((machine) => [machine.id, machine]))
   const ideas = new Map<string, Idea>()
@@ -194,7 +193,7 @@ function edit(unit: Unit, requirements: Partial<Unit['requirements']>): Pick<Ide
   return { size: 1, change: { kind: 'put-unit', unit: changed } }
 }
 
-/** A machine with all that the unit asks for; with its very ID when it asks for one that is not there. */
+/** A new machine that meets the unit's metadata requirements, with the ID from `MachineID=` if there is one. */
 function oneMoreMachine({ requirements }: Unit, machines: ReadonlyMap<string, Machine>): Idea {
   const metadata = Object.fromEntries(
     [...requirements.metadata].flatMap(([key, [value]]) => (value === undefined ? [] : [[key, value]])),

@@ -1,18 +1,18 @@
-/** Which line of which unit file a verdict rests on. */
+/** Finds the line of a unit file that causes a verdict. */
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
 import type { Verdict } from '../rules/placement-rules.ts'
 
 /** A line of a unit file that decides a verdict. */
 export type RuleLine = {
-  /** The unit in whose file the line is: the one that was asked about, or the one it cannot be beside. */
+  /** The unit whose file has the line: the one that is explained, or the one that it conflicts with. */
   readonly unit: string
-  /** From 1. */
+  /** Line number, starting at 1. */
   readonly line: number
-  /** The words of the file, continued lines joined: `Conflicts=web@*.service`. */
+  /** The line as written, with continuation lines joined: `Conflicts=web@*.service`. */
   readonly text: string
 }
 
-/** The text of a unit file; `undefined` for one that is not at hand. */
+/** Returns the text of a unit file, or `undefined` if it is not available. */
 export type TextOf = (unit: string) => string | undefined
 
 /**
@@ -37,7 +37,7 @@ export function createRuleLines(textOf: TextOf): (unit: string, verdict: Verdict
 
 type StatedLine = { readonly at: RuleLine; readonly states: FleetRequirements }
 
-/** The lines that state requirements, and what each states by itself. */
+/** The `[X-Fleet]` lines of a unit file, each with the requirements that it states. */
 const statedLines = (unit: string, text: string): readonly StatedLine[] =>
   parseUnitFile(text).blocks.flatMap((block) => {
     if (block.kind !== 'assignment' || block.section !== 'X-Fleet') return []
@@ -45,7 +45,7 @@ const statedLines = (unit: string, text: string): readonly StatedLine[] =>
     return [{ at: { unit, line: block.line, text: block.text }, states }]
   })
 
-/** `web.service:7: Conflicts=web@*.service`. */
+/** Renders a line with its location: `web.service:7: Conflicts=web@*.service`. */
 export const ruleLineText = ({ unit, line, text }: RuleLine): string => `${unit}:${line}: ${text}`
 
 type Rule = { readonly unit: string; readonly isStatedBy: (requirements: FleetRequirements) => boolean }

@@ -1,4 +1,4 @@
-/** What would happen: drain, lose or add machines, add, remove or edit units, one set of changes or many of them. */
+/** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 import { assert } from '@cluster/prelude'
 import type { ClusterChange } from '../change.ts'
 import type { Attempt } from '../dry-run.ts'
@@ -10,17 +10,16 @@ import { explain } from './explain.ts'
 import type { ExplainOptions, Explanation } from './explanation.ts'
 
 /**
- * Where changes would lead. The state is planned first, so that the answer tells what the changes do and nothing else.
- * For more than one question to a state, `createPlanner(state).attempt` saves planning it again.
- *
+ * Predicts the effect of changes. The state is planned first, so the result shows only what the changes cause. For
+ * several questions about one state, `createPlanner(state).attempt` avoids planning it again.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export const whatIf = (state: ClusterState, changes: readonly ClusterChange[], policy?: Policy): Attempt =>
   createPlanner(state, policy).attempt(changes)
 
 /**
- * Why units have no machine once changes have happened, in name order: those that lost it, and those that never had
- * one. The planner stays as it is; it is copied, which takes O(n).
+ * Explains every unit that is unplaced after the changes, in name order, including those that were unplaced before. It
+ * works on a copy of the planner, which takes O(n).
  */
 export function explainUnplaced(
   planner: Planner,
@@ -31,25 +30,25 @@ export function explainUnplaced(
   return after.unplaced().map((unit) => explain(after, unit, options))
 }
 
-/** A planner of its own that holds the cluster as it is once changes have happened. */
+/** A new planner for the cluster after the changes. */
 export function plannerAfter(planner: Planner, changes: readonly ClusterChange[]): Planner {
   const after = createPlanner(planner.state(), planner.policy)
   after.applyAll(changes)
   return after
 }
 
-/** The machines die, and everybody knows. */
+/** The changes for a confirmed loss of these machines. */
 export const loseMachines = (ids: readonly string[]): readonly ClusterChange[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))
 
-/** Which machines to ask about, each set on its own. */
+/** Selects the sets of machines whose loss is simulated, one set at a time. */
 export type MachineSets =
   /** Every set of `count` machines. */
   | { readonly kind: 'any'; readonly count: number }
-  /** All machines with this metadata at once; without `value` one set for each value that machines have. */
+  /** All machines with this metadata as one set. Without `value`, one set for each value of the key. */
   | { readonly kind: 'metadata'; readonly key: string; readonly value?: string | undefined }
 
-/** The sets, by ID, and how many there are. */
+/** Enumerates the sets as lists of machine IDs, and counts them. */
 export function machineSets(
   machines: readonly Machine[],
   which: MachineSets,
@@ -70,27 +69,26 @@ export function machineSets(
   return { total: sets.length, sets }
 }
 
-/** How one set fared. */
+/** The predicted effect of losing one set of machines. */
 export type SetOutcome = { readonly machines: readonly string[]; readonly outcome: Attempt }
 
-/** How far a question about many sets has come, and its answer so far. */
+/** Progress and interim result of `whatIfLost`. */
 export type SetsProgress = {
   readonly done: number
   readonly total: number
-  /** The set just looked at. */
+  /** The set that was simulated last. */
   readonly latest: SetOutcome | undefined
-  /** So far: the most units without a place, then the most moves, then the highest load; of equal ones the first. */
+  /** The worst set so far: by unplaced units, then moves, then highest load. The first one wins a tie. */
   readonly worst: SetOutcome | undefined
-  /** So far: sets that take the place of some unit. */
+  /** Number of sets so far whose loss leaves a unit without a machine. */
   readonly failing: number
-  /** Units that have no place while all machines are there. They lose none, so no set counts as failing for them. */
+  /** Units that are unplaced even with all machines up. They do not make a set count as failing. */
   readonly unplacedBefore: readonly string[]
 }
 
 /**
- * Loses one set of machines after the other, each time from the planner's own state. Yields after every set, so that the
- * caller shows progress, lets others run, or stops by not asking on; the last value yielded is the answer. The planner
- * must not change meanwhile.
+ * Simulates the loss of each set, always starting from the planner's current state. It yields after every set, so the
+ * caller can show progress or stop; the last value is the result. The planner must not change meanwhile.
  */
 export function* whatIfLost(
   planner: Planner,
@@ -111,7 +109,7 @@ export function* whatIfLost(
   if (done === 0) yield { done, total, latest: undefined, worst, failing, unplacedBefore }
 }
 
-/** What `whatIfLost` comes to, at once: `worstLoss(planner, { kind: 'any', count: 1 })`. */
+/** The final result of `whatIfLost`: `worstLoss(planner, { kind: 'any', count: 1 })`. */
 export function worstLoss(planner: Planner, which: MachineSets): SetsProgress {
   let last: SetsProgress | undefined
   for (const step of whatIfLost(planner, machineSets(planner.machines(), which))) last = step
@@ -128,7 +126,7 @@ function isWorse(one: Attempt, other: Attempt): boolean {
 
 const highestLoad = ({ loads }: Attempt): number => loads.reduce((most, { after = 0 }) => Math.max(most, after), 0)
 
-/** Every choice of `count` items, in order; the first elements change last. */
+/** All combinations of `count` items, in lexicographic order. */
 function* choose(items: readonly string[], count: number): Generator<readonly string[], void, undefined> {
   const at = Array.from({ length: count }, (_, index) => index)
   if (count > items.length) return

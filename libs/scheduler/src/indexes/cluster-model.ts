@@ -1,8 +1,8 @@
 /**
- * The cluster as a plan in the making sees it: which units each machine has, and its load. Changed step by step; no
- * decision rebuilds it. Rules: docs/rules/fleet.md §5.2.
+ * The planner's mutable model of the cluster: the units on each machine, and its load. It is updated incrementally and
+ * never rebuilt. Rules: docs/rules/fleet.md §5.2.
  *
- * Made of parts that can be read alone: machines, units, global units, what the registry has, and who needs a look.
+ * Its parts are separate modules: machines, units, global units, stored placements and dirty units.
  */
 import type { ClusterChange } from '../change.ts'
 import type { ClusterState, Machine, Unit } from '../model.ts'
@@ -24,18 +24,17 @@ export type ClusterModel = {
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
   readonly hasMetadata: (entry: UnitEntry, machine: MachineEntry) => boolean
-  /** Gives a unit another machine in the plan in the making, or none. */
+  /** Moves a unit to another machine in the draft, or off its machine. */
   readonly move: (entry: UnitEntry, machine: string | undefined) => void
-  /** Says which machine the registry has for a unit; the one in the plan is another matter. */
+  /** Sets the unit's machine as the registry has it. This does not change the draft. */
   readonly store: (entry: UnitEntry, machine: string | undefined) => void
-  /** Something has happened to the cluster. */
+  /** Applies a change of the cluster to the model. */
   readonly apply: (change: ClusterChange) => void
 }
 
 /**
- * The model of a state.
- *
- * @param prepared its units, where they were prepared before
+ * Builds the model of a cluster state.
+ * @param prepared the state's units, if the caller has already prepared them
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function createClusterModel(
@@ -76,7 +75,7 @@ export function createClusterModel(
     if (after !== undefined && after !== before) globals.fill(after)
   }
 
-  /** Gives a unit another shape, in all that goes by shapes. */
+  /** Changes a unit's shape, and updates every index that is keyed by shape. */
   function reshape(entry: UnitEntry, before: Shape, change: () => void): void {
     const homes =
       entry.role === 'global'
@@ -110,7 +109,7 @@ export function createClusterModel(
     else if (machine !== undefined && globals.isNear(entry)) globals.fill(machine)
   }
 
-  /** Last, so that what follows the unit under its name can go on using what they share. */
+  /** Called after the replacing entry is added, so that globs and shapes that both use are not freed and rebuilt. */
   function release(entry: UnitEntry): void {
     const { unused, hasGlobsLess } = units.release(entry)
     if (unused !== undefined) machines.forget(unused)
@@ -163,7 +162,7 @@ export function createClusterModel(
       for (const member of members) member.liveMachine = undefined
       waiting.wakeByMachineId(id)
     }
-    // They are where the registry says, to be looked at again.
+    // Put the units back on their stored machine and queue them for review.
     for (const member of stored.machineWent(id, members, mayBeAlive)) {
       if (member.machine === undefined) move(member, id)
       review.add(member)

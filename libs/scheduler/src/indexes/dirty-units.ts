@@ -1,6 +1,6 @@
 /**
- * Who needs another look. Whatever happens on a machine is told here, so that the plan after one change visits the few
- * units that it may concern.
+ * Tracks which units a change may affect. The cluster model reports every event on a machine here, so that an
+ * incremental plan visits only those units.
  */
 
 import { conflictBetween, type MachineEntry, replaceBetween, type UnitEntry } from './entries.ts'
@@ -8,28 +8,28 @@ import { createPendingQueue, type PendingQueue } from './pending-queue.ts'
 import { createWorkQueue, type WorkQueue } from './work-queue.ts'
 
 export type DirtyUnits = {
-  /** Units whose place needs another look. */
+  /** Scheduled units whose placement must be checked again. */
   readonly review: WorkQueue
-  /** Units in a Replaces relation with one on their machine, and maybe some that are not. */
+  /** Units that may have a `Replaces=` relation with another unit on their machine. */
   readonly replaced: WorkQueue
   readonly waiting: PendingQueue
-  /** Replaced units for which there was no other machine, and at which versions of cluster and machine. */
+  /** Replaced units that fitted on no other machine, with the versions of cluster and machine at that attempt. */
   readonly stuck: Map<UnitEntry, string>
-  /** Changes whenever room is made anywhere, or something arrives that others may need beside them. */
+  /** Increases when a unit leaves a machine, a possible peer arrives, or a machine joins or leaves. */
   readonly version: () => number
-  /** Tries something that it undoes: nobody takes notice. */
+  /** Runs a trial that undoes its own moves, without marking any unit dirty. */
   readonly untracked: <T>(attempt: () => T) => T
 }
 
-/** What the cluster model tells. */
+/** The methods through which the cluster model reports events. */
 export type DirtyUnitsWriter = DirtyUnits & {
-  /** A unit that counts has another machine in the plan, or none. */
+  /** A scheduled unit was given another machine in the draft, or none. */
   readonly moved: (entry: UnitEntry, from: string | undefined) => void
   readonly entered: (machine: MachineEntry, entry: UnitEntry) => void
   readonly left: (machine: MachineEntry, entry: UnitEntry) => void
-  /** Units that wait for a peer may follow it to this machine. */
+  /** Makes this machine a candidate for pending units that name a unit on it in `MachineOf=`. */
   readonly wakeFollowers: (followers: ReadonlySet<UnitEntry> | undefined, machine: MachineEntry) => void
-  /** A machine came or went. */
+  /** A machine has joined or left. */
   readonly machinesChanged: () => void
   readonly forget: (entry: UnitEntry) => void
 }

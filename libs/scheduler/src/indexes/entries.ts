@@ -1,6 +1,6 @@
 /**
- * Units and machines as planning holds them: ranks instead of names and globs as numbers, so that no decision compares
- * texts. Only the cluster model writes the fields that are not `readonly`.
+ * The planner's internal form of units and machines. Names have ranks and globs have numbers, so that no decision
+ * compares strings. Only the cluster model writes the mutable fields.
  */
 import type { Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -8,64 +8,66 @@ import type { Shape } from './shape.ts'
 
 export type UnitEntry = {
   readonly unit: Unit
-  /** Grows with the name, but for neighbours that share one because the later came into a cluster that was planned. */
+  /**
+   * Sort key in name order. A unit that is added later shares its predecessor's rank; `byName` then compares the names.
+   */
   readonly rank: number
   readonly isWanted: boolean
   readonly isGlobal: boolean
-  /** What it is to a machine: load, conflict and peer; `none` for one that should not run. */
+  /** How the unit counts for load, conflicts and `MachineOf=`. It is `none` if the unit should not run. */
   readonly role: 'scheduled' | 'global' | 'none'
   shape: Shape
-  /** The ID of its machine in the plan in the making; that machine may be gone. */
+  /** ID of the unit's machine in the draft. That machine may be lost. */
   machine: string | undefined
-  /** The same machine while it is live and has the unit among its own. */
+  /** The entry of that machine, while it is alive and lists the unit. */
   liveMachine: MachineEntry | undefined
-  /** Where it is in the list of that machine. */
+  /** The unit's index in that machine's list of scheduled units. */
   slot: number
-  /** The ID of its machine in the registry, once the last plan is done. */
+  /** ID of the unit's machine in the registry, assuming that the last plan was carried out. */
   storedMachine: string | undefined
-  /** Units with a MachineOf on it, if any. */
+  /** The units that name this one in `MachineOf=`, if any. */
   followers: ReadonlySet<UnitEntry> | undefined
 }
 
 export type MachineEntry = {
   machine: Machine
-  /** Grows with the ID; changes when machines join. */
+  /** Sort key in ID order. It may change when machines join. */
   rank: number
-  /** The number of units on it. */
+  /** Number of units on the machine. */
   load: number
-  /** The scheduled units that count, and the global units that find room beside them. */
+  /** The scheduled units that should run, and the global units that do not conflict with them. */
   readonly units: UnitsOnMachine
-  /** The global units among them. */
+  /** The global units in `units`. */
   globals: ReadonlySet<UnitEntry>
   isGone: boolean
-  /** Changes with the units that are here. */
+  /** Increases whenever a unit enters or leaves the machine. */
   version: number
 }
 
 /** The units on one machine; see `Occupancy`. */
 export type UnitsOnMachine = {
-  /** In no order; it must not be held while units come and go. */
+  /** All units, unordered. The array is invalid after the next `add` or `remove`. */
   readonly members: readonly UnitEntry[]
-  /** Those that are not global; it must not be held while units come and go. */
+  /** The units that are not global. The array is invalid after the next `add` or `remove`. */
   readonly scheduled: readonly UnitEntry[]
   has(entry: UnitEntry): boolean
   add(entry: UnitEntry): void
   remove(entry: UnitEntry): void
-  /** Whether it conflicts with any other member; it may be a member itself. */
+  /** Whether the unit conflicts with any other member. The unit itself may be a member. */
   hasConflict(entry: UnitEntry): boolean
-  /** The first other member by name that it conflicts with. */
+  /** The conflicting member with the smallest name. */
   firstConflict(entry: UnitEntry): UnitEntry | undefined
-  /** Whether any other member might replace it or be replaced by it; `false` is certain. */
+  /** Whether the unit may have a `Replaces=` relation with another member. Only `false` is certain. */
   mayReplace(entry: UnitEntry): boolean
-  /** The first other member by name in a Replaces relation with it. */
+  /** The member with the smallest name that has a `Replaces=` relation with the unit. */
   firstReplace(entry: UnitEntry): UnitEntry | undefined
 }
 
-/** For sorting: by name, without comparing texts where ranks differ. */
+/** Compares units by name. It compares strings only if the ranks are equal. */
 export const byName = (one: UnitEntry, other: UnitEntry): number =>
   one.rank - other.rank || (one === other ? 0 : compareText(one.unit.name, other.unit.name))
 
-/** The member with the smallest name that the test takes. */
+/** The member with the smallest name that passes the test. */
 export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntry) => boolean): UnitEntry | undefined {
   let first: UnitEntry | undefined
   for (const entry of members) {
@@ -74,7 +76,7 @@ export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntr
   return first
 }
 
-/** Units with a MachineOf on this one, in name order. */
+/** The units that name this one in `MachineOf=`, in name order. */
 export function followersOf({ followers }: UnitEntry): readonly UnitEntry[] {
   if (followers === undefined) return noEntries
   return followers.size === 1 ? [...followers] : [...followers].sort(byName)
@@ -85,14 +87,14 @@ const noEntries: readonly UnitEntry[] = []
 const intersect = (some: readonly number[], others: readonly number[]): boolean =>
   some.length > 0 && others.length > 0 && some.some((id) => others.includes(id))
 
-/** Which side's Conflicts forbids the two on one machine; the glob of `other` is looked at first, as in fleet. */
+/** Which unit's `Conflicts=` keeps the two apart, if any. As in fleet, the globs of `other` are checked first. */
 export function conflictBetween(entry: UnitEntry, other: UnitEntry): 'own' | 'other' | undefined {
   if (entry === other) return undefined
   if (intersect(other.shape.conflicts, entry.shape.matchedBy)) return 'other'
   return intersect(entry.shape.conflicts, other.shape.matchedBy) ? 'own' : undefined
 }
 
-/** Which of the two replaces the other; both directions at once cancel out. */
+/** Whether `entry` replaces `other` or is replaced by it. If each replaces the other, the two cancel out. */
 export function replaceBetween(entry: UnitEntry, other: UnitEntry): 'replaces' | 'replaced-by' | undefined {
   if (entry === other) return undefined
   const replaces = intersect(entry.shape.replaces, other.shape.matchedBy)

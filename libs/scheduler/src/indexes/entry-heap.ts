@@ -1,10 +1,10 @@
-/** Items in name order of a unit that goes with each, the smallest first. */
+/** A binary min-heap of items, ordered by the name of the unit that each item belongs to. */
 import { byName, type UnitEntry } from './entries.ts'
 
 export type EntryHeap<T> = {
   readonly push: (entry: UnitEntry, item: T) => void
   readonly pop: () => { readonly entry: UnitEntry; readonly item: T } | undefined
-  /** Pops, having pushed: cheap when what is pushed is the smallest. */
+  /** A push followed by a pop. It takes O(1) if the pushed item is the smallest. */
   readonly pushAndPop: (entry: UnitEntry, item: T) => { readonly entry: UnitEntry; readonly item: T }
 }
 
@@ -12,7 +12,7 @@ export type EntryHeap<T> = {
 export function createEntryHeap<T>(): EntryHeap<T> {
   type Node = { readonly entry: UnitEntry; readonly item: T }
   const nodes: Node[] = []
-  /** Puts a node where the smallest was. */
+  /** Replaces the root with the node and sifts it down. */
   const sink = (node: Node): void => {
     let at = 0
     for (;;) {

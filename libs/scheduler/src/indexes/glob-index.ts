@@ -1,21 +1,21 @@
 /**
- * Which of many globs match a name, without trying them all: globs without wildcards are looked up, the others are
- * grouped by the text ahead of their first wildcard.
+ * Finds the globs that match a name without trying all of them. Globs without wildcards are looked up directly; the
+ * others are grouped by their literal prefix.
  */
 import { matchGlob } from '@cluster/unit-file'
 
 export type GlobIndex = {
-  /** The number of a glob, the same for equal globs; `undefined` for one that is not in use. */
+  /** The numeric ID of a glob; `undefined` if no unit uses it. */
   readonly idOf: (glob: string) => number | undefined
-  /** Numbers of the globs that match the whole name, ascending. */
+  /** IDs of the globs that match the whole name, in ascending order. */
   readonly matching: (name: string) => readonly number[]
-  /** One more use of a glob; whether it is the first. */
+  /** Increments the glob's reference count. Returns whether the glob is new. */
   readonly acquire: (glob: string) => boolean
-  /** One use less; whether it was the last, and the glob is gone. */
+  /** Decrements the glob's reference count. Returns whether the glob was removed. */
   readonly release: (glob: string) => boolean
 }
 
-/** The index of these globs, each in use as often as it is given. */
+/** Builds the index. Each occurrence of a glob counts as one reference. */
 export function indexGlobs(globs: Iterable<string> = []): GlobIndex {
   const known = new Map<string, { readonly id: number; uses: number }>()
   const byPrefix = new Map<string, Glob[]>()
@@ -81,7 +81,7 @@ export function indexGlobs(globs: Iterable<string> = []): GlobIndex {
 
 type Glob = { readonly id: number; readonly text: string; readonly matches: (name: string) => boolean }
 
-/** Names come in order, so the next one mostly begins as the last one did: what was found for it is kept. */
+/** The last lookup for one prefix length. Names arrive sorted, so the next name usually has the same prefix. */
 type PrefixLength = {
   readonly size: number
   readonly uses: number
@@ -89,7 +89,7 @@ type PrefixLength = {
   globs: readonly Glob[] | undefined
 }
 
-/** `matchGlob` of one glob; most are a text with one star, which is faster to tell. */
+/** Compiles a glob into a matcher equal to `matchGlob`, with a fast path for the common case of a single star. */
 function globMatcher(glob: string): (name: string) => boolean {
   const [, prefix, suffix] = /^([ -)+->@-Z^-~]*)\*([ -)+->@-Z^-~]*)$/.exec(glob) ?? []
   if (prefix === undefined || suffix === undefined) return (name) => matchGlob(glob, name)
@@ -101,7 +101,7 @@ function globMatcher(glob: string): (name: string) => boolean {
   }
 }
 
-/** The text ahead of the first wildcard; `undefined` for a glob without any, which matches itself alone. */
+/** The text before the first wildcard; `undefined` if the glob has none. */
 export function literalPrefix(glob: string): string | undefined {
   const wildcard = glob.search(/[*?[\\]/)
   return wildcard < 0 ? undefined : glob.slice(0, wildcard)

@@ -1,20 +1,20 @@
-/** Global units: on each machine those with the right metadata that find room beside its scheduled units. */
+/** Tracks which global units run on each machine: those whose metadata matches and that conflict with no unit there. */
 import type { DirtyUnitsWriter } from './dirty-units.ts'
 import { byName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
 export type GlobalUnits = {
-  /** Finds out anew which of them are on a machine. */
+  /** Recomputes the global units of a machine. */
   readonly fill: (machine: MachineEntry) => void
-  /** Whether a unit conflicts with any of them: only then its coming and going can change which ones find room. */
+  /** Whether a unit conflicts with any global unit. Only then can moving it change where global units run. */
   readonly isNear: (entry: UnitEntry) => boolean
   readonly add: (entry: UnitEntry) => void
   readonly remove: (entry: UnitEntry) => void
-  /** Units have other shapes than before. */
+  /** Rebuilds the glob sets after the shapes of units have changed. */
   readonly reshaped: () => void
 }
 
-/** @param entries in name order; those that are not global are left out */
+/** @param entries all units in name order; only the global ones are used */
 export function createGlobalUnits(
   entries: readonly UnitEntry[],
   machines: MachineTable,
@@ -28,7 +28,7 @@ export function createGlobalUnits(
     matches = new Set(globals.flatMap(({ shape }) => shape.matchedBy))
   }
 
-  /** They give way to scheduled units; among themselves the smaller name has the room. */
+  /** In a conflict, a scheduled unit wins over a global one. Between two global units the smaller name wins. */
   const fill = (machine: MachineEntry): void => {
     if (globals.length === 0 && machine.globals.size === 0) return
     const before = machine.globals

@@ -1,23 +1,22 @@
-/** Machines in the order in which fleet offers them units: fewest units first, then by ID. */
+/** Machines in fleet's scheduling order: fewest units first, then by ID. */
 import { createOrderedBits, type OrderedBits } from './ordered-bits.ts'
 
 export type LoadIndex = {
-  /** Takes a machine in, with this load. */
+  /** Adds a machine with this load. */
   readonly enter: (machine: number, load: number) => void
-  /** Leaves a machine out; its load must be the one it has. */
+  /** Removes a machine. `load` must be its current load. */
   readonly leave: (machine: number, load: number) => void
-  /** Gives a machine another load. */
+  /** Changes the load of a machine. */
   readonly move: (machine: number, from: number, to: number) => void
-  /** The first machine in order of (load, rank) that `test` takes; -1 when it takes none. */
+  /** The first machine in (load, rank) order that passes `test`, or -1. */
   readonly find: (test: (machine: number) => boolean) => number
 }
 
 type Bucket = { readonly machines: OrderedBits; count: number }
 
 /**
- * No machines yet. Each change takes O(log n), each step of `find` as well.
- *
- * @param capacity machines are their ranks in ID order, from 0 and below this
+ * Creates an empty index. Each change and each step of `find` takes O(log n).
+ * @param capacity machines are identified by their rank, which must be below this
  */
 export function createLoadIndex(capacity: number): LoadIndex {
   const buckets: (Bucket | undefined)[] = []
@@ -50,7 +49,7 @@ export function createLoadIndex(capacity: number): LoadIndex {
     bucket.machines.remove(machine)
     bucket.count--
     if (bucket.count > 0) return
-    // A cluster of many machines passes through many loads; only the current ones keep a bucket.
+    // Loads change often, so empty buckets are recycled and only the loads in use have one.
     buckets[load] = undefined
     spare.push(bucket)
     loads.remove(load)

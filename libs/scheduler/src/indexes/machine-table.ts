@@ -1,6 +1,6 @@
 /**
- * The live machines in ID order, and in the order in which units are offered to them: all of them, and for each
- * metadata requirement those that meet it.
+ * The live machines, indexed by ID and by load. Each metadata requirement has its own load index of the machines that
+ * meet it.
  */
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
@@ -15,32 +15,32 @@ export type MachineTable = {
   /** In ID order. */
   readonly inOrder: readonly MachineEntry[]
   readonly byId: (id: string) => MachineEntry | undefined
-  /** Those whose ID begins with these 8 characters, in ID order. */
+  /** The machines whose ID begins with these 8 characters, in ID order. */
   readonly byShortId: (shortId: string) => readonly MachineEntry[]
   readonly changeLoad: (machine: MachineEntry, by: number) => void
-  /** From now on notes each machine whose load changes; `undefined`: no more. */
+  /** Records every later load change in the given map. `undefined` stops the recording. */
   readonly trackLoads: (notes: LoadChanges | undefined) => void
   readonly meets: (machine: MachineEntry, requirement: MetadataRequirement | undefined) => boolean
-  /** The one with the fewest units, then the smallest ID, of those that meet the requirement and pass the test. */
+  /** The least loaded machine that meets the requirement and passes the test. The smallest ID wins a tie. */
   readonly leastLoaded: (
     requirement: MetadataRequirement | undefined,
     test: (machine: MachineEntry) => boolean,
   ) => MachineEntry | undefined
-  /** A new machine. Takes O(log n), and O(n) when there is no room left between two IDs. */
+  /** Adds a machine. Takes O(log n), or O(n) if no rank is free between its neighbours. */
   readonly join: (machine: Machine) => MachineEntry
   readonly leave: (machine: MachineEntry) => void
   readonly relabel: (entry: MachineEntry, machine: Machine) => void
-  /** Forgets a requirement that no unit has any more. */
+  /** Drops the index of a requirement that no unit has any more. */
   readonly forget: (requirement: MetadataRequirement) => void
 }
 
-/** Machines whose load changed, with what it was before; `undefined` for a machine that came. */
+/** The machines whose load has changed, with their previous load; `undefined` for a machine that has joined. */
 export type LoadChanges = Map<MachineEntry, number | undefined>
 
-/** The machines that meet a requirement: by rank whether one does, and in order of load. */
+/** The machines that meet one metadata requirement: a flag per rank, and a load index. */
 type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
 
-/** Ranks for each machine, so that others can join between two of them. */
+/** Distance between ranks, so that new machines can join without renumbering. */
 const gap = 4
 
 /** @throws SchedulerError scheduler/duplicate-machine */
@@ -49,7 +49,7 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
   const byId = new Map<string, MachineEntry>()
   for (const entry of inOrder) byId.set(entry.machine.id, entry)
   if (byId.size < inOrder.length) throw duplicate(inOrder)
-  /** Made when somebody first asks: few units name a machine. */
+  /** Built on first use, because few units have `MachineID=`. */
   let byShortId: Map<string, MachineEntry[]> | undefined
 
   let byRank: (MachineEntry | undefined)[] = []
@@ -199,7 +199,7 @@ const createMachineEntry = (machine: Machine, rank: number): MachineEntry => ({
   version: 0,
 })
 
-/** Where the ID is, or belongs, in a list in ID order. */
+/** Binary search: the index at which the ID is, or would be inserted. */
 function positionOf(entries: readonly MachineEntry[], id: string): number {
   let low = 0
   let high = entries.length

@@ -1,15 +1,15 @@
 /**
- * The units on one machine, counted by the globs they carry and the globs that match them: whether a unit conflicts
- * with any of them takes as many look-ups as it has globs, however many units there are.
+ * The units on one machine, with counts of the globs that they declare and the globs that match their names. A conflict
+ * check takes one lookup per glob of the unit, however many units the machine has.
  */
 import { conflictBetween, firstByName, replaceBetween, type UnitEntry, type UnitsOnMachine } from './entries.ts'
 
-/** A class because there are thousands: an object with methods of its own would take ten times the memory. */
+/** A class, because there are thousands of instances: closures per instance would take ten times the memory. */
 export class Occupancy implements UnitsOnMachine {
-  /** Each knows its place in here, so that the last one can fill a gap. */
+  /** Each entry stores its index in `slot`, so a removal can move the last entry into the gap. */
   readonly #scheduled: UnitEntry[] = []
   #globals: Set<UnitEntry> | undefined
-  // Made when the first glob comes: many machines of a large cluster have none.
+  // Created on demand, because many machines have no unit with globs.
   #conflictCarriers: Counts | undefined
   #replaceCarriers: Counts | undefined
   #matches: Counts | undefined
@@ -75,7 +75,7 @@ export class Occupancy implements UnitsOnMachine {
     if (matchedBy.length > 0) this.#matches = counted(this.#matches, matchedBy, by)
   }
 
-  /** Whether a member but the entry itself carries a glob that matches it, or matches a glob it carries. */
+  /** Whether another member declares a glob that matches the unit, or matches a glob that the unit declares. */
   #meets(entry: UnitEntry, own: readonly number[], carriers: Counts | undefined): boolean {
     const { matchedBy } = entry.shape
     if (carriers !== undefined) {
@@ -95,7 +95,7 @@ export class Occupancy implements UnitsOnMachine {
   }
 }
 
-/** How many members have a glob. */
+/** Number of members per glob ID. */
 type Counts = Map<number, number>
 
 function counted(counts: Counts = new Map(), globs: readonly number[], by: number): Counts {

@@ -1,4 +1,7 @@
-/** A set of small whole numbers in order: a bit each, and above every 32 bits one that says whether any is set. */
+/**
+ * An ordered set of small integers, as a hierarchical bitmap: each level has one bit per non-empty word of the level
+ * below.
+ */
 
 export type OrderedBits = {
   readonly add: (value: number) => void

@@ -1,6 +1,7 @@
 /**
- * Units without a machine, by shape. A shape sleeps once no machine was found for it: nothing but an event on some
- * machine can change that, so only those machines are looked at when it wakes.
+ * The units without a machine, grouped by shape, like kube-scheduler's queue of unschedulable pods. A shape sleeps when
+ * no machine fits it. Only an event on a machine can change that, so a woken shape is checked against only the machines
+ * that had one.
  */
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
@@ -10,26 +11,29 @@ import { createSortedEntries, type SortedEntries } from './sorted-entries.ts'
 export type PendingQueue = {
   readonly add: (entry: UnitEntry) => void
   readonly remove: (entry: UnitEntry) => void
-  /** The machines that may fit a shape; any other certainly does not. */
+  /** The only machines that may fit the shape; `unknown` if all must be checked. */
   readonly candidatesOf: (shape: Shape) => 'unknown' | ReadonlySet<MachineEntry>
-  /** No machine fits the shape now. */
+  /** Records that no machine fits the shape now. */
   readonly sleep: (shape: Shape) => void
-  /** The machine may fit a shape now. Nothing happens when no unit of that shape waits. */
+  /** Makes the machine a candidate for the shape. Does nothing if no unit of that shape is pending. */
   readonly wake: (shape: Shape, machine: MachineEntry) => void
-  /** A machine is new, or has other metadata. */
+  /** Wakes the shapes that a new or relabelled machine may fit. */
   readonly wakeByMachine: (
     machine: MachineEntry,
     meets: (requirement: MetadataRequirement | undefined) => boolean,
   ) => void
-  /** A machine with this ID came or went: what the ID stands for may have changed. */
+  /** Wakes the shapes whose `MachineID=` names this machine, which has joined or left. */
   readonly wakeByMachineId: (id: string) => void
-  /** A unit of the shape left the machine: what conflicts with it may fit. */
+  /** Wakes the shapes that conflict with a unit that has left the machine. */
   readonly wakeByDeparture: (left: Shape, machine: MachineEntry) => void
-  /** A unit that waits has another shape now that differs in globs nobody carries. */
+  /**
+   * Moves a pending unit to its new shape. It keeps its candidates, because the shapes differ only in a glob that no
+   * unit declares.
+   */
   readonly reshape: (entry: UnitEntry, before: Shape, change: () => void) => void
   /**
-   * Visits the waiting units that may find a machine, in name order; of a shape that goes to sleep no more. Shapes
-   * that wake meanwhile are visited from where the pass is.
+   * Visits the pending units of all awake shapes in name order. A shape that falls asleep is skipped from then on, and
+   * one that wakes is visited from the current position.
    */
   readonly inOrder: (visit: (entry: UnitEntry) => void) => void
 }
@@ -38,19 +42,19 @@ type Queue = {
   readonly shape: Shape
   readonly entries: SortedEntries
   candidates: 'unknown' | Set<MachineEntry>
-  /** Whether the indexes know it. Whatever happens is no news to a shape that never slept, and most never do. */
+  /** Whether the wake-up indexes contain the queue. A shape that never slept needs no wake-up, and most never sleep. */
   isIndexed: boolean
 }
 
 export function createPendingQueue(): PendingQueue {
   const queues = new Map<Shape, Queue>()
-  /** Lists of queues that closed; most open for one unit and close at once. */
+  /** Recycled lists of closed queues. Most queues are opened for one unit and closed at once. */
   const spare: SortedEntries[] = []
   const awake = new Set<Queue>()
-  /** By glob, the shapes that carry it in Conflicts, and those whose names it matches. */
+  /** By glob ID: the shapes that declare it in `Conflicts=`, and the shapes whose names it matches. */
   const carriers = new Map<number, Set<Queue>>()
   const matched = new Map<number, Set<Queue>>()
-  /** Shapes that depend on no peer. */
+  /** Shapes without `MachineOf=`. */
   const alone = new Set<Queue>()
   const byMachineId = new Map<string, Set<Queue>>()
   let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
@@ -159,7 +163,7 @@ export function createPendingQueue(): PendingQueue {
         const { entry, item: queue } = next
         if (awake.has(queue)) {
           pass.cursor = entry
-          // It may have found a place meanwhile, behind a unit that it follows.
+          // The unit may already have been scheduled in this pass, right after its `MachineOf=` peer.
           if (entry.machine === undefined && entry.shape === queue.shape) visit(entry)
         }
         const later = awake.has(queue) ? queue.entries.after(entry) : undefined

@@ -1,4 +1,4 @@
-/** Units of a cluster state as entries, with the tables that their entries share. */
+/** Converts the units of a cluster state into entries, and builds their glob and shape tables. */
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -16,8 +16,7 @@ export type PreparedUnits = {
 }
 
 /**
- * The units in name order, each where its `machine` says.
- *
+ * Returns the entries in name order, each on the machine that its unit names.
  * @throws SchedulerError scheduler/duplicate-unit
  */
 export function prepareUnits(units: ClusterState['units'], policy: Policy): PreparedUnits {
@@ -28,10 +27,10 @@ export function prepareUnits(units: ClusterState['units'], policy: Policy): Prep
   }
 }
 
-/** At most this many units are prepared between two pauses. */
+/** Maximum number of units that are prepared between two yields. */
 export const unitsPerBatch = 1000
 
-/** The same with pauses. */
+/** Like `prepareUnits`, but yields after each batch of units. */
 export function* prepareUnitsYielding(
   units: ClusterState['units'],
   policy: Policy,
@@ -41,7 +40,7 @@ export function* prepareUnitsYielding(
   const globs = globsOf(sorted)
   const shapes = createShapeTable()
   const entries: UnitEntry[] = []
-  // A function of its own: a loop in the generator itself was the slowest thing in a profile of explaining.
+  // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
   const prepareSome = (some: readonly Unit[]): void => {
     for (const unit of some) {
       const shape = shapes.acquire(unit, globs.idOf, globs.matching(unit.name))
@@ -85,7 +84,7 @@ export function createEntry(unit: Unit, rank: number, shape: Shape, policy: Poli
 }
 
 function sortByName(units: ClusterState['units']): readonly Unit[] {
-  // Below the surrogates the order of characters is the one that the engine compares by itself, several times as fast.
+  // Without surrogates, JavaScript's own string order equals byte order and is several times faster.
   const isPlain = !units.some(({ name }) => /[\ud800-\uffff]/.test(name))
   if (isPlain && isAscending(units)) return units
   const compare = isPlain ? compareUnits : (one: Unit, other: Unit): number => compareText(one.name, other.name)

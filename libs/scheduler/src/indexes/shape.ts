@@ -1,6 +1,6 @@
 /**
- * What a unit requires, as numbers. Units of equal shape fit the same machines, so that one answer serves all of them;
- * instances of a template mostly share one.
+ * A unit's requirements in interned form: its equivalence class for scheduling. Units with the same shape fit the same
+ * machines, so one result serves all of them. Instances of a template usually share a shape.
  */
 import type { Unit } from '../model.ts'
 
@@ -8,23 +8,23 @@ export type Shape = {
   readonly machineId: string | undefined
   readonly machineOf: readonly string[]
   readonly metadata: MetadataRequirement | undefined
-  /** Numbers of the unit's own Conflicts globs. */
+  /** IDs of the unit's `Conflicts=` globs. */
   readonly conflicts: readonly number[]
-  /** Numbers of the unit's own Replaces globs. */
+  /** IDs of the unit's `Replaces=` globs. */
   readonly replaces: readonly number[]
-  /** Numbers of all globs, of whichever unit and kind, that match its name. */
+  /** IDs of all globs, from any unit, that match this unit's name. */
   readonly matchedBy: readonly number[]
-  /** Equal for equal shapes. */
+  /** The key under which the shape is interned. */
   readonly key: string
 }
 
-/** Equal requirements are one object. */
+/** An interned metadata requirement: equal requirements share one object. */
 export type MetadataRequirement = { readonly required: Unit['requirements']['metadata'] }
 
 export type ShapeTable = {
-  /** The shape of a unit, one use of it more. Its globs must be known to `idOf`. */
+  /** Returns the unit's shape and increments its reference count. `idOf` must know the unit's globs. */
   readonly acquire: (unit: Unit, idOf: (glob: string) => number | undefined, matchedBy: readonly number[]) => Shape
-  /** One use less; the metadata requirement that nobody has any more, if any. */
+  /** Decrements the shape's reference count. Returns its metadata requirement if no unit uses that any more. */
   readonly release: (shape: Shape) => MetadataRequirement | undefined
 }
 
@@ -82,7 +82,7 @@ export function createShapeTable(): ShapeTable {
 
 const none: readonly never[] = []
 
-/** Most units require nothing. */
+/** The shape without any requirement, which most units have. */
 const plain: Shape = {
   machineId: undefined,
   machineOf: none,
@@ -110,7 +110,7 @@ function idsOf(patterns: readonly string[], idOf: (glob: string) => number | und
   return ids
 }
 
-// Each text behind its length: no text can look like two.
+// Each string is prefixed with its length, so that the key is unambiguous.
 
 const keyOfNames = (machineId: string | undefined, machineOf: readonly string[]): string =>
   `${machineId === undefined ? '' : keyOfText(machineId)},${keyOfTexts(machineOf)}`

@@ -1,4 +1,4 @@
-/** Units in name order, in short chunks: a change moves at most one chunk, however many units there are. */
+/** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
 import { compareText } from '../order.ts'
 import { byName, type UnitEntry } from './entries.ts'
 
@@ -6,24 +6,24 @@ export type SortedEntries = {
   readonly size: () => number
   readonly add: (entry: UnitEntry) => void
   readonly delete: (entry: UnitEntry) => void
-  /** The first one behind `entry` in name order, which need not be a member; the first of all without one. */
+  /** The first member after `entry`, which need not be a member itself. Without `entry`, the first member. */
   readonly after: (entry: UnitEntry | undefined) => UnitEntry | undefined
-  /** The last one with a smaller name. */
+  /** The last member with a smaller name. */
   readonly before: (name: string) => UnitEntry | undefined
-  /** Those whose names begin with the text, in name order; the list must not change meanwhile. */
+  /** The members whose names begin with the prefix, in order. The list must not change during the iteration. */
   readonly withPrefix: (prefix: string) => Iterable<UnitEntry>
   readonly [Symbol.iterator]: () => Iterator<UnitEntry>
 }
 
 const chunkMax = 512
 
-/** @param sorted members to begin with, in name order */
+/** @param sorted the initial members, in name order */
 export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEntries {
   const chunks: UnitEntry[][] = []
   for (let from = 0; from < sorted.length; from += chunkMax / 2) chunks.push(sorted.slice(from, from + chunkMax / 2))
   let size = sorted.length
 
-  /** The last chunk whose first member the test takes; 0 when it takes none. */
+  /** Binary search: index of the last chunk whose first member passes the test, or 0. */
   const chunkOf = (isAhead: (first: UnitEntry) => boolean): number => {
     let low = 0
     let high = chunks.length
@@ -35,7 +35,7 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
     }
     return Math.max(0, low - 1)
   }
-  /** How many members of a chunk the test takes; it takes the first ones. */
+  /** Binary search: number of leading members of the chunk that pass the test. */
   const countIn = (chunk: readonly UnitEntry[], isAhead: (entry: UnitEntry) => boolean): number => {
     let low = 0
     let high = chunk.length
@@ -54,7 +54,7 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
       size++
       const end = chunks.at(-1)
       const latest = end?.at(-1)
-      // Names mostly come in order; they fill one chunk after the other.
+      // Fast path: units are usually added in name order.
       if (end !== undefined && latest !== undefined && byName(latest, entry) < 0) {
         if (end.length < chunkMax) end.push(entry)
         else chunks.push([entry])
@@ -72,7 +72,7 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
     },
     delete(entry) {
       const front = chunks[0]
-      // Those that wait mostly leave in order.
+      // Fast path: pending units are usually removed in name order.
       if (front !== undefined && front[0] === entry) {
         size--
         front.shift()

@@ -1,6 +1,6 @@
 /**
- * The machines that the registry has for units, once the last plan is done: who is on a machine that is not live, and who
- * has none.
+ * The placements in the registry, assuming that the last plan was carried out. Tracks the units that are on a lost
+ * machine or on none.
  */
 import type { ClusterState } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -13,26 +13,29 @@ export type StoredPlacements = {
   readonly orphans: Map<string, string>
   /** Global units that have a target. */
   readonly targetedGlobals: ReadonlySet<UnitEntry>
-  /** IDs of machines that are not live but may be. */
+  /** IDs of machines that are not registered, but whose loss is not confirmed. */
   readonly unconfirmed: ReadonlySet<string>
-  /** Whether a machine that is not listed as alive may be so, and its units keep their place (docs/rules/fleet.md trap 5). */
+  /** Whether an unregistered machine keeps its units because its loss is not confirmed (docs/rules/fleet.md trap 5). */
   readonly mayBeAlive: (machine: string) => boolean
   /** Units that should run and have no live machine, as of the last `observeUnits`. */
   readonly unplaced: ReadonlySet<UnitEntry>
-  /** Brings `unplaced` up to date; names of those that were not in it and now are, and the other way round, in order. */
+  /** Updates `unplaced`. Returns the names that were added to it and removed from it, sorted. */
   readonly updateUnplaced: () => { readonly newly: readonly string[]; readonly noLonger: readonly string[] }
-  /** From now on notes each unit whose machine changes, with the one before; `undefined`: no more. */
+  /**
+   * Records every later change of a unit's machine in the given map, with the previous machine. `undefined` stops the
+   * recording.
+   */
   readonly noteChanges: (notes: Map<UnitEntry, string | undefined> | undefined) => void
 }
 
-/** What the cluster model tells. */
+/** The methods through which the cluster model reports events. */
 export type StoredPlacementsWriter = StoredPlacements & {
   readonly set: (entry: UnitEntry, machine: string | undefined) => void
   readonly add: (entry: UnitEntry) => void
   readonly remove: (entry: UnitEntry) => void
-  /** The machine is live. @returns the units that kept their place on it */
+  /** A machine has joined. @returns the units that were still assigned to it */
   readonly machineCame: (id: string) => ReadonlySet<UnitEntry>
-  /** The machine is not live (any more). @returns the units that keep their place on it, `left` among them */
+  /** A machine has left. @returns all units that are still assigned to it, including `left` */
   readonly machineWent: (id: string, left: readonly UnitEntry[], mayBeAlive: boolean) => ReadonlySet<UnitEntry>
 }
 
@@ -45,10 +48,10 @@ export function createStoredPlacements(
   const orphans = new Map(orphanTargets.map(({ unit, machine }) => [unit, machine]))
   const unconfirmed = new Set(unconfirmedMachines.filter((id) => machines.byId(id) === undefined))
   const targetedGlobals = new Set<UnitEntry>()
-  /** By the ID of a machine that is not live: the units that keep, or kept, their place there. */
+  /** For each lost machine's ID, the units that are still assigned to it. */
   const away = new Map<string, Set<UnitEntry>>()
   const unplaced = new Set<UnitEntry>()
-  /** Who may have begun or ceased to be unplaced since the last look, and who did and is gone. */
+  /** Units whose unplaced status may have changed since the last update, and unplaced units that were removed. */
   const toRecheck = new Set<UnitEntry>()
   const goneUnplaced = new Set<string>()
   let isUnplacedKnown = false

@@ -1,4 +1,4 @@
-/** All units by name, who follows whom by MachineOf, and what they share: globs and shapes. */
+/** All units by name, with their `MachineOf=` followers and their shared globs and shapes. */
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
@@ -9,22 +9,22 @@ import { createSortedEntries } from './sorted-entries.ts'
 
 export type UnitTable = {
   readonly byName: (name: string) => UnitEntry | undefined
-  /** All of them, in name order. */
+  /** Iterates over all units in name order. */
   readonly [Symbol.iterator]: () => Iterator<UnitEntry>
-  /** A new entry for a unit, whose globs are known. */
+  /** Adds a unit. The caller must call `acquireGlobs` first. */
   readonly add: (unit: Unit) => UnitEntry
-  /** Takes an entry out of all lists. */
+  /** Removes an entry from all indexes. */
   readonly remove: (entry: UnitEntry) => void
-  /** Makes the globs of a unit known; whether some are new. */
+  /** Registers the unit's globs. Returns whether any of them is new. */
   readonly acquireGlobs: (unit: Unit) => boolean
-  /** Gives back what a unit that was removed shared with others. */
+  /** Releases the globs and the shape of a removed unit. */
   readonly release: (entry: UnitEntry) => {
     readonly hasGlobsLess: boolean
     readonly unused?: MetadataRequirement | undefined
   }
 }
 
-/** @param reshape called when an entry has another shape: `change` gives it that */
+/** @param reshape called when an entry's shape must change; it has to call `change`, which sets the new shape */
 export function createUnitTable(
   { entries, globs, shapes }: PreparedUnits,
   policy: Policy,
@@ -58,7 +58,7 @@ export function createUnitTable(
     }
   }
 
-  /** A glob is new, or nobody carries it any more: every unit whose name it matches has another shape. */
+  /** A glob was added or removed, so every unit whose name it matches gets a new shape. */
   const rematch = (glob: string): void => {
     const prefix = literalPrefix(glob)
     const exact = byName.get(glob)

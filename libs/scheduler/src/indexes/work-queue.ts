@@ -1,6 +1,6 @@
 /**
- * Units that need a look. A pass over all units in name order, in which most visits change nothing, becomes a pass
- * over these: whoever is not on the agenda would be visited in vain.
+ * A set of units that the planner must check again, visited in name order. The result is the same as a pass over all
+ * units, because a visit of any other unit would change nothing.
  */
 import { byName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
@@ -10,8 +10,8 @@ export type WorkQueue = {
   readonly delete: (entry: UnitEntry) => void
   readonly clear: () => void
   /**
-   * Visits the members in name order, and those that are added meanwhile unless the pass is past their name. Members
-   * stay until they are deleted.
+   * Visits the members in name order. A unit that is added meanwhile is visited too, unless the pass is already past
+   * its name. Visiting does not remove a member.
    */
   readonly inOrder: (visit: (entry: UnitEntry) => void) => void
   readonly members: ReadonlySet<UnitEntry>
@@ -19,7 +19,7 @@ export type WorkQueue = {
 
 export function createWorkQueue(): WorkQueue {
   const members = new Set<UnitEntry>()
-  /** Those that were added during a visit. */
+  /** Units that were added during the current visit. */
   const late: UnitEntry[] = []
   let isVisiting = false
   return {
@@ -33,7 +33,7 @@ export function createWorkQueue(): WorkQueue {
     inOrder(visit) {
       if (members.size === 0) return
       const sorted = [...members].sort(byName)
-      /** Made with the first one: mostly there is none. */
+      /** Created on demand, because most passes add no unit. */
       let additions: EntryHeap<undefined> | undefined
       let index = 0
       let addition: ReturnType<EntryHeap<undefined>['pop']>

@@ -1,11 +1,11 @@
 /**
- * Mass loss: when several machines vanish at once it is more often the network than the machines, and moving everything
- * that was on them onto the rest makes it worse. The brake holds such moves back until somebody looks, or the machines
- * return. Pure: what was moved before, and what time it is, are given.
+ * The brake limits evictions after a mass loss. When several machines vanish at once, the cause is usually the network,
+ * and moving all their units overloads the rest. The brake holds these moves until an operator releases it or the
+ * machines return. Pure: history and time are arguments.
  */
 import type { ClusterTask } from '../model.ts'
 
-/** When mass loss is held back. */
+/** The thresholds at which the brake holds moves back. */
 export type BrakePolicy = {
   /** The share of all placed units that may leave lost machines within the window; 1 never brakes. */
   readonly movedShareMax: number
@@ -18,17 +18,17 @@ export type BrakePolicy = {
 /** A third of the units within a minute, and the loss of a single machine is never braked. */
 export const defaultBrakePolicy: BrakePolicy = { movedShareMax: 1 / 3, windowMs: 60_000, freeLosses: 1 }
 
-/** What happened before a plan; the caller keeps it. */
+/** Earlier losses and moves. The caller keeps this between plans. */
 export type BrakeHistory = {
-  /** When each lost machine vanished. One that is absent here vanished now. */
+  /** When each lost machine vanished. A lost machine without an entry counts as lost now. */
   readonly lostAtMs: ReadonlyMap<string, number>
   /** When units were moved off lost machines before, one entry per unit and move. */
   readonly movedAtMs: readonly number[]
-  /** Until when somebody has released the brake. */
+  /** The time until which an operator has released the brake. */
   readonly releasedUntilMs?: number
 }
 
-/** What a plan would be carried out on. */
+/** The state of the cluster that the brake judges a plan against. */
 export type BrakeSituation = {
   readonly nowMs: number
   /** Units that are placed, before the plan. */
@@ -38,32 +38,32 @@ export type BrakeSituation = {
   readonly history: BrakeHistory
 }
 
-/** Whether a plan may be carried out as it is, or what of it. */
+/** Whether all tasks of a plan may be carried out, or only some. */
 export type BrakeDecision =
   | { readonly kind: 'allowed'; readonly tasks: readonly ClusterTask[] }
   | {
       readonly kind: 'held'
-      /** What may be done all the same: everything that does not come from the loss. */
+      /** The tasks that may still be carried out, because the loss did not cause them. */
       readonly tasks: readonly ClusterTask[]
       readonly held: readonly ClusterTask[]
       readonly reason: BrakeReason
     }
 
-/** Why tasks are held; `brakeText` says it in words. */
+/** Why the brake holds tasks back. `brakeText` renders it. */
 export type BrakeReason = {
   /** The machines that vanished within the window, by ID. */
   readonly lostMachines: readonly string[]
-  /** Units that would move now, and those that did within the window. */
+  /** Number of units that would move now, and of those that have moved within the window. */
   readonly wouldMove: number
   readonly moved: number
-  /** How many may, of how many. */
+  /** Number of units that may move within the window, out of `placedUnits`. */
   readonly allowed: number
   readonly placedUnits: number
 }
 
 /**
- * Whether a plan may be carried out. Held are the tasks of units that leave lost machines; all others go on, and so do
- * units of a machine that was lost alone, longer ago than the window.
+ * Decides whether a plan may be carried out. Only tasks of units that leave lost machines are held. They are allowed if
+ * few units move, or if at most `freeLosses` machines were lost within the window.
  */
 export function brake(
   tasks: readonly ClusterTask[],

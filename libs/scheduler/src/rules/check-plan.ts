@@ -1,6 +1,6 @@
 /**
- * What must be true of any plan and any placement, checked without the planner: globs are matched one by one, and
- * every machine is looked at as a whole. For tests, and for whoever doubts a plan.
+ * An independent checker for plans and placements. It shares no index with the planner: it matches globs one by one and
+ * examines each machine as a whole. Used by tests, and by callers that want to verify a plan.
  */
 import { applyTasks } from '../apply-tasks.ts'
 import type { ClusterState, ClusterTask, Machine, Unit } from '../model.ts'
@@ -11,7 +11,7 @@ import { hasMetadata, missingMetadata } from './metadata.ts'
 import { isMachine } from './placement-rules.ts'
 import { isWanted } from './target-state.ts'
 
-/** A rule that a plan breaks, and the unit it breaks it for. */
+/** A placement rule that a plan violates for one unit. */
 export type PlanViolation = {
   readonly unit: string
   readonly rule: /** A task on a unit that the state does not have. */
@@ -22,33 +22,33 @@ export type PlanViolation = {
     | 'already-placed'
     /** A task puts a unit on a machine that takes no further units. */
     | 'cordoned'
-    /** It is, or is put, on a machine that is not alive. */
+    /** The unit is on a machine that is not alive, or a task puts it there. */
     | 'machine-gone'
-    /** It has a machine and should not run. */
+    /** The unit has a machine although it should not run. */
     | 'inactive'
-    /** It is global and has a machine, which the policy has removed. */
+    /** A global unit has a target key, which this policy removes. */
     | 'global'
-    /** A machine is kept for a unit that does not exist, which the policy has removed. */
+    /** A target key has no unit, and this policy removes such keys. */
     | 'orphan-target'
     | 'machine-id'
-    /** `other` is the key. */
+    /** The machine lacks required metadata; `other` is the key. */
     | 'metadata'
-    /** `other` is the peer. */
+    /** A `MachineOf=` peer is not on the machine; `other` is its name. */
     | 'peer-missing'
     /** `other` is the unit it conflicts with. */
     | 'conflict'
     /** `other`, on the same machine, replaces it, and another machine would take it. */
     | 'replaced'
   readonly machine?: string | undefined
-  /** What it cannot be with, or lacks. */
+  /** The other unit or the metadata key that the violation is about. */
   readonly other?: string | undefined
-  /** For a person: what is wrong. */
+  /** The violation as text. */
   readonly message: string
 }
 
 /**
- * Tasks that cannot be done in their order, and everything that is wrong with the placement they lead to. None: all is
- * well. A plan that leaves a unit waiting breaks no rule.
+ * Returns the tasks that cannot be carried out in the given order, and all violations in the resulting placement.
+ * Leaving a unit unplaced is no violation.
  */
 export function checkPlan(
   state: ClusterState,
@@ -84,8 +84,8 @@ function checkTasks(state: ClusterState, tasks: readonly ClusterTask[]): readonl
 }
 
 /**
- * Everything that is wrong with where units are, in name order. Units on machines that may be alive are not looked at
- * under a policy that keeps them, nor units that keep their place on a lost machine under a policy that lets them.
+ * Returns all violations in a placement, in name order. Units on unconfirmed or lost machines are skipped if the policy
+ * lets them stay there.
  */
 export function checkPlacement(state: ClusterState, policy: Policy = defaultPolicy): readonly PlanViolation[] {
   const spared = new Set(policy.unconfirmedLoss === 'keep-units' ? state.unconfirmedMachines : [])
@@ -118,7 +118,7 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
     const here = scene.get(id)
     if (here !== undefined)
       return [...checkUnit(unit, here, broken), ...checkReplaced(unit, here, scene, policy, broken)]
-    // Whether another machine fits a unit that keeps its lost place is the planner's question, not a rule of placement.
+    // This checker does not verify that no other machine would fit a unit that stays on a lost one.
     const isSpared = policy.lostPlaces === 'kept-until-another-fits' || spared.has(id)
     return isSpared ? [] : broken('machine-gone', 'that machine is not alive')
   })
@@ -127,14 +127,14 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
 
 type Report = (rule: PlanViolation['rule'], message: string, other?: string) => readonly PlanViolation[]
 
-/** A live machine and what runs there. */
+/** A live machine and its units. */
 type Place = {
   readonly machine: Machine
   /** Scheduled units that should run. */
   readonly scheduled: readonly Unit[]
-  /** Those, and the global units that find room beside them. */
+  /** The scheduled units, and the global units that do not conflict with them. */
   readonly present: readonly Unit[]
-  /** What would be present if others were scheduled. */
+  /** The same machine with other scheduled units. */
   readonly with: (scheduled: readonly Unit[]) => Place
 }
 
@@ -158,7 +158,7 @@ function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesByI
   return new Map(machines.map((machine) => [machine.id, placeOf(machine, onMachine.get(machine.id) ?? [])]))
 }
 
-/** Global units give way to scheduled ones; among themselves the smaller name has the room. */
+/** In a conflict, a scheduled unit wins over a global one. Between two global units the smaller name wins. */
 function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: readonly Unit[]): readonly Unit[] {
   const present = [...scheduled]
   for (const unit of globals) {
@@ -188,8 +188,8 @@ const missingPeers = ({ requirements }: Unit, present: readonly Unit[]): readonl
   [...new Set(requirements.machineOf)].filter((peer) => !present.some(({ name }) => name === peer))
 
 /**
- * docs/rules/fleet.md trap 9: fleet parts any such pair; under the repaired rule they stay together while no other
- * machine fits.
+ * fleet always separates a unit from the one that replaces it. With the fix for docs/rules/fleet.md trap 9, they stay
+ * together while no other machine fits.
  */
 function checkReplaced(
   unit: Unit,
@@ -207,7 +207,7 @@ function checkReplaced(
   return by.flatMap(({ name }) => broken('replaced', `${name} replaces it${remedy}`, name))
 }
 
-/** A machine that takes the unit and what is here because of it, when those that stay lack nobody. */
+/** A machine that fits the unit and its `MachineOf=` followers, provided that no unit left behind loses a peer. */
 function destinationOf(unit: Unit, here: Place, scene: MachinesById): Place | undefined {
   const group = new Set([unit])
   for (const { name } of group) {

@@ -1,14 +1,16 @@
-/** What the globs of two units say of each other, matched one by one: for few questions, without any index. */
+/**
+ * `Conflicts=` and `Replaces=` between two units, matched without an index. For occasional checks outside the planner.
+ */
 import { matchGlob } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
-/** Whether the Conflicts of either side match the other one. */
+/** Whether the `Conflicts=` of either unit matches the other. */
 export const isConflict = (one: Unit, other: Unit): boolean =>
   one.name !== other.name &&
   (one.requirements.conflicts.some((glob) => matchGlob(glob, other.name)) ||
     other.requirements.conflicts.some((glob) => matchGlob(glob, one.name)))
 
-/** Whether the first replaces the other one; two that replace each other do not. */
+/** Whether the first unit replaces the second. It does not if each replaces the other. */
 export const isReplacing = (one: Unit, other: Unit): boolean =>
   one.name !== other.name && hasReplaces(one, other) && !hasReplaces(other, one)
 

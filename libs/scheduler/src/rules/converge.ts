@@ -1,6 +1,6 @@
 /**
- * A whole plan at once: rounds until nothing is left to do (docs/rules/fleet.md trap 40: nobody waits a round for a
- * follower whose leader comes later in the alphabet). A plan applied to its state leaves nothing to plan.
+ * Plans until nothing is left to do, so that a follower does not wait a round for a peer with a later name
+ * (docs/rules/fleet.md trap 40). Planning the result gives no further tasks.
  */
 import { followersOf, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { Draft, Step } from './draft.ts'
@@ -22,15 +22,15 @@ export function converge(draft: Draft): readonly Step[] {
     placeWaiting(draft)
     return netSteps(draft)
   }
-  // Placing only takes room, so a unit that found none needs another look only when units have moved.
+  // Scheduling never frees a machine, so a pending unit needs another try only after replaced units have moved.
   do placeWaiting(draft)
   while (moveReplaced(draft))
   return netSteps(draft)
 }
 
 /**
- * Takes units off machines that cannot run them: first for reasons of their own, then of two that conflict the one
- * that gives way. A unit that leaves takes those along that are there because of it.
+ * Evicts the units that cannot stay: first those with unmet requirements, then the loser of each conflict. An evicted
+ * unit takes its `MachineOf=` followers along.
  */
 function evictUnable(draft: Draft): void {
   const { model } = draft
@@ -41,7 +41,7 @@ function evictUnable(draft: Draft): void {
       unscheduleReason(model, entry) ?? (machine && verdict ? reasonOf(entry, machine, verdict) : undefined)
     if (reason === undefined) return
     evict(draft, entry, reason)
-    // It waits, and is looked at when it finds a place.
+    // The unit is pending now, and is checked again when it is scheduled.
     model.dirty.review.delete(entry)
   })
   draft.forEachToReview((entry) => {
@@ -78,7 +78,7 @@ function evict(draft: Draft, first: UnitEntry, firstReason: string): void {
   }
 }
 
-/** Places every waiting unit that some machine fits, and behind each the followers that waited for it. */
+/** Schedules every pending unit that fits a machine, each followed directly by its pending followers. */
 function placeWaiting(draft: Draft): void {
   const { model } = draft
   model.dirty.waiting.inOrder((entry) => {
@@ -87,7 +87,7 @@ function placeWaiting(draft: Draft): void {
       if (!isWaiting(next)) continue
       const machine = selectMachine(model, next)
       if (machine === undefined) continue
-      // It fits, and whatever changes that will say so.
+      // The unit fits there. Any change that affects this queues it for review again.
       model.dirty.review.delete(next)
       draft.schedule(next, machine, waitingReason(targetStateWord(next.unit)))
       if (next.followers !== undefined) open.push(...followersOf(next).toReversed())
@@ -95,7 +95,7 @@ function placeWaiting(draft: Draft): void {
   })
 }
 
-/** Of the steps that led here the first that took a unit away and the last that gave it a machine. */
+/** Reduces the draft's steps to each unit's first unschedule and last schedule. */
 function netSteps({ steps, hasDetours }: Draft): readonly Step[] {
   if (!hasDetours()) return steps.filter(({ entry }) => entry.storedMachine !== entry.machine)
   const firstLeave = new Map<UnitEntry, Step>()

@@ -1,4 +1,7 @@
-/** One plan of a held cluster, which is then where the plan leads. Rules: docs/rules/fleet.md §5.4. */
+/**
+ * Computes one plan from the cluster model, and advances the model to the plan's result. Rules: docs/rules/fleet.md
+ * §5.4.
+ */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
@@ -8,7 +11,7 @@ import { verdictToStay } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
 import { clearStaleTargets } from './stale-targets.ts'
 
-/** The tasks of the engine. The model afterwards is the one of the state in which they are done. */
+/** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
 export function decide(model: ClusterModel): readonly ClusterTask[] {
   const { policy } = model
   const draft = createDraft(model)
@@ -20,7 +23,7 @@ export function decide(model: ClusterModel): readonly ClusterTask[] {
   if (draft.hasDetours() || policy.rounds === 'one') for (const { task, entry } of moves) carryOut(model, entry, task)
   else for (const { entry } of moves) if (entry.storedMachine !== entry.machine) model.store(entry, entry.machine)
   for (const { entry } of draft.steps) {
-    // A unit that found no other machine keeps its place in the registry and waits in the model.
+    // A unit on a lost machine that found no other stays assigned in the registry, and is pending in the model.
     if (entry.machine === entry.storedMachine || keepsLostMachine(model, entry)) continue
     model.move(entry, entry.storedMachine)
     model.dirty.review.add(entry)
@@ -28,7 +31,7 @@ export function decide(model: ClusterModel): readonly ClusterTask[] {
   return [...stale, ...moves.map(({ task }) => task)]
 }
 
-/** Takes the units off the agenda that are certain to stay. Without it a next plan looks at them in vain. */
+/** Removes the units that can stay where they are from the review queue, so that the next plan skips them. */
 export function pruneReviewQueue(model: ClusterModel): void {
   for (const entry of [...model.dirty.review.members]) if (canStay(model, entry)) model.dirty.review.delete(entry)
 }
@@ -47,7 +50,7 @@ function canStay(model: ClusterModel, entry: UnitEntry): boolean {
   return kind === 'fits' || (kind === 'replace' && model.policy.replacement === 'replaced-unit-if-it-fits')
 }
 
-/** As the conditional writes of the engine are: a unit is scheduled only if it is nowhere, see `applyTasks`. */
+/** Mirrors the engine's conditional writes: a unit is scheduled only if it has no machine. See `applyTasks`. */
 function carryOut(model: ClusterModel, entry: UnitEntry, { kind, machine }: ClusterTask): void {
   if (kind === 'schedule' && entry.storedMachine === undefined) model.store(entry, machine)
   if (kind === 'unschedule' && entry.storedMachine === machine) model.store(entry, undefined)
@@ -65,8 +68,8 @@ function clearTarget(model: ClusterModel, unit: string, machine: string): void {
 }
 
 /**
- * The steps but for those that only take a unit off a lost machine and find no other for it. Nothing else in the plan
- * depends on them: what is on a lost machine takes no room and is nobody's peer.
+ * Drops the steps that would take a unit off a lost machine without scheduling it elsewhere. No other step depends on
+ * them, because a unit on a lost machine causes no conflict and satisfies no `MachineOf=`.
  */
 function withoutFutileMoves(model: ClusterModel, steps: readonly Step[]): readonly Step[] {
   const isMove = ({ entry, task }: Step): boolean =>

@@ -1,4 +1,4 @@
-/** A plan in the making: the model and the steps that brought it where it is. */
+/** A draft is a plan under construction: the cluster model, and the steps that were applied to it so far. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { byName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
@@ -7,27 +7,27 @@ import { unableReason } from './reason.ts'
 export type Step = {
   readonly task: ClusterTask
   readonly entry: UnitEntry
-  /** In the first phase: the unit whose review led to it. */
+  /** For a step of the review phase, the unit whose review caused it. */
   readonly cause: UnitEntry | undefined
 }
 
 export type Draft = {
   readonly model: ClusterModel
   readonly steps: readonly Step[]
-  /** Whether some unit left a machine that it came to in this plan, or the model did not follow some task. */
+  /** Whether a unit was moved twice in this draft, or a task was recorded without changing the model. */
   readonly hasDetours: () => boolean
   /** Takes a unit off its machine. */
   readonly unschedule: (entry: UnitEntry, reason: string) => void
   readonly schedule: (entry: UnitEntry, machine: MachineEntry, reason: string) => void
-  /** A task that the model does not follow. */
+  /** Records a task without changing the model. */
   readonly note: (entry: UnitEntry, task: ClusterTask) => void
-  /** Visits in name order every unit whose place may need a change. */
+  /** Visits, in name order, every unit whose placement may have to change. */
   readonly forEachToReview: (visit: (entry: UnitEntry) => void) => void
-  /** All units have been reviewed once. */
+  /** Marks the end of the review phase. */
   readonly endFirstPhase: () => void
   /**
-   * The steps, and among those of the first phase the ones that take units off lost machines: units that found no other
-   * in earlier plans wait with everybody else, and leave their old place only when they get a new one.
+   * Merges the deferred unschedule tasks into the review phase's steps. A unit that an earlier plan left on a lost
+   * machine is pending, and is unscheduled only when it gets a new machine.
    */
   readonly withLateLeaves: (steps: readonly Step[]) => readonly Step[]
 }

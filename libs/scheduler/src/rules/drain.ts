@@ -1,19 +1,19 @@
 /**
- * The rule for drained machines, for the engine and for everybody who foretells what it does: such a machine counts as
- * lost. Nothing comes to it, what fits elsewhere leaves it, and the rest goes on where it is.
+ * Draining, shared by the engine and by what-if. The planner treats a drained machine as lost: it gets no new unit,
+ * units that fit elsewhere leave it, and the others keep running there.
  */
 import type { ClusterChange } from '../change.ts'
 import type { ClusterState, Machine } from '../model.ts'
 
-/** Whether the engine plans with a machine. */
+/** Whether the planner is given this machine, which it is unless the machine is drained. */
 export const isPlannedWith = ({ isDrained }: Machine): boolean => isDrained !== true
 
-/** The cluster as the engine plans it. */
+/** The cluster state without its drained machines, as the engine plans it. */
 export const withoutDrained = (state: ClusterState): ClusterState => ({
   ...state,
   machines: state.machines.filter(isPlannedWith),
 })
 
-/** The machines are drained. */
+/** The planner changes for draining these machines. */
 export const drainMachines = (ids: readonly string[]): readonly ClusterChange[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))

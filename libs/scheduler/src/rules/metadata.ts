@@ -1,4 +1,4 @@
-/** The metadata of machines: whether it is what a unit requires, and whether any unit can ask for it. */
+/** Matches machine metadata against `MachineMetadata=`, and finds mistakes in a machine's metadata. */
 import type { FleetRequirements } from '@cluster/unit-file'
 import type { Machine } from '../model.ts'
 
@@ -33,8 +33,8 @@ export function hasMetadata(required: FleetRequirements['metadata'], metadata: M
 }
 
 /**
- * What is odd in the metadata that a machine is given (`key=value,key=value`): it is taken as it stands, and no unit can
- * ask for it, or only a part of it counts.
+ * Returns warnings about a machine's metadata setting (`key=value,key=value`): pairs that no unit can match, and
+ * repeated keys.
  */
 export function metadataRemarks(text: string): readonly string[] {
   const seen = new Map<string, string>()

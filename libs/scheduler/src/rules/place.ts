@@ -1,4 +1,4 @@
-/** The machine for a unit that has none: of those that can run it, the one with the fewest units, then the smallest ID. */
+/** Selects the machine for a pending unit: the least loaded one that can run it, then the smallest ID. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { penaltyOf } from './placement-rules.ts'
@@ -29,7 +29,7 @@ export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEnt
   return found
 }
 
-/** The machines beside which no other needs a look. */
+/** Narrows the search to the only machines that can fit; `all` if it cannot be narrowed. */
 function candidatesFor(model: ClusterModel, entry: UnitEntry): 'all' | readonly MachineEntry[] {
   const named = namedByRules(model, entry)
   const awake = model.dirty.waiting.candidatesOf(entry.shape)
@@ -43,7 +43,7 @@ const byLoad = (one: MachineEntry, other: MachineEntry): number => one.load - ot
 function namedByRules(model: ClusterModel, { shape }: UnitEntry): 'all' | readonly MachineEntry[] {
   if (shape.machineId !== undefined) {
     const machine = model.machines.byId(shape.machineId)
-    // Short IDs may be shared.
+    // Several machines may have the same short ID.
     return machine === undefined ? model.machines.byShortId(shape.machineId) : [machine]
   }
   for (const name of shape.machineOf) {

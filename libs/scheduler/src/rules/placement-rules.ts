@@ -13,7 +13,7 @@ import {
 } from '../indexes/entries.ts'
 import { type MissingMetadata, missingMetadata } from './metadata.ts'
 
-/** What the first rule that is not met says, with the data that decided. */
+/** Whether a machine can run a unit: `fits`, or the first rule that objects, with its details. */
 export type Verdict =
   | { readonly kind: 'fits' }
   /** MachineID asks for another machine. */
@@ -21,16 +21,19 @@ export type Verdict =
   | { readonly kind: 'metadata'; readonly missing: readonly MissingMetadata[] }
   /** MachineOf names a unit that is not on the machine. */
   | { readonly kind: 'peer-missing'; readonly peer: string }
-  /** `declaredBy`: whose Conflicts decided. */
+  /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
   | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
-  /** Able, but one of the two is to move. `replaces`: the other one; `replaced-by`: this one. */
+  /**
+   * The machine can run the unit, but one unit must then move: the other one for `replaces`, this one for
+   * `replaced-by`.
+   */
   | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
   /** The machine takes no further units. */
   | { readonly kind: 'cordoned' }
   /** The machine is not alive. */
   | { readonly kind: 'machine-gone' }
 
-/** What a machine says to a unit. */
+/** The verdict on a unit for one machine. */
 export type MachineVerdict = { readonly machine: string; readonly verdict: Verdict }
 
 type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result

@@ -1,4 +1,7 @@
-/** What one machine must do to have what it should have. Rules and their order: docs/rules/fleet.md §6.3. */
+/**
+ * Plans the agent's tasks from the target and current units of one machine. Rules and their order: docs/rules/fleet.md
+ * §6.3.
+ */
 import type { CurrentUnit, MachineTask, TargetUnit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
@@ -18,11 +21,10 @@ const reasons = {
 } as const
 
 /**
- * The tasks of one round: unloads, loads, one reload if there were any of these, stops, restarts, starts; within each by
- * name.
- *
- * @param target as `targetUnits` answers it; when it is not certain there is nothing to do
- * @param current what the machine has, in any order
+ * The agent's tasks for one round: unloads, loads, one reload if files changed, stops, restarts and starts. Each group
+ * is in name order.
+ * @param target the result of `targetUnits`; if it is not certain, there are no tasks
+ * @param current the units that the machine has, in any order
  */
 export function planMachine(
   target: Pick<MachineTarget, 'units' | 'isCertain'>,
@@ -75,7 +77,7 @@ function planUnit(
     case 'loaded':
       return current.state === 'loaded' ? [] : [{ kind: 'stop', unit, reason: reasons.launched }]
     case 'unclear':
-      // fleet knows no way from here to a state it does not know, and says so in its log (trap 7).
+      // For an unknown target state, fleet only logs an error (trap 7).
       return []
     default:
       return state satisfies never

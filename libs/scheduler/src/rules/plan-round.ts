@@ -22,12 +22,12 @@ export function planRound(draft: Draft): readonly Step[] {
   return draft.steps
 }
 
-/** Whether it should be scheduled and is not. */
+/** Whether the unit should be scheduled and has no machine. */
 export const isWaiting = ({ role, machine }: UnitEntry): boolean => role === 'scheduled' && machine === undefined
 
 /**
- * Why a scheduled unit has no place at all, whatever its requirements say; `undefined` when it has one. A machine that
- * may be alive is neither: the unit is left alone.
+ * Why a unit must be unscheduled regardless of its requirements: it is inactive, or its machine is lost. `undefined`
+ * otherwise, and also while the loss is not confirmed.
  */
 export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string | undefined {
   const { machine: id } = entry
@@ -38,7 +38,7 @@ export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string 
   return unableReason(entry.unit.name, id, { kind: 'machine-gone' })
 }
 
-/** First phase of a round, for one unit. */
+/** The review phase for one unit: unschedules it if it cannot stay on its machine. */
 function reviewPlace(draft: Draft, entry: UnitEntry): void {
   const { model } = draft
   const reason = unscheduleReason(model, entry)
@@ -70,7 +70,7 @@ function displace(draft: Draft, machine: MachineEntry, name: string, reason: str
   model.dirty.review.add(displaced)
 }
 
-/** The replacements of one round of fleet's engine, for a plan that settles the rest by itself. */
+/** Applies fleet's `Replaces=` handling for one round, for `converge` under fleet's replacement policy. */
 export function displaceOnce(draft: Draft): void {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
 }

@@ -1,4 +1,4 @@
-/** The reasons of tasks in fleet's words (docs/rules/fleet.md §5.3, §5.4, §6.3), all in this place. */
+/** The reason texts of tasks, worded exactly as fleet logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
 import type { Verdict } from './placement-rules.ts'
 
@@ -10,7 +10,7 @@ export function unableReason(unit: string, machine: string, verdict: Verdict): s
       return ''
     case 'machine-gone':
       return `target Machine(${machine}) went away`
-    // Nothing leaves because of a cordon.
+    // Not used for a task: a cordon never evicts a unit.
     case 'cordoned':
       return unable('the machine is cordoned')
     case 'machine-id':
@@ -36,15 +36,17 @@ export const inactiveReason = 'target state inactive'
 
 const launchedReason = 'target state launched and unit not scheduled'
 
-/** One text for all units that are to be launched: there may be a million of them. */
+/**
+ * The reason for scheduling a pending unit. The common text is a constant, because there may be a million such tasks.
+ */
 export const waitingReason = (targetState: string): string =>
   targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
 
-/** Ours: fleet never moves a unit because of its leader. */
+/** Not in fleet, which never moves a unit together with its `MachineOf=` peer. */
 export const followReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
 
-/** Ours: fleet keeps such a key for ever (trap 58). */
+/** Not in fleet, which never removes such a target key (trap 58). */
 export const globalTargetReason = 'global unit needs no target'
 
-/** Ours: fleet keeps such a key for ever (trap 58). */
+/** Not in fleet, which never removes such a target key (trap 58). */
 export const orphanTargetReason = 'target of a unit that does not exist'

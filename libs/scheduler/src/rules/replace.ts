@@ -1,6 +1,6 @@
 /**
- * Replaces, repaired (docs/rules/fleet.md trap 9): of two units on one machine the replaced one moves, and the units
- * that follow it by MachineOf with it, to a machine that fits them all. Without such a machine everything stays.
+ * `Replaces=` with the fix for docs/rules/fleet.md trap 9: the replaced unit moves, with its `MachineOf=` followers, to
+ * a machine that fits all of them. If there is none, they stay.
  */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
@@ -9,10 +9,9 @@ import { missingPeer, penaltyOf } from './placement-rules.ts'
 import { followReason, unableReason } from './reason.ts'
 
 /**
- * Moves every replaced unit that fits elsewhere, in name order. Each move parts at least one pair and joins none, so
- * repeating it comes to an end.
- *
- * @returns whether any moved
+ * Moves every replaced unit that fits elsewhere, in name order. Each move separates at least one pair and creates none,
+ * so repeated calls terminate.
+ * @returns whether any unit moved
  */
 export function moveReplaced(draft: Draft): boolean {
   let moved = false
@@ -57,7 +56,7 @@ function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineE
   return true
 }
 
-/** The unit and, behind it, what is on the machine because of it. */
+/** The unit, followed by its transitive `MachineOf=` followers on the same machine. */
 function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly UnitEntry[] {
   const group = new Set([entry])
   for (const member of group) {
@@ -66,7 +65,7 @@ function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly Unit
   return [...group]
 }
 
-/** The least loaded other machine that fits all, and whose choice breaks nothing on the one they leave. */
+/** The least loaded other machine that fits the whole group, provided that no unit left behind loses a peer. */
 function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: MachineEntry): MachineEntry | undefined {
   return model.dirty.untracked(() => tryDestinations(model, group, from))
 }
@@ -77,7 +76,8 @@ function tryDestinations(
   from: MachineEntry,
 ): MachineEntry | undefined {
   for (const member of group) model.move(member, undefined)
-  // Without the group other global units may find room on `from`, and push out one that somebody needs.
+  // Without the group, another global unit may fit on `from` and displace a global unit that a remaining unit needs as
+  // its peer.
   const remainComplete = ![...from.units.members].some((entry) => missingPeer(model, entry, from) !== undefined)
   const to = remainComplete
     ? model.machines.leastLoaded(
@@ -89,7 +89,7 @@ function tryDestinations(
   return to
 }
 
-/** Whether they fit one after the other, each finding its peers there. Leaves the model as it was. */
+/** Whether the units fit on the machine in some order in which each finds its peers. Leaves the model unchanged. */
 function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: MachineEntry): boolean {
   const entered = new Set<UnitEntry>()
   for (let before = -1; before < entered.size && entered.size < group.length; ) {

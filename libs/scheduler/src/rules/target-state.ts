@@ -1,4 +1,4 @@
-/** What the target state of a unit means under a policy. */
+/** Interprets a unit's target state, including a missing or invalid one, under a policy. */
 import type { TargetState } from '../model.ts'
 import type { Policy } from '../policy.ts'
 
@@ -7,17 +7,20 @@ type WithTargetState = {
   readonly unknownTargetState?: string | undefined
 }
 
-/** The word as the registry has it; `''` when the key is missing. */
+/** The target state as stored in the registry; `''` if the key is missing. */
 export const targetStateWord = ({ targetState, unknownTargetState }: WithTargetState): string =>
   targetState ?? unknownTargetState ?? ''
 
-/** `unclear`: neither inactive nor one of the states an agent can bring about. */
+/**
+ * The target state under the policy. `unclear`: it is missing or invalid, and the policy does not treat that as
+ * inactive.
+ */
 export function effectiveTargetState(unit: WithTargetState, policy: Policy): TargetState | 'unclear' {
   if (unit.targetState !== undefined) return unit.targetState
   const reading = unit.unknownTargetState === undefined ? policy.missingTargetState : policy.unknownTargetState
   return reading === 'inactive' ? 'inactive' : 'unclear'
 }
 
-/** Whether a machine should have the unit: everything but inactive. */
+/** Whether the unit should be on a machine, which it should unless it is inactive. */
 export const isWanted = (unit: WithTargetState, policy: Policy): boolean =>
   effectiveTargetState(unit, policy) !== 'inactive'

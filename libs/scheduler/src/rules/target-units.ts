@@ -1,4 +1,4 @@
-/** What one machine should have: the decision of the agent. Rules: docs/rules/fleet.md §6.1. */
+/** The agent's decision about which units its machine should have. Rules: docs/rules/fleet.md §6.1. */
 import { byName, type UnitEntry } from '../indexes/entries.ts'
 import { Occupancy } from '../indexes/occupancy.ts'
 import { prepareUnits } from '../indexes/prepare-units.ts'
@@ -9,17 +9,17 @@ import { conflictWith, type Verdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
 export type OwnMachine = Machine & {
-  /** `false`: the registry has no entry of this machine (trap 1), so what it says of the machine's units is doubtful. */
+  /** `false` if the registry has no key for this machine (trap 1). Its list of units is then unreliable. */
   readonly isRegistered?: boolean | undefined
 }
 
-/** What one machine should have. */
+/** The units that one machine should have. */
 export type MachineTarget = {
-  /** In name order; inactive ones too. */
+  /** In name order, including inactive units. */
   readonly units: readonly TargetUnit[]
-  /** Units that belong on this machine and are kept off it, in name order. */
+  /** Units that belong on this machine but are refused because of a conflict, in name order. */
   readonly refused: readonly { readonly unit: string; readonly verdict: Verdict }[]
-  /** `false`: leave everything as it is until this machine is registered again. */
+  /** If `false`, the agent must change nothing until the machine is registered again. */
   readonly isCertain: boolean
 }
 
@@ -69,13 +69,13 @@ function belongsOn(unit: Unit, own: Machine): boolean {
   return hasMetadata(unit.requirements.metadata, own.metadata)
 }
 
-/** Who is asked first: in fleet the smaller name, under the shared rule of trap 10 scheduled units before global ones. */
+/** The order of precedence in a conflict: by name in fleet; scheduled before global units with the fix for trap 10. */
 function inOrderOfClaim(entries: readonly UnitEntry[], { conflicts }: Policy): readonly UnitEntry[] {
   if (conflicts === 'each-its-own') return entries
   return [...entries.filter(({ isGlobal }) => !isGlobal), ...entries.filter(({ isGlobal }) => isGlobal)]
 }
 
-/** In fleet even a unit that should not run keeps others off (traps 8 and 10). */
+/** In fleet, an inactive unit still blocks units that conflict with it (traps 8 and 10). */
 const inactiveTakesRoom = ({ isGlobal }: UnitEntry, policy: Policy): boolean =>
   isGlobal ? policy.inactiveGlobals === 'counted' : policy.conflicts === 'each-its-own'
 

@@ -1,28 +1,28 @@
 /**
- * Sockets, timers, paths and automounts belong on the machine of the unit that they start: systemd cannot start it
- * elsewhere. People rarely say so with `MachineOf=`, so it is understood. Pure.
+ * Gives sockets, timers, paths and automounts an implicit `MachineOf=` for the unit that they start. systemd can only
+ * start a unit on the same machine, and users rarely write the option. Pure.
  */
 import { triggeredBy, type UnitOption } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
-/** A unit with all that its text says. */
+/** A unit with its parsed options. */
 type WrittenUnit = Pick<Unit, 'requirements' | 'targetState'> & { readonly options: readonly UnitOption[] }
 
 export type TriggerAffinity = {
-  /** Takes a unit as it is now; `undefined`: there is none. */
+  /** Adds or updates a unit; `undefined` removes it. */
   readonly take: (name: string, unit: WrittenUnit | undefined) => void
-  /** The triggers whose place these units decide, themselves included. */
+  /** The trigger units that are among these units or start one of them. */
   readonly triggersAffectedBy: (names: ReadonlySet<string>) => ReadonlySet<string>
-  /** The requirements of a unit, with what is understood. */
+  /** The unit's requirements, including the implicit `MachineOf=`. */
   readonly effectiveRequirements: (name: string) => Unit['requirements'] | undefined
 }
 
 export function createTriggerAffinity(): TriggerAffinity {
-  /** As people wrote them. */
+  /** The units with their explicit requirements only. */
   const units = new Map<string, Pick<Unit, 'requirements' | 'targetState'> & { readonly starts?: string | undefined }>()
   const triggersOf = new Map<string, Set<string>>()
 
-  /** Whether a unit follows another one, as it says or as is understood, maybe by way of others. */
+  /** Whether a unit follows another one by explicit or implicit `MachineOf=`, directly or transitively. */
   const follows = (name: string, other: string, seen = new Set<string>()): boolean => {
     if (seen.has(name)) return false
     seen.add(name)
@@ -57,7 +57,8 @@ export function createTriggerAffinity(): TriggerAffinity {
       const started = units.get(unit?.starts ?? '')
       if (unit?.starts === undefined || started === undefined) return unit?.requirements
       const { requirements, starts } = unit
-      // What nobody wants on a machine decides nothing, and what is everywhere is here, too.
+      // No affinity is added for a started unit that is inactive or global, or if the trigger is global or has its own
+      // `MachineOf=`.
       const isPlaced = started.targetState === 'loaded' || started.targetState === 'launched'
       const isSaid = requirements.global || requirements.machineOf.length > 0 || started.requirements.global
       return !isPlaced || isSaid || follows(starts, name) ? requirements : { ...requirements, machineOf: [starts] }
@@ -65,7 +66,7 @@ export function createTriggerAffinity(): TriggerAffinity {
   }
 }
 
-/** The units with what is understood of them. */
+/** Returns the units with the implicit `MachineOf=` of sockets, timers, paths and automounts added. */
 export function withCompanions<Given extends Unit & WrittenUnit>(units: readonly Given[]): readonly Given[] {
   const affinity = createTriggerAffinity()
   for (const unit of units) affinity.take(unit.name, unit)
