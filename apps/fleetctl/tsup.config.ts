@@ -10,7 +10,7 @@ const rarelyNeeded = [
   'files/machine-crl',
   'files/quadlet-files',
   'machines/forward',
-  'machines/own-units',
+  'machines/host-units',
   'machines/process-log',
   'machines/store-client',
   'machines/this-computer',

@@ -1,10 +1,10 @@
 /** What commands are given: streams, time, files, programs, the daemon. `main.ts` gives the real ones, tests their own. */
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { HostUnit, UnitFileReader } from '@cluster/fleet-ops'
+import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
-import type { JournalEntry } from '@cluster/unit-manager'
+import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Settings } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
@@ -15,9 +15,9 @@ export type Host = {
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
-  /** Units of this computer's systemd by name; without names, all services that run. @throws OwnUnitError */
-  readonly readOwnUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
-  /** Puts fleetd's file in the place of the unit's own, while it runs. @throws OwnUnitError */
+  /** Units of this computer's systemd by name; without names, all services that run. @throws SystemdError */
+  readonly readHostUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
+  /** Puts fleetd's file in the place of the unit's own, while it runs. @throws SystemdError */
   readonly takeOver: (unit: HostUnit, text: string, directory: string) => Promise<void>
   /** Makes the folder that a file is to be in, if it can be made; nobody else may look into it. */
   readonly makeFolderFor: (path: string) => Promise<void>

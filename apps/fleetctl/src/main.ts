@@ -57,8 +57,8 @@ const surroundings = (settings: Settings): Context => ({
     machineId: async () => (await computer()).readMachineId(),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
-    readOwnUnits: async (names) => (await import('./machines/own-units.ts')).readOwnUnits(names),
-    takeOver: async (...given) => (await import('./machines/own-units.ts')).takeOver(...given),
+    readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),
+    takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOver(...given),
     makeFolderFor: async (path) => (await computer()).makeFolderFor(path),
     forward: async (path, signal) =>
       (await import('./machines/forward.ts')).forward(path, process.stdin, process.stdout, signal),

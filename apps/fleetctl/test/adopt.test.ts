@@ -1,4 +1,4 @@
-import type { HostUnit } from '@cluster/fleet-ops'
+import type { HostUnit } from '@cluster/unit-manager'
 import { describe, expect, it } from 'vitest'
 import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
 

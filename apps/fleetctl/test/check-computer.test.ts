@@ -1,15 +1,17 @@
 import { FleetApiError } from '@cluster/fleet-api'
+import type { HostProbe } from '@cluster/fleet-ops'
+import { checkHost } from '@cluster/fleet-ops'
 import { HttpError } from '@cluster/http'
+import { machineFilesIn } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
-import { checkComputer } from '../src/machines/check-computer.ts'
-import type { Computer } from '../src/machines/computer.ts'
+import { settingsIn } from '../src/files/fleet-conf.ts'
 
 const files: Readonly<Record<string, string>> = {
   '/sys/fs/cgroup/cgroup.controllers': 'cpu memory\n',
   '/etc/fleet/fleet.conf':
     '#etcd_servers = "http://no:1"\netcd_servers = "http://10.0.0.1:2379,http://10.0.0.2:2379"\n',
 }
-const well: Computer = {
+const well: HostProbe = {
   hostName: 'node1',
   read: async (path) => files[path],
   run: async (program) => ({ systemctl: 'running\n', timedatectl: 'yes\n' })[program],
@@ -19,10 +21,12 @@ const well: Computer = {
   isRoot: true,
   peerUrls: async () => undefined,
   askFleetd: async () => 3,
+  parseConfig: settingsIn,
+  trustFilesIn: machineFilesIn,
 }
 
 it('doctor: a machine that is well', async () => {
-  const parts = await checkComputer(well)
+  const parts = await checkHost(well)
   expect(parts.filter(({ state }) => state !== 'good')).toEqual([])
   expect(parts.filter(({ about }) => about === 'store').map(({ message }) => message)).toEqual([
     'http://10.0.0.1:2379 answers',
@@ -30,7 +34,7 @@ it('doctor: a machine that is well', async () => {
   ])
 })
 
-it.each<[string, Partial<Computer>, string, string]>([
+it.each<[string, Partial<HostProbe>, string, string]>([
   ['systemd', { run: async () => undefined }, 'error', 'systemd does not run here'],
   ['systemd', { run: async () => 'degraded\n' }, 'warning', 'some units of this machine have failed'],
   ['systemd', { run: async () => 'starting\n' }, 'warning', 'its state is "starting"'],
@@ -57,24 +61,22 @@ it.each<[string, Partial<Computer>, string, string]>([
   ['clock', { ask: async () => ({ status: 200, aheadMs: -60_000 }) }, 'warning', '10.0.0.1 is 60 s behind this one'],
   ['fleetd', { askFleetd: async () => new Error('fleetd cannot be reached') }, 'error', 'fleetd cannot be reached'],
 ])('doctor finds a fault of %s, and says what to do', async (about, change, state, message) => {
-  const found = (await checkComputer({ ...well, ...change })).find(
-    (part) => part.about === about && part.state !== 'good',
-  )
+  const found = (await checkHost({ ...well, ...change })).find((part) => part.about === about && part.state !== 'good')
   expect(found).toMatchObject({ state, message: expect.stringContaining(message), hint: expect.any(String) })
 })
 
-it.each<[string, Partial<Computer>]>([
+it.each<[string, Partial<HostProbe>]>([
   ['fleetctl cluster init', { read: async () => '', ask: async () => new Error('refused') }],
   ['most members of its store', { askFleetd: async () => new FleetApiError('fleet-api/timeout', 'silence') }],
 ])('doctor knows a machine that waits for: %s', async (hint, change) => {
-  const errors = (await checkComputer({ ...well, ...change })).filter(({ state }) => state === 'error')
+  const errors = (await checkHost({ ...well, ...change })).filter(({ state }) => state === 'error')
   expect(errors).toMatchObject([{ hint: expect.stringContaining(hint) }])
 })
 
 it('doctor: a machine that has joined shows its store the certificate of its cluster', async () => {
   const conf = 'trust_dir = "/var/lib/fleet/trust"\netcd_servers = "https://10.0.0.1:2379"\n'
   const shown: unknown[] = []
-  await checkComputer({
+  await checkHost({
     ...well,
     read: async (path) => (path === '/etc/fleet/fleet.conf' ? conf : path),
     ask: async (_url, tls) => ({ status: shown.push(tls), aheadMs: 0 }),
@@ -88,7 +90,7 @@ peers = "https://10.0.0.1:2380,https://[fd00::2]:2380"\n`
 
 it('doctor dials the members that fleetd knows, and those of fleet.conf when fleetd is away', async () => {
   const dialled = async (known?: readonly string[]) =>
-    (await checkComputer({ ...well, read: async () => member, peerUrls: async () => known })).flatMap(
+    (await checkHost({ ...well, read: async () => member, peerUrls: async () => known })).flatMap(
       ({ about, message }) => (about === 'store' ? [message] : []),
     )
   expect(await dialled(['https://10.0.0.3:2380'])).toEqual(['https://10.0.0.3:2380 answers'])
@@ -100,7 +102,7 @@ it('doctor names the program that has a port of fleetd', async () => {
 LISTEN 0      4096  127.0.0.1:2380  0.0.0.0:*  users:(("etcd",pid=77,fd=7))
 LISTEN 0      511    10.0.0.1:2380  0.0.0.0:*  users:(("node",pid=90,fd=21))\n`
   const run = async (program: string) => (program === 'ss' ? sockets : '90\n')
-  const parts = await checkComputer({ ...well, read: async () => member, run })
+  const parts = await checkHost({ ...well, read: async () => member, run })
   expect(parts.filter(({ about }) => about === 'ports')).toMatchObject([
     { state: 'error', message: 'fleetd needs port 2379 for store_listen, but etcd (PID 77) has it' },
   ])

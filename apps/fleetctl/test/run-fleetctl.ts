@@ -2,8 +2,8 @@
 
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { parseEndpoint } from '@cluster/fleet-api'
-import type { FoundFile, HostUnit, UnitFileReader } from '@cluster/fleet-ops'
-import type { JournalEntry } from '@cluster/unit-manager'
+import type { FoundFile, UnitFileReader } from '@cluster/fleet-ops'
+import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
 import { dropInsAmong } from '../src/files/drop-in-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
@@ -127,7 +127,7 @@ export async function fleetctlWith(
       machineId: async () => world.machineId,
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
-      readOwnUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
+      readHostUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
       takeOver: async (unit, text) => {
         world.ownUnits.splice(world.ownUnits.indexOf(unit), 1, {
           ...unit,

@@ -73,7 +73,7 @@ async function run(...argv: string[]) {
     host: {
       machineId: async () => ids[0],
       hasTerminal: async () => false,
-      readOwnUnits: async () => [],
+      readHostUnits: async () => [],
       takeOver: async () => undefined,
       makeFolderFor: async () => undefined,
       forward: async () => undefined,

@@ -14,8 +14,6 @@ export type { MachineStartResult, Operation, RestartEvent, StartEvent, StopEvent
 export {
   type AdoptionCandidate,
   describeDrift,
-  type HostUnit,
-  type HostUnitFile,
   planAdoption,
 } from './units/adoption.ts'
 export {
@@ -50,6 +48,7 @@ export {
 } from './units/submission-text.ts'
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
 export { suggestArgument } from './units/suggest-argument.ts'
+export { systemdStates } from './units/systemd-states.ts'
 export { triggersOf } from './units/triggers.ts'
 export { runOperation } from './wait/poll.ts'
 export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
@@ -60,6 +59,7 @@ export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 // The cluster and its machines.
 
 export { clusterChanges } from './cluster/changes.ts'
+export { type AccessQuestion, accessVerbs, checkAccess } from './cluster/check-access.ts'
 export {
   type ClusterSnapshot,
   createSnapshot,
@@ -70,7 +70,7 @@ export {
 } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
 export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'
-export { findMachine, findMachines, hostNames } from './cluster/find-machine.ts'
+export { filterMachines, findMachine, findMachines } from './cluster/find-machine.ts'
 export {
   type MachinesById,
   machineLabel,
@@ -78,6 +78,7 @@ export {
   shortMachineId,
   withMachineLabels,
 } from './cluster/machine-label.ts'
+export { type MachineTarget, resolveMachineTarget, type TargetError } from './cluster/machine-target.ts'
 export { type FleetSnapshot, readSnapshot, statesOf } from './cluster/read-snapshot.ts'
 export {
   type ClusterProblem,
@@ -102,6 +103,7 @@ export {
 } from './explain/consequences.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export { groupBy, groupReasons, type MachineReason, pluralize, type ReasonGroup } from './explain/machine-reasons.ts'
+export { reasonDetails, reasonLines } from './explain/reason-text.ts'
 export { runYielding } from './explain/run-yielding.ts'
 export {
   planWhatIf,
@@ -121,6 +123,7 @@ export {
 
 // Unit names and files, as an operator gives them.
 
+export { dropInsAmong } from './files/drop-ins.ts'
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandPatterns, memoryFiles, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export {
@@ -133,3 +136,17 @@ export {
   type UnitFiles,
 } from './files/unit-argument.ts'
 export { type FileLine, fileLineText, sourceOf, storedSource, type UnitSource } from './files/unit-source.ts'
+
+// Logs, and the checks of `fleetctl doctor`.
+
+export { checkHost } from './doctor/check-host.ts'
+export type { HostCheck, HostProbe } from './doctor/host-probe.ts'
+export {
+  type LoggedLine,
+  type LogPlace,
+  type LogRequest,
+  logForms,
+  namedMachine,
+  shortForm,
+} from './logs/journal-formats.ts'
+export { type LogLocations, locateLogs } from './logs/locate-logs.ts'

@@ -10,6 +10,7 @@
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
 export type { UnitReason, UnitReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
+export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
 export { type Activity, activityOf, hasEnded, isUp } from './states.ts'

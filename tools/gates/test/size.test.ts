@@ -13,7 +13,7 @@ import { type BrowserLibrary, bundleLibrary } from './browser-bundle.ts'
 const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 78_000],
   ['@cluster/scheduler', 30_000],
-  ['@cluster/fleet-ops', 60_000],
+  ['@cluster/fleet-ops', 71_500],
   ['@cluster/fleet-api', 12_200],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],

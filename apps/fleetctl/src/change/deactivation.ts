@@ -1,13 +1,21 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
 import { exitCodes, type Invocation } from '@cluster/cli'
-import { findStates, findUnits, isActive, reasonOf, resolveUnits, type StopEvent, stopUnits } from '@cluster/fleet-ops'
+import {
+  findStates,
+  findUnits,
+  isActive,
+  reasonLines,
+  reasonOf,
+  resolveUnits,
+  type StopEvent,
+  stopUnits,
+} from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { deactivationFlags } from '../flags.ts'
 import { failureOf, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound, printReached, type Results } from '../print/results.ts'
-import { reasonLines } from '../print/unit-reason.ts'
 
 type Verb = 'stop' | 'unload'
 

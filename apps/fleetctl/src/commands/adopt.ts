@@ -8,12 +8,12 @@ import {
   type AdoptionCandidate,
   describeDrift,
   findUnits,
-  type HostUnit,
   parseUnitArguments,
   planAdoption,
   pollUnits,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
+import type { HostUnit } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
@@ -57,7 +57,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
       io.stderr.write('This computer is not a machine of the cluster\nStart fleetd here first.\n')
       return exitCodes.failed
     }
-    const found = await host.readOwnUnits(parseUnitArguments(args).map(({ name }) => name))
+    const found = await host.readHostUnits(parseUnitArguments(args).map(({ name }) => name))
     if (found.length === 0 && !isAll) {
       io.stderr.write(`No unit of this computer has a name like ${args.join(' or ')}\n`)
       return exitCodes.failed

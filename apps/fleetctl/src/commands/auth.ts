@@ -1,10 +1,9 @@
 /** `fleetctl auth`: who may do what through the API, and why. Ours. */
 
-import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
 import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJson } from '@cluster/cli'
 import { type FleetAccessRules, orUnsupported } from '@cluster/fleet-api'
+import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
 import { visibleText } from '@cluster/prelude'
-import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
 import { unsupported } from '../change/cordons.ts'
 import type { Context, FleetContext } from '../context.ts'
 import { fleetCommand } from '../fleet-command.ts'
@@ -149,13 +148,17 @@ async function setPassword(context: FleetContext, { user, others, say }: UserReq
   return say(`${user} has a new password.`)
 }
 
-async function canI(
-  context: FleetContext,
-  { rules, user, known, before, others, isJson }: UserRequest,
-): Promise<number> {
-  // Before "auth on", only certificates may do everything.
-  const holds = rules.isOn || known?.hasToken === true || known?.hasPassword === true
-  return await explain(context, { user, roles: before, holds, asked: others, isJson })
+async function canI(context: FleetContext, { rules, user, others, isJson }: UserRequest): Promise<number> {
+  const [verb = '', subject] = others
+  const decision = await checkAccess(context, rules, { user, verb, subject })
+  if (decision === undefined) {
+    const example = `Example: fleetctl auth can-i ${user} stop web@1.service`
+    return usage(context, `Say one of ${accessVerbs.join(', ')}, and what to do it with\n${example}`)
+  }
+  const { isAllowed, rule = 'roles do not hold; see "fleetctl auth on"' } = decision
+  if (isJson) printJson(context.io, { allowed: isAllowed, rule })
+  else context.io.stdout.write(`${isAllowed ? 'yes' : 'no'}: ${rule}\n`)
+  return isAllowed ? exitCodes.done : exitCodes.failed
 }
 
 function usage({ io }: FleetContext, text: string): number {
@@ -178,56 +181,4 @@ function list({ io }: FleetContext, { isOn, users }: FleetAccessRules, isJson: b
     )
   }
   return exitCodes.done
-}
-
-const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
-  read: ['read', 'list', 'status', 'journal', 'cat', 'why'],
-  run: ['run', 'start', 'stop', 'restart', 'load', 'unload'],
-  submit: ['submit', 'destroy', 'replace'],
-  manage: ['manage', 'cordon', 'uncordon', 'drain', 'grant', 'revoke'],
-}
-
-type Question = {
-  readonly user: string
-  readonly roles: readonly string[]
-  /** Whether roles decide for this user. */
-  readonly holds: boolean
-  readonly asked: readonly string[]
-  readonly isJson: boolean
-}
-
-async function explain(context: FleetContext, { user, roles, holds, asked, isJson }: Question): Promise<number> {
-  const [verb = '', what] = asked
-  const access = accessOf(verb, what)
-  if (access === undefined) {
-    const example = `Example: fleetctl auth can-i ${user} stop web@1.service`
-    return usage(context, `Say one of ${Object.values(verbs).flat().join(', ')}, and what to do it with\n${example}`)
-  }
-  const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
-  const { kind, rule } = decide(
-    { kind: 'user', name: user, roles },
-    isRun ? { ...access, action: 'run' } : access,
-    fleetRules,
-  )
-  const isAllowed = kind === 'allow' || !holds
-  const why = holds ? rule : 'roles do not hold; see "fleetctl auth on"'
-  if (isJson) printJson(context.io, { allowed: isAllowed, rule: why })
-  else context.io.stdout.write(`${isAllowed ? 'yes' : 'no'}: ${why}\n`)
-  return isAllowed ? exitCodes.done : exitCodes.failed
-}
-
-/** Whoever may run such an instance may also make and remove it. */
-async function followsTemplate({ fleet, signal }: FleetContext, unit: string): Promise<boolean> {
-  const { isInstance = false, template = '' } = parseFleetName(unit) ?? {}
-  const original = isInstance ? await fleet.getUnit(template, signal) : undefined
-  if (original === undefined) return false
-  const { options } = (await fleet.getUnit(unit, signal)) ?? original
-  return JSON.stringify(options) === JSON.stringify(original.options)
-}
-
-function accessOf(verb: string, what: string | undefined): FleetAccess | undefined {
-  if (verbs.read.includes(verb)) return { action: 'read' }
-  if (verbs.manage.includes(verb)) return { action: 'manage', machine: what }
-  const action = verbs.run.includes(verb) ? 'run' : verbs.submit.includes(verb) ? 'submit' : undefined
-  return action === undefined || what === undefined ? undefined : { action, unit: defaultFleetSuffix(what) }
 }

@@ -9,6 +9,7 @@ import {
   findUnitsToDestroy,
   isActive,
   type RemovalOptions,
+  reasonLines,
   resolveUnits,
   waitForRemoval,
 } from '@cluster/fleet-ops'
@@ -19,7 +20,6 @@ import { failureOf, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound } from '../print/results.ts'
-import { reasonLines } from '../print/unit-reason.ts'
 
 export const command = fleetCommand({
   usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',

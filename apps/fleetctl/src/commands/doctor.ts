@@ -2,6 +2,7 @@
 
 import { defineCommand, exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { orUnsupported } from '@cluster/fleet-api'
+import { checkHost } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
 import {
   type Certificate,
@@ -14,8 +15,7 @@ import {
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import { checkComputer } from '../machines/check-computer.ts'
-import { thisComputer } from '../machines/computer.ts'
+import { probeThisHost } from '../machines/computer.ts'
 import { readTls } from '../open-fleet.ts'
 import { printFailure } from '../print/failure.ts'
 
@@ -99,7 +99,7 @@ async function examineComputer(context: Context, isJson: boolean): Promise<numbe
       return error instanceof Error ? error : new Error(String(error))
     }
   }
-  const parts = await checkComputer(thisComputer({ askFleetd, peerUrls: () => peerUrls().catch(() => undefined) }))
+  const parts = await checkHost(probeThisHost({ askFleetd, peerUrls: () => peerUrls().catch(() => undefined) }))
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {

@@ -1,5 +1,6 @@
 /** `fleetctl journal`: the log of a unit, from its machine; of a global unit from all that have it. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
+import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
 import {
   didYouMean,
   findMachine,
@@ -15,7 +16,6 @@ import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
-import type { LogPlace, LogRequest } from '../machines/log-forms.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
 import { printFailure } from '../print/failure.ts'
 

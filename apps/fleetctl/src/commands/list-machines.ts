@@ -2,8 +2,7 @@
 
 import { exitCodes, type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { findMachine, hostNames, isPattern, machinesById, shortMachineId } from '@cluster/fleet-ops'
-import { matchGlob } from '@cluster/unit-file'
+import { filterMachines, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, noLegendFlag, watchFlag } from '../flags.ts'
 import { listCommand } from '../fleet-command.ts'
@@ -53,7 +52,7 @@ async function run(
   if (!columns.ok) return refuseFields(io, flags, columns.error)
   try {
     const all = await fleet.listMachines(signal)
-    const { machines, complaints } = chooseMachines(all, args, flags.metadata)
+    const { machines, complaints } = filterMachines(all, args, flags.metadata)
     // The recorded columns, unless there is more to tell: host names to a person, cordons to everybody.
     const shown = given.fields
       ? columns.value
@@ -80,37 +79,4 @@ async function run(
     io.stderr.write(lines.map((line) => `${line}\n`).join(''))
     return 1
   }
-}
-
-/** The machines that are named, by any of their names or a pattern over them, and have the metadata. */
-function chooseMachines(
-  all: readonly FleetMachine[],
-  args: readonly string[],
-  pairs: readonly string[],
-): { readonly machines: readonly FleetMachine[]; readonly complaints: readonly string[] } {
-  const byId = machinesById(all)
-  const wanted = new Set<string>()
-  const complaints: string[] = []
-  for (const arg of args) {
-    if (isPattern(arg)) {
-      for (const machine of all) {
-        if ([machine.id, machine.primaryIp, ...hostNames(machine)].some((name) => matchGlob(arg, name)))
-          wanted.add(machine.id)
-      }
-      continue
-    }
-    const found = findMachine(arg, byId)
-    if (found.ok) wanted.add(found.value.id)
-    else complaints.push(`Cannot list ${arg}: ${found.error}`)
-  }
-  const machines = all.filter(
-    (machine) =>
-      (args.length === 0 || wanted.has(machine.id)) &&
-      pairs.every((pair) => {
-        const [key = '', ...value] = pair.split('=')
-        const has = machine.metadata[key]
-        return value.length === 0 ? has !== undefined : has === value.join('=')
-      }),
-  )
-  return { machines, complaints }
 }

@@ -1,7 +1,7 @@
 /** `fleetctl list-units`: what systemd says of units, one line for each machine that has them, and why some are in trouble. */
 import { type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
+import { type MachinesById, machineLabel, machinesById, reasonLines, systemdStates } from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
 import { filterRows } from '../arguments/list-filter.ts'
 import type { FleetContext } from '../context.ts'
@@ -9,8 +9,6 @@ import { fullFlag, machineFilterFlag, noLegendFlag, unitCompletions, watchFlag }
 import { listCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
-import { reasonLines } from '../print/unit-reason.ts'
-import { systemdStates } from '../systemd-states.ts'
 
 const columnsFor = (machines: MachinesById, full: boolean): readonly Column<FleetUnitState>[] => [
   { name: 'unit', cell: ({ name }) => name },

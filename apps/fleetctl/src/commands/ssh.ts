@@ -5,8 +5,8 @@
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { findMachine, isGlobal, machineLabel, machinesById, parseUnitArguments } from '@cluster/fleet-ops'
-import { err, ok, type Result } from '@cluster/prelude'
+import { machineLabel, machinesById, resolveMachineTarget, type TargetError } from '@cluster/fleet-ops'
+import type { Result } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { machineCompletions, sshPortFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
@@ -45,9 +45,9 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   const [machineName, unitName] = [flags.machine, flags.unit]
   const isNamed = machineName !== '' || unitName !== ''
   const words = isNamed ? args : args.slice(1)
-  let found: Result<FleetMachine, Refusal>
+  let found: Result<FleetMachine, TargetError>
   try {
-    found = await findTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
+    found = await resolveMachineTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
   } catch (error) {
     return printFailure(context, 'Unable to proceed: ', error)
   }
@@ -74,55 +74,4 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   const exitCode = await runSsh(context, [program, terminal, ...call, ...words], machine)
   // A shell for a person ends with the code of its last command: that says nothing about this one.
   return words.length === 0 && exitCode !== sshFailed ? exitCodes.done : exitCode
-}
-
-/** The first line is the original's. */
-type Refusal = { readonly message: string; readonly more?: string }
-
-type Target = {
-  readonly machineName: string
-  readonly unitName: string
-  /** A machine or a unit; absent when one of the others is there. */
-  readonly either: string | undefined
-}
-
-async function findTarget(
-  { fleet, signal }: FleetContext,
-  { machineName, unitName, either }: Target,
-): Promise<Result<FleetMachine, Refusal>> {
-  const refuse = (message: string, more?: string) => err({ message, ...(more === undefined ? {} : { more }) })
-  if (machineName !== '' && unitName !== '') {
-    return refuse('Both machine and unit flags provided, please specify only one.')
-  }
-  if (machineName === '' && unitName === '' && either === undefined) {
-    return refuse('Unable to proceed: one machine or unit must be provided', 'Example: fleetctl ssh m1')
-  }
-  const machines = machinesById(await fleet.listMachines(signal))
-  if (machineName !== '') {
-    const machine = findMachine(machineName, machines)
-    return machine.ok ? machine : refuse('Unable to proceed: machine does not exist', machine.error)
-  }
-  const name = parseUnitArguments([either ?? unitName])[0]?.name ?? ''
-  const unit = await fleet.getUnit(name, signal)
-  const ofUnit = machines.get(unit?.machineId ?? '')
-  if (either === undefined) {
-    if (unit === undefined) return refuse('Unable to proceed: unit does not exist')
-    if (isGlobal(name, unit.options)) {
-      return refuse('Unable to proceed: global units unsupported', `${name} runs on every machine: name one of them`)
-    }
-    return ofUnit === undefined
-      ? refuse('Could not determine address of machine.', `"fleetctl why ${name}" tells where it is`)
-      : ok(ofUnit)
-  }
-  const machine = findMachine(either, machines)
-  if (machine.ok && ofUnit !== undefined) {
-    return refuse(
-      `Unable to proceed: ambiguous argument, both machine and unit found for \`${either}\`.\n` +
-        'Please use flag `-m` or `-u` to refine the search',
-    )
-  }
-  if (machine.ok) return machine
-  if (ofUnit !== undefined) return ok(ofUnit)
-  const why = unit === undefined ? machine.error : `no machine has ${name}: "fleetctl why ${name}" shows the reason`
-  return refuse('Unable to proceed: could not find matching unit or machine', why)
 }

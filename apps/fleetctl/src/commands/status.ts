@@ -11,6 +11,7 @@ import {
   machinesById,
   machinesOf,
   type ResolvedUnits,
+  reasonDetails,
   resolveUnits,
   storedSource,
   type UnitArgument,
@@ -25,7 +26,6 @@ import { printProcessStatus, printPublishedStatus, processFolderOf } from '../ma
 import { printClusterStatus } from '../print/cluster-status.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
-import { reasonDetails } from '../print/unit-reason.ts'
 
 const statusFlags = {
   output: choiceFlag({

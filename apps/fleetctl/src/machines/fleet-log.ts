@@ -1,7 +1,7 @@
 /** The log of a unit on another machine, through fleetd: that needs no ssh, and works wherever the cluster does. */
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
+import { type LogPlace, type LogRequest, logForms, namedMachine } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { type LogPlace, type LogRequest, logForms, namedMachine } from './log-forms.ts'
 
 const linesMax = 1000
 const lookAgainMs = 1000

@@ -1,11 +1,11 @@
 /** Following units from machine to machine: their logs go on where they run. */
 
 import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
-import { findUnits, isGlobal, type MachinesById, machineLabel, machinesById, machinesOf } from '@cluster/fleet-ops'
+import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
+import { locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import type { sshPortFlag } from '../flags.ts'
-import type { LogPlace, LogRequest } from './log-forms.ts'
 import { sshFailed } from './on-machine.ts'
 import { printUnitLog } from './unit-log.ts'
 
@@ -42,7 +42,7 @@ export async function followLogs(
   try {
     for (;;) {
       const places = [...readers.values()].map(({ place }) => place)
-      const seen = await look(context, units, places).catch((error: unknown) => {
+      const seen = await locateLogs(context, units, places).catch((error: unknown) => {
         // What is followed goes on while the daemon is away.
         if (seenMs === undefined || isInterruption(error) || !isClusterError(error)) throw error
         return undefined
@@ -111,30 +111,4 @@ function read(
     },
   }
   return reader
-}
-
-type Seen = {
-  readonly places: readonly LogPlace[]
-  readonly machines: MachinesById
-  /** Whether the cluster has none of the units any more. */
-  readonly areGone: boolean
-}
-
-async function look(
-  { fleet, signal }: FleetContext,
-  names: readonly string[],
-  before: readonly LogPlace[],
-): Promise<Seen> {
-  const [units, listed] = await Promise.all([findUnits(fleet, names, signal), fleet.listMachines(signal)])
-  const machines = machinesById(listed)
-  const places = await Promise.all(
-    [...units.values()].map(async (unit) => {
-      const ids = await machinesOf(fleet, unit, signal)
-      const own = ids.filter((id) => machines.has(id)).map((machineId) => ({ unit: unit.name, machineId }))
-      // Between two places the last lines still come from the one before.
-      const isBetween = own.length === 0 && !isGlobal(unit.name, unit.options)
-      return isBetween ? before.filter((place) => place.unit === unit.name && machines.has(place.machineId)) : own
-    }),
-  )
-  return { places: places.flat(), machines, areGone: units.size === 0 }
 }

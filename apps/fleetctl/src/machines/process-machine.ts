@@ -4,10 +4,17 @@
  */
 
 import type { FleetUnit } from '@cluster/fleet-api'
-import { machineLabel, machinesById, storedSource } from '@cluster/fleet-ops'
+import {
+  type LoggedLine,
+  logForms,
+  machineLabel,
+  machinesById,
+  namedMachine,
+  reasonDetails,
+  shortForm,
+  storedSource,
+} from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { reasonDetails } from '../print/unit-reason.ts'
-import { type LoggedLine, logForms, namedMachine, shortForm } from './log-forms.ts'
 
 /** The process manager's folder of a machine, when it is among those that `--process-dir` names. */
 export async function processFolderOf(

@@ -3,10 +3,10 @@
  * or of the process manager's folder here.
  */
 import type { Invocation } from '@cluster/cli'
+import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { sshPortFlag } from '../flags.ts'
 import { printFleetLog } from './fleet-log.ts'
-import type { LogPlace, LogRequest } from './log-forms.ts'
 import { runOnMachine } from './on-machine.ts'
 import { printProcessLog, processFolderOf } from './process-machine.ts'
 

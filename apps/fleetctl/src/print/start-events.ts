@@ -8,6 +8,7 @@ import {
   keepsOldRun,
   type PendingUnit,
   primaryState,
+  reasonLines,
   reasonOf,
   type StartEvent,
   statesOf,
@@ -17,7 +18,6 @@ import type { FleetContext } from '../context.ts'
 import { hint, printLines } from './log.ts'
 import { attemptMs, type MachineLabels } from './progress.ts'
 import { printReached, type Results } from './results.ts'
-import { reasonLines } from './unit-reason.ts'
 import { renderWhy } from './why-report.ts'
 
 export type StartOutput = {

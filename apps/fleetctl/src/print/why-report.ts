@@ -8,12 +8,12 @@ import {
   type MachinesById,
   machineLabel,
   pluralize,
+  reasonDetails,
   type TestedRemedy,
   type WhyAnswer,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { reasonDetails } from './unit-reason.ts'
 import { wrapped } from './wrap.ts'
 
 export type WhyStyle = {

@@ -2,9 +2,12 @@
  * Resolves a machine argument: a full ID, an ID prefix (also as `1a000000...`), an IP address, or a host name with or
  * without its domain.
  */
+
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
-import { type MachinesById, machineLabel } from './machine-label.ts'
+import { matchGlob } from '@cluster/unit-file'
+import { isPattern } from '../files/unit-argument.ts'
+import { type MachinesById, machineLabel, machinesById } from './machine-label.ts'
 
 /** Finds the one machine that `text` names. The error is a one-line message with suggestions. */
 export function findMachine(text: string, machines: MachinesById): Result<FleetMachine, string> {
@@ -59,4 +62,37 @@ const namedMax = 5
 function named(some: readonly FleetMachine[], machines: MachinesById): string {
   const shown = some.slice(0, namedMax).map(({ id }) => machineLabel(id, machines))
   return `${shown.join(', ')}${some.length > namedMax ? ` and ${some.length - namedMax} more` : ''}`
+}
+
+/** The machines that are named, by any of their names or a pattern over them, and have the metadata. */
+export function filterMachines(
+  all: readonly FleetMachine[],
+  args: readonly string[],
+  pairs: readonly string[],
+): { readonly machines: readonly FleetMachine[]; readonly complaints: readonly string[] } {
+  const byId = machinesById(all)
+  const wanted = new Set<string>()
+  const complaints: string[] = []
+  for (const arg of args) {
+    if (isPattern(arg)) {
+      for (const machine of all) {
+        if ([machine.id, machine.primaryIp, ...hostNames(machine)].some((name) => matchGlob(arg, name)))
+          wanted.add(machine.id)
+      }
+      continue
+    }
+    const found = findMachine(arg, byId)
+    if (found.ok) wanted.add(found.value.id)
+    else complaints.push(`Cannot list ${arg}: ${found.error}`)
+  }
+  const machines = all.filter(
+    (machine) =>
+      (args.length === 0 || wanted.has(machine.id)) &&
+      pairs.every((pair) => {
+        const [key = '', ...value] = pair.split('=')
+        const has = machine.metadata[key]
+        return value.length === 0 ? has !== undefined : has === value.join('=')
+      }),
+  )
+  return { machines, complaints }
 }

@@ -1,24 +1,8 @@
 /** Decides which running units of a host the cluster can adopt, and compares adopted units with their local files. */
+
 import { checkUnit, problemText, readAtMostOne, type UnitOption } from '@cluster/unit-file'
+import type { HostUnit } from '@cluster/unit-manager'
 import { isTemplate } from '../files/unit-argument.ts'
-
-export type HostUnitFile = {
-  readonly path: string
-  readonly text: string
-  /** Whether the file is not world-readable. */
-  readonly isPrivate?: boolean
-}
-
-export type HostUnit = {
-  readonly name: string
-  /** The unit file, then the unit's own drop-ins; empty if it has no file. */
-  readonly files: readonly HostUnitFile[]
-  readonly activeState: string
-  readonly mainPid: number
-  readonly invocationId: string
-  /** Units that start or require this one, except targets. */
-  readonly neededBy: readonly string[]
-}
 
 /** The cluster depends on these services, so it must not manage them. */
 const neededByFleet = /^(fleetd|flanneld|kvd|etcd|cloudinit)(@.*)?\.service$/

@@ -5,14 +5,8 @@ import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import type { HostUnit, HostUnitFile } from '@cluster/fleet-ops'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import { ClusterError } from '@cluster/prelude'
-import { withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
-
-export class OwnUnitError extends ClusterError<'fleetctl/no-systemd' | 'fleetctl/not-taken-over'> {
-  override readonly name = 'OwnUnitError'
-}
+import { type HostUnit, type HostUnitFile, SystemdError, withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
 
 /** Where people put units of their own. */
 const ownFolder = '/etc/systemd/system'
@@ -27,15 +21,15 @@ async function systemctl(...words: readonly string[]): Promise<string> {
   try {
     return (await run('systemctl', [...words], { maxBuffer: 64 * 1024 * 1024 })).stdout
   } catch (cause) {
-    throw new OwnUnitError('fleetctl/no-systemd', `systemctl ${words[0]} failed`, {
+    throw new SystemdError('systemd/unavailable', `systemctl ${words[0]} failed`, {
       hint: 'run this as root on a machine with systemd',
       cause,
     })
   }
 }
 
-/** The units of these names; without names, all services that run. @throws OwnUnitError `fleetctl/no-systemd` */
-export async function readOwnUnits(names: readonly string[]): Promise<readonly HostUnit[]> {
+/** The units of these names; without names, all services that run. @throws SystemdError `systemd/unavailable` */
+export async function readHostUnits(names: readonly string[]): Promise<readonly HostUnit[]> {
   const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
   const said = await systemctl(
     'show',
@@ -90,7 +84,7 @@ async function copy(from: string, to: string): Promise<void> {
  * systemd it is the same unit with another file.
  *
  * @param directory where fleetd keeps unit files
- * @throws OwnUnitError; then everything is as it was
+ * @throws SystemdError; then everything is as it was
  */
 export async function takeOver({ name, files, ...before }: HostUnit, text: string, directory: string): Promise<void> {
   // Its links into targets go too: fleetd starts it from now on. `systemctl disable` would also disable its Also= units.
@@ -107,9 +101,9 @@ export async function takeOver({ name, files, ...before }: HostUnit, text: strin
     await symlink(join(directory, name), link)
     for (const path of own) await rm(path, { force: true })
     await systemctl('daemon-reload')
-    const [after] = await readOwnUnits([name])
+    const [after] = await readHostUnits([name])
     if (after?.invocationId !== before.invocationId || after.files[0]?.path.endsWith(basename(link)) !== true) {
-      throw new OwnUnitError('fleetctl/not-taken-over', `systemd does not go on with ${name}`)
+      throw new SystemdError('systemd/refused', `systemd does not go on with ${name}`)
     }
   } catch (error) {
     for (const path of own) await copy(keptAs(path), path)

@@ -1,21 +1,18 @@
 /** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
-import type { ClientTls } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
-import { machineFilesIn } from '@cluster/trust/files'
-import { settingsIn } from '../files/fleet-conf.ts'
-import type { CheckedPart, Computer } from './computer.ts'
+import type { HostCheck, HostProbe, ProbeTls } from './host-probe.ts'
 
 type Setting = (key: string) => string
 
-export async function checkNetwork(computer: Computer): Promise<readonly CheckedPart[]> {
-  const text = await computer.read('/etc/fleet/fleet.conf')
-  if (text === undefined && !computer.isRoot) {
+export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck[]> {
+  const text = await probe.read('/etc/fleet/fleet.conf')
+  if (text === undefined && !probe.isRoot) {
     const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
     return [{ about: 'store', state: 'warning', message, hint: 'run this command as root' }]
   }
-  const get = settingsIn(text ?? '')
+  const get = probe.parseConfig(text ?? '')
   const setting: Setting = (key) => get(key) ?? ''
-  const parts = await Promise.all([checkPorts(computer, setting), checkStore(computer, setting)])
+  const parts = await Promise.all([checkPorts(probe, setting), checkStore(probe, setting)])
   return parts.flat()
 }
 
@@ -23,7 +20,7 @@ const urlsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
 /** Whether another program has a port that fleetd needs. */
-async function checkPorts({ run }: Computer, setting: Setting): Promise<readonly CheckedPart[]> {
+async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
   const wanted = ['listen', 'store_listen', 'peer_address', 'join_listen'].flatMap((key) =>
     [...setting(key).matchAll(/([^\s",/]*):(\d+)(?=[\s",/]|$)/g)].map(([, host = '', port = '']) => ({
       key,
@@ -40,7 +37,7 @@ async function checkPorts({ run }: Computer, setting: Setting): Promise<readonly
     ([, , , , pid]) => pid !== fleetd.trim(),
   )
   const isEverywhere = (host = ''): boolean => ['', '*', '0.0.0.0', '[::]'].includes(host)
-  const taken = wanted.flatMap(({ key, host, port }): readonly CheckedPart[] => {
+  const taken = wanted.flatMap(({ key, host, port }): readonly HostCheck[] => {
     const [, , , name, pid] =
       others.find(([, at, its]) => its === port && (at === host || isEverywhere(at) || isEverywhere(host))) ?? []
     if (pid === undefined) return []
@@ -51,27 +48,27 @@ async function checkPorts({ run }: Computer, setting: Setting): Promise<readonly
   return taken.length > 0 ? taken : [{ about: 'ports', state: 'good', message }]
 }
 
-async function checkStore(computer: Computer, setting: Setting): Promise<readonly CheckedPart[]> {
+async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
   if (setting('store_dir') === '') {
-    const tls = await readTls(computer, setting, 'etcd')
+    const tls = await readTls(probe, setting, 'etcd')
     const urls = urlsIn(setting('etcd_servers') || 'http://127.0.0.1:2379')
-    const parts = (await Promise.all(urls.map((url) => dial(computer, url, '/health', tls)))).flat()
+    const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
     const hint =
       'this machine is in no cluster: "fleetctl cluster init" or "join"; or alone: systemctl enable --now kvd'
     return parts.map((part) => (part.state === 'error' && part.about === 'store' ? { ...part, hint } : part))
   }
   // fleet.conf has the members of the day on which this machine joined.
-  const urls = (await computer.peerUrls()) ?? urlsIn(setting('peers'))
+  const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
   if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
-  const tls = await readTls(computer, setting, 'api')
-  return (await Promise.all(urls.map((url) => dial(computer, url, '/members', tls)))).flat()
+  const tls = await readTls(probe, setting, 'api')
+  return (await Promise.all(urls.map((url) => dial(probe, url, '/members', tls)))).flat()
 }
 
 /** A machine that has joined uses the files of its cluster, as its fleetd does. */
-async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api'): Promise<ClientTls> {
-  const joined = setting('trust_dir') === '' ? undefined : machineFilesIn(setting('trust_dir'))
-  const tls: { ca?: string; cert?: string; key?: string } = {}
+async function readTls({ read, trustFilesIn }: HostProbe, setting: Setting, side: 'etcd' | 'api'): Promise<ProbeTls> {
+  const joined = setting('trust_dir') === '' ? undefined : trustFilesIn(setting('trust_dir'))
+  const tls: ProbeTls = {}
   for (const name of ['ca', 'cert', 'key'] as const) {
     const text = await read(setting(`${side}_${name}file`) || (joined?.[`${name}File`] ?? ''))
     if (text !== undefined) tls[name] = text
@@ -82,12 +79,12 @@ async function readTls({ read }: Computer, setting: Setting, side: 'etcd' | 'api
 /** An answer has its time in whole seconds, and may be three seconds on its way. */
 const skewMsMax = 5000
 
-async function dial({ ask }: Computer, url: string, path: string, tls: ClientTls): Promise<readonly CheckedPart[]> {
+async function dial({ ask }: HostProbe, url: string, path: string, tls: ProbeTls): Promise<readonly HostCheck[]> {
   const answer = await ask(`${url}${path}`, tls)
   if (answer instanceof Error) return [explainSilence(url, answer)]
   const { status, aheadMs } = answer
   const hint = 'look into the log of that machine: journalctl -u fleetd -u kvd -u etcd'
-  const health: CheckedPart =
+  const health: HostCheck =
     status === 200
       ? { about: 'store', state: 'good', message: `${url} answers` }
       : { about: 'store', state: 'error', message: `${url} is not healthy (HTTP ${status})`, hint }
@@ -97,10 +94,10 @@ async function dial({ ask }: Computer, url: string, path: string, tls: ClientTls
   return [health, { about: 'clock', state: 'warning', message, hint: 'on both machines: timedatectl set-ntp true' }]
 }
 
-function explainSilence(url: string, error: Error): CheckedPart {
+function explainSilence(url: string, error: Error): HostCheck {
   const { host, hostname, port } = new URL(url)
   const message = error.message.includes(host) ? error.message : `${url} does not answer: ${error.message}`
-  const fault = (about: CheckedPart['about'], hint: string): CheckedPart => ({ about, state: 'error', message, hint })
+  const fault = (about: HostCheck['about'], hint: string): HostCheck => ({ about, state: 'error', message, hint })
   switch (isClusterError(error) ? error.code : '') {
     case 'http/connect-timeout':
     case 'http/unreachable':

@@ -1,7 +1,9 @@
 /** Why a unit is not as it should be, in the machine's words, for a person. */
 
-import type { FleetUnitState, UnitReason } from '@cluster/fleet-api'
-import { fileLineText, pluralize, reasonOf, type UnitSource } from '@cluster/fleet-ops'
+import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
+import { fileLineText, type UnitSource } from '../files/unit-source.ts'
+import { reasonOf } from '../wait/unit-status.ts'
+import { pluralize } from './machine-reasons.ts'
 
 export type ReasonStyle = {
   /** How a machine is shown. */

@@ -1,5 +1,5 @@
 /** What is asked of a log, and its lines as journalctl prints them. */
-import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api'
+import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
 import { visibleControls } from '@cluster/prelude'
 
 export type LogPlace = { readonly unit: string; readonly machineId: string }

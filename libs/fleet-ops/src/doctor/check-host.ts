@@ -1,13 +1,13 @@
 /** `fleetctl doctor`: what usually keeps a machine from being a good member of a cluster, and what to do. Ours. */
-import { pluralize } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import { settingsIn } from '../files/fleet-conf.ts'
+import { pluralize } from '../explain/machine-reasons.ts'
 import { checkNetwork } from './check-network.ts'
-import type { CheckedPart, Computer } from './computer.ts'
+import type { HostCheck, HostProbe } from './host-probe.ts'
 
-const good = (about: CheckedPart['about'], message: string): CheckedPart => ({ about, state: 'good', message })
+const good = (about: HostCheck['about'], message: string): HostCheck => ({ about, state: 'good', message })
 
-export async function checkComputer(computer: Computer): Promise<readonly CheckedPart[]> {
+/** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, ports, the store and fleetd. */
+export async function checkHost(probe: HostProbe): Promise<readonly HostCheck[]> {
   const checks = [
     checkSystemd,
     checkCgroups,
@@ -18,10 +18,10 @@ export async function checkComputer(computer: Computer): Promise<readonly Checke
     checkNetwork,
     checkFleetd,
   ]
-  return (await Promise.all(checks.map((check) => check(computer)))).flat()
+  return (await Promise.all(checks.map((check) => check(probe)))).flat()
 }
 
-async function checkSystemd({ run }: Computer): Promise<CheckedPart> {
+async function checkSystemd({ run }: HostProbe): Promise<HostCheck> {
   const state = (await run('systemctl', 'is-system-running'))?.trim()
   if (state === 'running') return good('systemd', 'systemd runs, and no unit has failed')
   if (state === 'degraded') {
@@ -36,14 +36,14 @@ async function checkSystemd({ run }: Computer): Promise<CheckedPart> {
   return { about: 'systemd', state: 'error', message: `systemd does not run here (${state || 'no answer'})`, hint }
 }
 
-async function checkCgroups({ read }: Computer): Promise<CheckedPart> {
+async function checkCgroups({ read }: HostProbe): Promise<HostCheck> {
   if ((await read('/sys/fs/cgroup/cgroup.controllers')) !== undefined) return good('cgroups', 'one cgroup hierarchy')
   const message = 'this machine has the old cgroup hierarchies, which newer releases of systemd and podman refuse'
   const hint = 'add systemd.unified_cgroup_hierarchy=1 to the kernel command line'
   return { about: 'cgroups', state: 'warning', message, hint }
 }
 
-async function checkClock({ run }: Computer): Promise<CheckedPart> {
+async function checkClock({ run }: HostProbe): Promise<HostCheck> {
   const answer = (await run('timedatectl', 'show', '--property=NTPSynchronized', '--value'))?.trim()
   if (answer === 'yes') return good('clock', 'the clock is synchronized')
   const message =
@@ -56,9 +56,9 @@ async function checkClock({ run }: Computer): Promise<CheckedPart> {
   }
 }
 
-async function checkNames({ hostName, addressesOf }: Computer): Promise<readonly CheckedPart[]> {
+async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheck[]> {
   const [local, own] = await Promise.all([addressesOf('localhost'), addressesOf(hostName)])
-  const parts: CheckedPart[] = []
+  const parts: HostCheck[] = []
   if (!local.some((address) => address.startsWith('127.') || address === '::1')) {
     const hint = 'add this line to /etc/hosts: 127.0.0.1 localhost'
     parts.push({ about: 'names', state: 'error', message: 'the name localhost does not lead to this machine', hint })
@@ -75,7 +75,7 @@ async function checkNames({ hostName, addressesOf }: Computer): Promise<readonly
   return parts.length > 0 ? parts : [good('names', `localhost and ${hostName} have addresses`)]
 }
 
-async function checkSelinux({ read }: Computer): Promise<CheckedPart> {
+async function checkSelinux({ read }: HostProbe): Promise<HostCheck> {
   if ((await read('/sys/fs/selinux/enforce'))?.trim() !== '1') return good('selinux', 'SELinux refuses nothing')
   const message = 'SELinux is enforcing: it may keep systemd from unit files in /run/fleet/units'
   return { about: 'selinux', state: 'warning', message, hint: 'look for refusals: ausearch -m avc -ts recent' }
@@ -85,12 +85,12 @@ const mebibyte = 2 ** 20
 /** The store of a cluster refuses writes with less. */
 const freeMin = 256 * mebibyte
 
-async function checkDisk({ read, freeBytes }: Computer): Promise<readonly CheckedPart[]> {
+async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheck[]> {
   // A store often has a disk of its own.
-  const store = settingsIn((await read('/etc/fleet/fleet.conf')) ?? '')('store_dir') || '/var/lib/kvd'
+  const store = parseConfig((await read('/etc/fleet/fleet.conf')) ?? '')('store_dir') || '/var/lib/kvd'
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
-  const full = places.flatMap(({ path, free }): readonly CheckedPart[] => {
+  const full = places.flatMap(({ path, free }): readonly HostCheck[] => {
     const isFull = free !== undefined && free < (path === '/run' ? 16 * mebibyte : freeMin)
     const message = `${path} has only ${Math.floor((free ?? 0) / mebibyte)} MiB left`
     return isFull
@@ -100,7 +100,7 @@ async function checkDisk({ read, freeBytes }: Computer): Promise<readonly Checke
   return full.length > 0 ? full : [good('disk', 'there is room in /var/lib and /run')]
 }
 
-async function checkFleetd({ askFleetd }: Computer): Promise<CheckedPart> {
+async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheck> {
   const machines = await askFleetd()
   if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${pluralize(machines, 'machine')}`)
   const hint = isClusterError(machines, 'fleet-api/timeout')

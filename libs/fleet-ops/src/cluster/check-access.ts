@@ -1,0 +1,57 @@
+/** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
+import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
+import type { FleetAccessRules } from '@cluster/fleet-api/browser'
+import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
+import type { OpsContext } from '../context.ts'
+
+const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
+  read: ['read', 'list', 'status', 'journal', 'cat', 'why'],
+  run: ['run', 'start', 'stop', 'restart', 'load', 'unload'],
+  submit: ['submit', 'destroy', 'replace'],
+  manage: ['manage', 'cordon', 'uncordon', 'drain', 'grant', 'revoke'],
+}
+
+/** The verbs that {@link checkAccess} knows. */
+export const accessVerbs: readonly string[] = /* @__PURE__ */ (() => Object.values(verbs).flat())()
+
+/** `subject` is the unit or machine that the verb applies to. */
+export type AccessQuestion = { readonly user: string; readonly verb: string; readonly subject?: string | undefined }
+
+/**
+ * @returns the decision with the deciding rule, which is absent if roles are not enforced for this user; `undefined` for
+ * an unknown verb or a missing unit
+ */
+export async function checkAccess(
+  context: OpsContext,
+  { isOn, users }: FleetAccessRules,
+  { user, verb, subject }: AccessQuestion,
+): Promise<{ readonly isAllowed: boolean; readonly rule?: string } | undefined> {
+  const access = accessOf(verb, subject)
+  if (access === undefined) return undefined
+  const { roles = [], hasToken = false, hasPassword = false } = users.find(({ name }) => name === user) ?? {}
+  // While enforcement is off, only users with a client certificate may do everything.
+  if (!isOn && !hasToken && !hasPassword) return { isAllowed: true }
+  const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
+  const { kind, rule } = decide(
+    { kind: 'user', name: user, roles },
+    isRun ? { ...access, action: 'run' } : access,
+    fleetRules,
+  )
+  return { isAllowed: kind === 'allow', rule }
+}
+
+/** Whether the unit is an instance with the text of its stored template. The right to run it includes creating and destroying it. */
+async function followsTemplate({ fleet, signal }: OpsContext, unit: string): Promise<boolean> {
+  const { isInstance = false, template = '' } = parseFleetName(unit) ?? {}
+  const original = isInstance ? await fleet.getUnit(template, signal) : undefined
+  if (original === undefined) return false
+  const { options } = (await fleet.getUnit(unit, signal)) ?? original
+  return JSON.stringify(options) === JSON.stringify(original.options)
+}
+
+function accessOf(verb: string, what: string | undefined): FleetAccess | undefined {
+  if (verbs.read.includes(verb)) return { action: 'read' }
+  if (verbs.manage.includes(verb)) return { action: 'manage', machine: what }
+  const action = verbs.run.includes(verb) ? 'run' : verbs.submit.includes(verb) ? 'submit' : undefined
+  return action === undefined || what === undefined ? undefined : { action, unit: defaultFleetSuffix(what) }
+}

@@ -1,0 +1,60 @@
+/** Resolves an argument that names a machine, or a unit on it. Source: docs/rules/fleet.md §10.4. */
+import type { FleetMachine } from '@cluster/fleet-api/browser'
+import { err, ok, type Result } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { parseUnitArguments } from '../files/unit-argument.ts'
+import { isGlobal } from './cluster-snapshot.ts'
+import { findMachine } from './find-machine.ts'
+import { machinesById } from './machine-label.ts'
+
+/** The first line is the original's. */
+export type TargetError = { readonly message: string; readonly more?: string }
+
+export type MachineTarget = {
+  readonly machineName: string
+  readonly unitName: string
+  /** A machine or a unit; absent when one of the others is there. */
+  readonly either: string | undefined
+}
+
+/** Resolves the target of `fleetctl ssh`. @throws FleetApiError */
+export async function resolveMachineTarget(
+  { fleet, signal }: OpsContext,
+  { machineName, unitName, either }: MachineTarget,
+): Promise<Result<FleetMachine, TargetError>> {
+  const refuse = (message: string, more?: string) => err({ message, ...(more === undefined ? {} : { more }) })
+  if (machineName !== '' && unitName !== '') {
+    return refuse('Both machine and unit flags provided, please specify only one.')
+  }
+  if (machineName === '' && unitName === '' && either === undefined) {
+    return refuse('Unable to proceed: one machine or unit must be provided', 'Example: fleetctl ssh m1')
+  }
+  const machines = machinesById(await fleet.listMachines(signal))
+  if (machineName !== '') {
+    const machine = findMachine(machineName, machines)
+    return machine.ok ? machine : refuse('Unable to proceed: machine does not exist', machine.error)
+  }
+  const name = parseUnitArguments([either ?? unitName])[0]?.name ?? ''
+  const unit = await fleet.getUnit(name, signal)
+  const ofUnit = machines.get(unit?.machineId ?? '')
+  if (either === undefined) {
+    if (unit === undefined) return refuse('Unable to proceed: unit does not exist')
+    if (isGlobal(name, unit.options)) {
+      return refuse('Unable to proceed: global units unsupported', `${name} runs on every machine: name one of them`)
+    }
+    return ofUnit === undefined
+      ? refuse('Could not determine address of machine.', `"fleetctl why ${name}" tells where it is`)
+      : ok(ofUnit)
+  }
+  const machine = findMachine(either, machines)
+  if (machine.ok && ofUnit !== undefined) {
+    return refuse(
+      `Unable to proceed: ambiguous argument, both machine and unit found for \`${either}\`.\n` +
+        'Please use flag `-m` or `-u` to refine the search',
+    )
+  }
+  if (machine.ok) return machine
+  if (ofUnit !== undefined) return ok(ofUnit)
+  const why = unit === undefined ? machine.error : `no machine has ${name}: "fleetctl why ${name}" shows the reason`
+  return refuse('Unable to proceed: could not find matching unit or machine', why)
+}

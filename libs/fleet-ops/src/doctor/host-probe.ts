@@ -1,0 +1,46 @@
+/** The port through which the host checks inspect a machine, and the results that they return. */
+
+/** The result of one check. The keys are part of the JSON output of `fleetctl doctor`. */
+export type HostCheck = {
+  readonly about:
+    | 'systemd'
+    | 'cgroups'
+    | 'clock'
+    | 'names'
+    | 'selinux'
+    | 'disk'
+    | 'ports'
+    | 'firewall'
+    | 'store'
+    | 'fleetd'
+  readonly state: 'good' | 'warning' | 'error'
+  readonly message: string
+  /** The remedy; absent if `state` is `good`. */
+  readonly hint?: string
+}
+
+/** PEM texts for a TLS client. */
+export type ProbeTls = { ca?: string; cert?: string; key?: string }
+
+/** Read-only access to a machine. `undefined` means that the file or program is missing, or not accessible. */
+export type HostProbe = {
+  readonly hostName: string
+  readonly isRoot: boolean
+  readonly read: (path: string) => Promise<string | undefined>
+  /** Runs a program and returns its standard output. */
+  readonly run: (program: string, ...args: readonly string[]) => Promise<string | undefined>
+  /** Resolves a host name; empty if it has no address. */
+  readonly addressesOf: (name: string) => Promise<readonly string[]>
+  /** Free space on the file system that holds the path. */
+  readonly freeBytes: (path: string) => Promise<number | undefined>
+  /** Sends a GET. Returns the HTTP status and how far the server's clock is ahead, or the error. */
+  readonly ask: (url: string, tls: ProbeTls) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
+  /** Peer URLs of the store's members, from the local fleetd. */
+  readonly peerUrls: () => Promise<readonly string[] | undefined>
+  /** The number of machines that the local fleetd lists, or the error of that request. */
+  readonly askFleetd: () => Promise<number | Error>
+  /** Parses the text of fleet.conf into a lookup by key. */
+  readonly parseConfig: (text: string) => (key: string) => string | undefined
+  /** Paths of the certificate files in a `trust_dir`. */
+  readonly trustFilesIn: (directory: string) => Readonly<Record<'caFile' | 'certFile' | 'keyFile', string>>
+}

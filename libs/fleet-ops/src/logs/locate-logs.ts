@@ -1,0 +1,37 @@
+/** Tracks where units run, so that a reader can follow their logs across machines. */
+import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
+import type { OpsContext } from '../context.ts'
+import { findUnits, machinesOf } from '../units/lookup.ts'
+import type { LogPlace } from './journal-formats.ts'
+
+export type LogLocations = {
+  readonly places: readonly LogPlace[]
+  readonly machines: MachinesById
+  /** Whether the cluster has none of the units any more. */
+  readonly areGone: boolean
+}
+
+/**
+ * Finds the machines that hold the current logs of units.
+ *
+ * @param before the result of the previous call
+ */
+export async function locateLogs(
+  { fleet, signal }: OpsContext,
+  names: readonly string[],
+  before: readonly LogPlace[],
+): Promise<LogLocations> {
+  const [units, listed] = await Promise.all([findUnits(fleet, names, signal), fleet.listMachines(signal)])
+  const machines = machinesById(listed)
+  const places = await Promise.all(
+    [...units.values()].map(async (unit) => {
+      const ids = await machinesOf(fleet, unit, signal)
+      const own = ids.filter((id) => machines.has(id)).map((machineId) => ({ unit: unit.name, machineId }))
+      // Between two places the last lines still come from the one before.
+      const isBetween = own.length === 0 && !isGlobal(unit.name, unit.options)
+      return isBetween ? before.filter((place) => place.unit === unit.name && machines.has(place.machineId)) : own
+    }),
+  )
+  return { places: places.flat(), machines, areGone: units.size === 0 }
+}
