@@ -1,2 +1,2 @@
-/** The client alone, for a start that reads no more than it needs. */
+/** A bundle entry of its own, so that `--help` does not load the HTTP client. */
 export { connectFleet, parseEndpoint } from '@cluster/fleet-api'

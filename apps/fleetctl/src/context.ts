@@ -1,4 +1,7 @@
-/** What commands are given: streams, time, files, programs, the daemon. `main.ts` gives the real ones, tests their own. */
+/**
+ * The dependencies of a command: streams, clock, files, programs and fleetd. `main.ts` supplies real ones, tests supply
+ * fakes.
+ */
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { UnitFileReader } from '@cluster/fleet-ops'
@@ -11,29 +14,29 @@ import type { Settings } from './global-flags.ts'
 export type Host = {
   /** Text of /etc/machine-id; `undefined` when there is none. */
   readonly machineId: () => Promise<string | undefined>
-  /** Home folder of the person. */
+  /** The user's home directory. */
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
-  /** Units of this computer's systemd by name; without names, all services that run. @throws SystemdError */
+  /** Reads units of the local systemd by name; without names, all active services. @throws SystemdError */
   readonly readHostUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
-  /** Puts fleetd's file in the place of the unit's own, while it runs. @throws SystemdError */
+  /** Replaces a running unit's own files by fleetd's file, without a restart. @throws SystemdError */
   readonly takeOver: (unit: HostUnit, text: string, directory: string) => Promise<void>
-  /** Makes the folder that a file is to be in, if it can be made; nobody else may look into it. */
+  /** Creates the parent directory of `path` with mode 0700. Errors are ignored. */
   readonly makeFolderFor: (path: string) => Promise<void>
-  /** Standard input to a socket of this computer, and its words to standard output, until one of them ends. */
+  /** Pipes stdin to a local Unix socket and the socket to stdout, until either ends. */
   readonly forward: (path: string, signal: AbortSignal) => Promise<void>
-  /** Of folders of process managers, each machine's ID with its folder. What is none, or is not ours to read, is left out. */
+  /** Maps machine IDs to supervisor directories. Directories without a readable `machine-id` are skipped. */
   readonly processMachines: (folders: readonly string[]) => Promise<ReadonlyMap<string, string>>
-  /** What a unit of a process manager is called, with specifiers filled in; `undefined` when that cannot be read. */
+  /** The `Description=` of a supervised unit with specifiers expanded; `undefined` if it cannot be read. */
   readonly describeProcess: (folder: string, unit: string) => Promise<string | undefined>
-  /** The log that a process manager keeps of a unit. @throws SystemdError `systemd/journal` */
+  /** Reads a unit's log from a supervisor directory. @throws SystemdError `systemd/journal` */
   readonly readProcessLog: (query: ProcessJournalQuery) => AsyncIterable<JournalEntry>
 }
 
 /**
- * Runs a program with our own stdin, stdout and stderr and gives its exit code; `undefined` when there is no such
- * program on this computer. Ended by the signal.
+ * Runs a program with inherited stdio, and returns its exit code; `undefined` if it is not installed. The signal
+ * interrupts it.
  */
 export type RunProgram = (argv: readonly [string, ...string[]], signal: AbortSignal) => Promise<number | undefined>
 
@@ -46,16 +49,16 @@ export type Context = {
   readonly host: Host
   readonly runProgram: RunProgram
   /**
-   * Asks the person on stderr and gives the line that comes on stdin; `''` when there is none.
+   * Prompts on stderr and returns one line of stdin; `''` at end of input.
    *
-   * @throws the interruption, when the person interrupts instead
+   * @throws the abort reason on Ctrl-C
    */
   readonly ask: (question: string) => Promise<string>
-  /** The same, and a terminal does not show what is typed. */
+  /** Like `ask`, with terminal echo turned off. */
   readonly askPassword: (question: string) => Promise<string>
-  /** Fires when the person interrupts. */
+  /** Fires on SIGINT or SIGTERM. */
   readonly signal: AbortSignal
-  /** @throws FleetApiError, SettingsError for settings that no client can be made of */
+  /** Creates the client from the global flags. @throws FleetApiError, SettingsError */
   readonly openFleet: (context: Context) => Promise<FleetClient & AsyncDisposable>
 }
 

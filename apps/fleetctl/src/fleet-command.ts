@@ -37,7 +37,7 @@ export const fleetCommand = <F extends Flags = Record<never, never>>({
       try {
         opened = await context.openFleet(context)
       } catch (error) {
-        // An endpoint that is none is refused in the original's one line.
+        // For an invalid endpoint the original prints a single line, so the hint goes only to a terminal.
         if (!isClusterError(error, 'fleet-api/invalid-endpoint')) {
           return printFailure(context, 'Unable to initialize client: ', error)
         }
@@ -72,7 +72,7 @@ export const listCommand = <F extends Flags & { watch: typeof watchFlag }>({
         : run(context, invocation),
   })
 
-/** The arguments with units in the place of Quadlet files; undefined when something is wrong with those, which is then told. */
+/** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */
 async function withQuadlet(
   { io, files, fleet, signal }: FleetContext,
   use: QuadletUse | undefined,

@@ -1,4 +1,4 @@
-/** fleetctl: the real surroundings, signals, the exit code. */
+/** The entry point of fleetctl: supplies the real context, handles signals, and sets the exit code. */
 
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
@@ -12,10 +12,10 @@ import { openFleet } from './open-fleet.ts'
 
 const io = ioOf(process)
 const interruption = new AbortController()
-// Every request listens, and many units are asked about at once.
+// Each concurrent request adds an abort listener, so disable Node's leak warning.
 setMaxListeners(0, interruption.signal)
 
-// Read when a command needs it: most ask the daemon, print, and are done.
+// Loaded on demand: most commands only query fleetd and print.
 const computer = () => import('./machines/this-computer.ts')
 let files: UnitFileReader | undefined
 const localFiles = async (): Promise<UnitFileReader> => {
@@ -25,7 +25,7 @@ const localFiles = async (): Promise<UnitFileReader> => {
 
 async function ask(question: string): Promise<string> {
   const { createInterface } = await import('node:readline')
-  // Not a terminal to readline: it would take Ctrl-C for itself.
+  // `terminal: false` keeps readline from intercepting Ctrl-C.
   const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
   try {
     io.stderr.write(question)
@@ -39,7 +39,7 @@ async function ask(question: string): Promise<string> {
   }
 }
 
-// The first signal ends waits and requests; a second one ends the program where it stands.
+// The first signal aborts waits and requests. A second one kills the process, because the handler runs only once.
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
 
 const surroundings = (settings: Settings): Context => ({

@@ -1,4 +1,4 @@
-/** From global flags to a client of the daemon. Source: docs/rules/fleet.md §10.1. */
+/** Creates the client of fleetd from the global flags. Source: docs/rules/fleet.md §10.1. */
 
 import type { FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
@@ -9,7 +9,7 @@ import { SettingsError } from './print/failure.ts'
 import { log } from './print/log.ts'
 
 /**
- * A client for the first endpoint, through `--tunnel` if that is given. Nothing is sent yet.
+ * Creates a client for the first endpoint, through `--tunnel` if given. No request is sent yet.
  *
  * @throws SettingsError, FleetApiError `fleet-api/invalid-endpoint`
  */
@@ -24,7 +24,7 @@ export async function openFleet(
   const { connectFleet, parseEndpoint } = await import('./connect.ts')
   const told = new Set<string>()
   const onWarning = (text: string): void => {
-    // Waits look again and again.
+    // Print each warning once; polling would repeat it.
     if (!told.has(text)) log(context, 'WARN', withMachineLabels(text))
     told.add(text)
   }
@@ -57,7 +57,7 @@ async function readLogin({ settings, askPassword }: Parameters<typeof openFleet>
   return { user, password: text?.replace(/\r?\n$/, '') ?? (await askPassword(`Password of ${user}: `)) }
 }
 
-/** Without a fleetd of its own to ask, a computer may have a store. */
+/** The store's address for `--driver=etcd` if `--endpoint` is a Unix socket, as it is by default. */
 const storeHere = 'http://127.0.0.1:2379'
 
 async function openThroughStore(context: Parameters<typeof openFleet>[0]): Promise<FleetClient & AsyncDisposable> {
@@ -101,7 +101,7 @@ async function readPath(path: string | undefined): Promise<string | undefined> {
   }
 }
 
-/** What the flags name, as texts. @throws SettingsError for files that cannot be read */
+/** Reads the PEM files that the TLS flags name. @throws SettingsError if one cannot be read */
 export async function readTls(settings: Settings): Promise<ClientTls | undefined> {
   const [caFile, crlFile] = [firstPath(settings.caFile, settings.etcdCafile), firstPath(settings.crlFile)]
   if (caFile === undefined && crlFile !== undefined)

@@ -1,2 +1,2 @@
-/** Of this program; the same as in package.json (a test holds them together). */
+/** fleetctl's version. A test checks that it equals the one in package.json. */
 export const version = '0.1.0'

@@ -1,10 +1,12 @@
-/** `--watch` of the lists: the list again, each time that it is another one. */
+/** `--watch`: prints a list again whenever its output changes. */
 
 import { exitCodes } from '@cluster/cli'
 import { clusterChanges } from '@cluster/fleet-ops'
 import type { FleetContext } from './context.ts'
 
-/** Until somebody ends it. A fleetd that is away for a while ends nothing. */
+/**
+ * Runs until it is interrupted or the arguments prove invalid. If fleetd is unreachable, shows the error and continues.
+ */
 export async function watch(list: (context: FleetContext) => Promise<number>, context: FleetContext): Promise<number> {
   const { io } = context
   let shown: string | undefined

@@ -1,4 +1,4 @@
-/** Units of this computer that the cluster does not have: what systemd says of them, and how fleetd gets their files. */
+/** Reads the units that the host has from its own files, and hands a running one over to fleetd. */
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -8,9 +8,9 @@ import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { type HostUnit, type HostUnitFile, SystemdError, withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
 
-/** Where people put units of their own. */
+/** The administrator's unit directory. */
 const ownFolder = '/etc/systemd/system'
-/** Where files go that fleetd has taken over. */
+/** The original files of adopted units are moved here. */
 const keptFolder = '/var/lib/fleet/adopted'
 
 const needs = ['TriggeredBy', 'RequiredBy', 'RequisiteOf', 'BoundBy']
@@ -28,7 +28,7 @@ async function systemctl(...words: readonly string[]): Promise<string> {
   }
 }
 
-/** The units of these names; without names, all services that run. @throws SystemdError `systemd/unavailable` */
+/** Reads the named units; without names, all active services. @throws SystemdError `systemd/unavailable` */
 export async function readHostUnits(names: readonly string[]): Promise<readonly HostUnit[]> {
   const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
   const said = await systemctl(
@@ -48,9 +48,9 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
       .filter((unit) => (names.length > 0 ? unit.has('Id') : unit.get('ActiveState') === 'active'))
       .map(async (unit) => {
         const [name, file] = [unit.get('Id') ?? '', unit.get('FragmentPath') ?? '']
-        // Drop-ins that other units share (service.d, web-.service.d) are the machine's, and go on to apply.
+        // Shared drop-ins (service.d, web-.service.d) stay on the host, and continue to apply.
         const dropIns = (unit.get('DropInPaths') ?? '').split(' ').filter((path) => path.includes(`/${name}.d/`))
-        // Until the next reload systemd names files that were removed.
+        // systemd lists deleted files until the next daemon-reload.
         const paths = existsSync(file) ? [file, ...dropIns.filter(existsSync)] : []
         return {
           name,
@@ -66,28 +66,31 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
   )
 }
 
-/** Without what fleetd adds on a machine. */
+/** Reads a unit file without the lines that fleetd adds locally. */
 const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   path,
   text: Buffer.from(withoutLocalAdditions(await readFile(path))).toString('utf8'),
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
 })
 
-/** Of a file or a link. `cp` refuses to replace a link by one with the same target. */
+/**
+ * Copies a file or symlink through a temporary name, because `cp` refuses to overwrite a symlink with the same target.
+ */
 async function copy(from: string, to: string): Promise<void> {
   await cp(from, `${to}.new`, { recursive: true, verbatimSymlinks: true })
   await rename(`${to}.new`, to)
 }
 
 /**
- * Puts fleetd's file of a unit in the place of the machine's own, which is kept elsewhere. What runs is not touched: to
- * systemd it is the same unit with another file.
+ * Replaces a unit's own files by fleetd's file, and keeps the originals as a backup. The unit is not restarted: systemd
+ * only sees a new file after a daemon-reload.
  *
- * @param directory where fleetd keeps unit files
- * @throws SystemdError; then everything is as it was
+ * @param directory fleetd's unit directory
+ * @throws SystemdError, after the original files have been restored
  */
 export async function takeOver({ name, files, ...before }: HostUnit, text: string, directory: string): Promise<void> {
-  // Its links into targets go too: fleetd starts it from now on. `systemctl disable` would also disable its Also= units.
+  // Also remove its links in targets, since fleetd starts it from now on. `systemctl disable` would disable its `Also=`
+  // units, too.
   const targets = (await readdir(ownFolder)).filter((folder) => /\.target\.(wants|requires)$/.test(folder))
   const own = [...files.map(({ path }) => path), ...targets.map((folder) => join(ownFolder, folder, name))].filter(
     (path) => path.startsWith(`${ownFolder}/`) && existsSync(path),

@@ -1,4 +1,4 @@
-/** Which lines of a list are asked for: `list-units web-1 'db-*' --state failed --machine m2`. Nothing is left out unasked. */
+/** Filters the rows of a list by name, state and machine: `list-units web-1 'db-*' --state failed --machine m2`. */
 import { exitCodes, type Flag, type Invocation, printUsageError } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
 import { findMachines, isPattern, nearestNames, parseUnitArguments, unitMatcher } from '@cluster/fleet-ops'
@@ -6,29 +6,29 @@ import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import type { machineFilterFlag } from '../flags.ts'
 
-/** What a filter looks at in a line. */
+/** The fields of a row that filters apply to. */
 export type Filtered = {
   readonly unit: string
   readonly machineId: string | undefined
-  /** All words that `--state` may name. */
+  /** The row's states; `--state` matches any of them. */
   readonly states: readonly string[]
 }
 
 export type ListFilter<Row> = {
-  /** Name of the command, for where to get help. */
+  /** Name of the command, for the `--help` hint in usage errors. */
   readonly command: string
   readonly invocation: Invocation<{ state: Flag<readonly string[]>; machine: typeof machineFilterFlag }>
   readonly machines: MachinesById
-  /** States that there are, beside those of the lines. */
+  /** Valid values of `--state`, in addition to those that occur in the rows. */
   readonly knownStates: readonly string[]
   readonly look: (row: Row) => Filtered
-  /** What to say of a unit that no line is about. */
+  /** Returns the message for a named unit that has no row. */
   readonly missing: (unit: string) => string
 }
 
 /**
- * The lines that all filters let through, and whether every unit that was named is there, which is told; or the exit
- * code, after it has been said which filter is wrong.
+ * Returns the matching rows, with exit code 1 if a named unit is missing. For an invalid filter, prints the error and
+ * returns the exit code as `err`.
  */
 export function filterRows<Row>(
   { io }: Pick<Context, 'io'>,

@@ -1,4 +1,4 @@
-/** The question of `fleetctl what-if`, from the words of a person. */
+/** Parses the arguments and flags of `fleetctl what-if`. */
 
 import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import type { WhatIfQuestion } from '@cluster/fleet-ops'
@@ -18,22 +18,22 @@ export const questionFlags = {
 
 type QuestionInvocation = Invocation<typeof questionFlags>
 
-/** What can be asked about. */
+/** The first argument of `what-if`. */
 export const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
 
-/** The question with machines and units as they were named. */
+/** A question whose machine and unit arguments are not resolved yet. */
 export type NamedQuestion =
   | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
-/** What is wrong with the words, and a command line that is right. */
+/** A usage error, with an example of valid arguments. */
 export type WrongQuestion = { readonly message: string; readonly example: string }
 
-/** The largest set that `--any` takes; the number of sets grows with this power of the number of machines. */
+/** Limit of `--any N`: the number of combinations grows as machines to the power of N. */
 const anyMax = 3
 const machinesMax = 10_000
 
-/** The question that the words ask. */
+/** Parses the question without contacting the cluster. */
 export function parseQuestion(invocation: QuestionInvocation): Result<NamedQuestion, WrongQuestion> {
   const { args, given } = invocation
   const [word, ...names] = args

@@ -1,4 +1,7 @@
-/** Cordons set and taken away, one machine after the other; what was done is told also when a later one fails. */
+/**
+ * `fleetctl cordon` and `uncordon`. Machines are changed one at a time, and each change is reported even if a later one
+ * fails.
+ */
 import { exitCodes, type Invocation, type outputFlag, printJson } from '@cluster/cli'
 import { type FleetCordon, orUnsupported } from '@cluster/fleet-api'
 import { findMachines, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
@@ -7,14 +10,14 @@ import { printFailure } from '../print/failure.ts'
 
 export type CordonChange = {
   readonly verb: string
-  /** What a machine is afterwards, in words. */
+  /** The past participle for messages: `cordoned` or `uncordoned`. */
   readonly done: string
-  /** The same in the JSON answer. */
+  /** The resulting value of `cordon` in the JSON output. */
   readonly cordon: 'cordoned' | null
   readonly change: (machineId: string) => Promise<'done'>
 }
 
-/** Runs the command on the machines that are named, up or cordoned. */
+/** Applies the change to each named machine. */
 export async function changeCordons(
   context: FleetContext,
   { args, flags }: Invocation<{ output: typeof outputFlag }>,
@@ -59,13 +62,13 @@ export async function changeCordons(
   }
 }
 
-/** Says that the daemon is an original one, or of ours and older than the command. */
+/** Reports that fleetd lacks the route for a command, and returns exit code 1. */
 export function unsupported({ io }: FleetContext, verb: string): number {
   io.stderr.write(`Cannot ${verb}: this fleetd is the original one, or older than this fleetctl\n`)
   return exitCodes.failed
 }
 
-/** Machines that are away can be named as well, as long as they are cordoned. */
+/** Adds cordoned machines that are down, so that they can be uncordoned. */
 const withAway = (up: MachinesById, cordons: readonly FleetCordon[]): MachinesById =>
   new Map([
     ...cordons.map(({ machineId }) => [machineId, { id: machineId, metadata: {}, primaryIp: '' }] as const),

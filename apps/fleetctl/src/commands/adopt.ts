@@ -1,6 +1,6 @@
 /**
- * `fleetctl adopt`: the cluster takes over services that run on this computer, without a restart. Of a unit that it has
- * already, the differences between the cluster and this computer are shown.
+ * `fleetctl adopt`: hands services that run on this host to the cluster, without a restart. For a unit that is in the
+ * cluster already, shows how the local files differ.
  */
 
 import { booleanFlag, exitCodes, type Invocation, isInterruption, stringFlag } from '@cluster/cli'
@@ -107,13 +107,13 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   }
 }
 
-/** A service that has done its work and counts as active has no process. */
+/** A service with `RemainAfterExit=yes` is active without a process. */
 const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
 
 async function adopt(context: FleetContext, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
-  // The machine's own file keeps fleetd from touching the unit until it is in place.
+  // It is safe to launch first: the agent leaves a unit alone while the host has its own file of that name.
   await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
   try {
     await host.takeOver(own, renderOptions(options), directory)

@@ -1,4 +1,4 @@
-/** `fleetctl auth`: who may do what through the API, and why. Ours. */
+/** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
 import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJson } from '@cluster/cli'
 import { type FleetAccessRules, orUnsupported } from '@cluster/fleet-api'
@@ -123,7 +123,7 @@ async function grant(context: FleetContext, { rules, user, before, others, say }
 async function revoke(context: FleetContext, { user, known, before, others, say }: UserRequest): Promise<number> {
   const { io, fleet, signal } = context
   const missing = others.find((role) => !before.includes(role))
-  // Somebody may have a token and no role.
+  // Test for the user, not for roles: a user may have a token and no role.
   if (known === undefined || missing !== undefined) {
     io.stderr.write(`Nothing done: ${user} does not have ${missing ?? 'any role'}\n`)
     return exitCodes.failed

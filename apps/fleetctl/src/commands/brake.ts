@@ -1,4 +1,7 @@
-/** `fleetctl brake`: what the engine holds back after a mass loss, and letting it go. Ours. */
+/**
+ * `fleetctl brake`: shows or releases the rescheduling that the engine holds back after many machines were lost. Not in
+ * the original.
+ */
 
 import { exitCodes, type Invocation, outputFlag, paintFor, printJson } from '@cluster/cli'
 import { type FleetBrake, orUnsupported } from '@cluster/fleet-api'
@@ -65,7 +68,7 @@ function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
   ].join('')
 }
 
-/** Keys are API. */
+/** The JSON keys are a stable interface. */
 const brakeJson = (brake: FleetBrake): unknown =>
   brake.kind === 'idle'
     ? { held: false, released: brake.released }

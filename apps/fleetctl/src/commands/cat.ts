@@ -1,4 +1,4 @@
-/** `fleetctl cat`: the text of a unit as the cluster has it; of a pattern's units one after the other. */
+/** `fleetctl cat`: prints the stored text of a unit, or of each unit that matches a pattern. */
 import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { didYouMean, findUnits, parseUnitArguments, resolveUnits } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'

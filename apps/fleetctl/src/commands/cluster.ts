@@ -1,4 +1,7 @@
-/** `fleetctl cluster init` and `join`: what a machine needs before its fleetd starts for the first time; and `rotate-ca`. Ours. */
+/**
+ * `fleetctl cluster`: `init` and `join` write a machine's certificates and configuration before fleetd first starts;
+ * `rotate-ca` replaces the CA. Not in the original.
+ */
 
 import { existsSync } from 'node:fs'
 import {
@@ -106,23 +109,25 @@ export const command: CommandGroup<Context> = {
   ],
 }
 
-/** Settings that these commands write. If one of them is there already, nothing is changed. */
+/** The fleet.conf keys that these commands write. They refuse to run if any is set already. */
 const writtenKeys = ['store_dir', 'store_listen', 'peers', 'peer_address', 'join_listen', 'etcd_servers']
 
-/** Where a machine listens for clients of the store, for its other members, and for machines that join. */
+/** The machine's three listeners, on consecutive ports: store clients, store peers and join requests. */
 function urlsAt(address: string, firstPort: number) {
   const host = address.includes(':') ? `[${address}]` : address
   const urlOf = (port: number): string => `https://${host}:${port}`
   return { client: urlOf(firstPort), peer: urlOf(firstPort + 1), joins: urlOf(firstPort + 2) }
 }
 
-/** Changes and refusals are written down, unless the operator has decided already. */
+/** Enables the audit log, unless fleet.conf sets `audit_log` already. */
 const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
   conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
-/** "systemctl enable --now" does not restart it: the machine would look as if it had joined, and stay alone. */
+/**
+ * Fails if fleetd is running: `systemctl enable --now` would not restart it, so it would keep its old, separate store.
+ */
 async function refuseRunningFleetd(
   { runProgram, signal }: Context,
   flags: FlagValues<typeof clusterFileFlags>,
@@ -182,7 +187,7 @@ async function init(context: Context, { flags }: Invocation<typeof initFlags>, g
   return exitCodes.done
 }
 
-/** Only fleetd knows `certificate_life`. It renews the first certificate when it starts. */
+/** Lifetime of the first certificate. fleetd renews it at start, with the configured `certificate_life`. */
 const briefMs = 30_000
 
 async function join(context: Context, { flags }: Invocation<typeof joinFlags>, address?: string): Promise<number> {
@@ -201,7 +206,7 @@ async function join(context: Context, { flags }: Invocation<typeof joinFlags>, a
     conf.refuse(writtenKeys)
     await refuseRunningFleetd(context, flags)
   }
-  // Not in argv, where every user of the machine could read it.
+  // Read the token from stdin: every user of the machine can read argv.
   const token = readJoinToken(await context.ask('Paste the token:\n'))
   if (keepsStore && token.role !== 'member')
     throw new SettingsError('fleetctl/invalid-settings', 'this token is not for machines that keep the store', {
@@ -215,7 +220,7 @@ async function join(context: Context, { flags }: Invocation<typeof joinFlags>, a
         hint: `nothing was changed; try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
       },
     )
-  // Its new certificate would lack the name that "init" was given.
+  // Refuse to rejoin the CA's machine: the new certificate would lack the name that `init` was given.
   if (hasJoined && existsSync(folders.authority))
     throw new SettingsError('fleetctl/invalid-settings', 'this machine has the authority of the cluster', {
       hint: 'nothing was changed; paste the line on the machine that is to join',

@@ -1,4 +1,4 @@
-/** `fleetctl cordon`: machines that get no further units. Ours. */
+/** `fleetctl cordon`: stops the engine from assigning new units to machines. Not in the original. */
 import { outputFlag } from '@cluster/cli'
 import { changeCordons } from '../change/cordons.ts'
 import { machineCompletions } from '../flags.ts'

@@ -1,5 +1,5 @@
 /**
- * `fleetctl destroy`: units out of the cluster. Waits until no machine has them, unless told not to
+ * `fleetctl destroy`: removes units from the cluster. Unless `--no-block` is given, waits until no machine has them
  * (docs/rules/fleet.md trap 24).
  */
 import { exitCodes, type Invocation } from '@cluster/cli'

@@ -1,5 +1,7 @@
-/** `fleetctl doctor`: what is wrong with this machine; `doctor tls HOST`: with a connection, from both sides. Ours. */
-
+/**
+ * `fleetctl doctor` checks this machine; `doctor tls HOST` checks a TLS connection and both certificates. Not in the
+ * original.
+ */
 import { defineCommand, exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { orUnsupported } from '@cluster/fleet-api'
 import { checkHost } from '@cluster/fleet-ops'
@@ -19,7 +21,7 @@ import { probeThisHost } from '../machines/computer.ts'
 import { readTls } from '../open-fleet.ts'
 import { printFailure } from '../print/failure.ts'
 
-/** Keys are API. */
+/** The JSON keys are a stable interface. */
 type Finding = {
   readonly about: 'server' | 'client' | 'connection'
   readonly severity: 'error' | 'warning'
@@ -109,7 +111,7 @@ async function examineComputer(context: Context, isJson: boolean): Promise<numbe
   return parts.some(({ state }) => state === 'error') ? exitCodes.failed : exitCodes.done
 }
 
-/** The port of fleet's API, if there is none. */
+/** Parses `HOST[:PORT]` into an https URL. The default port is that of fleet's API. */
 function urlOf(host: string): URL | undefined {
   const text = host.replace(/^https:\/\//, '')
   const hasPort = /:\d+\/?$/.test(text) && !/^[^[].*:.*:/.test(text)
@@ -129,7 +131,7 @@ function judge(
   const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
   return (
     check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
-      // Without an authority of its own, fleetctl believes those of Node: the connection shows it.
+      // Without `--ca-file`, Node's root certificates apply; `dial` then finds out whether they cover the issuer.
       .filter(({ kind }) => ca !== undefined || kind !== 'unknown-authority')
       .map(({ severity, message, hint }) => ({
         about,
@@ -145,7 +147,7 @@ async function judgeOwn(tls: ClientTls): Promise<readonly Finding[]> {
   return own === undefined ? [] : judge('client', own, intermediates, tls)
 }
 
-/** Whether a request gets an answer, whatever it is. */
+/** Sends one request. Any HTTP response counts as a working connection. */
 async function dial(url: URL, tls: ClientTls): Promise<readonly Finding[]> {
   await using client = createHttpClient({ tls })
   try {

@@ -1,4 +1,6 @@
-/** `fleetctl drain`: tells what would move, asks, and has machines left. Ours. */
+/**
+ * `fleetctl drain`: previews the moves, asks for confirmation, and moves the units off machines. Not in the original.
+ */
 
 import {
   exitCodes,
@@ -36,16 +38,16 @@ type Options = {
   readonly form: OutputForm
   readonly all: boolean
   readonly full: boolean
-  /** Absent: for ever. */
+  /** Absent: no limit. */
   readonly timeoutMs: number | undefined
 }
 
 type Drain = {
   readonly context: FleetContext
   readonly snapshot: FleetSnapshot
-  /** IDs, as they were named. */
+  /** Full machine IDs, in argument order. */
   readonly ids: readonly string[]
-  /** The machines as a person is shown them. */
+  /** The labels of the machines, joined for messages. */
   readonly named: string
   readonly expected: Consequences
   readonly options: Options
@@ -165,7 +167,7 @@ async function carryOut(drain: Drain): Promise<number> {
   }
 }
 
-/** Whether the machines are empty is the exit code: a script may go on and switch them off. */
+/** Prints the result. Exit code 0 means that the machines are empty, so a script may switch them off. */
 function report(drain: Drain, state: DrainResult): number {
   const { context, ids, named, options } = drain
   const { io } = context
@@ -191,7 +193,7 @@ function report(drain: Drain, state: DrainResult): number {
   return isOver && state.staying.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
-/** What ends the drain. */
+/** The command that ends the drain. */
 const uncordonOf = (ids: readonly string[]): string =>
   `fleetctl uncordon ${ids.map((id) => shortMachineId(id)).join(' ')}`
 
@@ -201,7 +203,7 @@ const shown = (units: readonly string[], { all }: Options): string => {
   return `${some.join(', ')}${units.length > some.length ? ` and ${units.length - some.length} more` : ''}`
 }
 
-/** Keys are API. */
+/** The JSON keys are a stable interface. */
 const drainJson = (
   { snapshot, ids, expected }: Drain,
   { isOver, moved, leaving, staying, stopping }: DrainResult,

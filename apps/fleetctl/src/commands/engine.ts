@@ -1,5 +1,4 @@
-/** `fleetctl engine`: which machine places units now. Ours. */
-
+/** `fleetctl engine`: shows which machine's engine is the leader. Not in the original. */
 import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { orUnsupported } from '@cluster/fleet-api'
 import { machineLabel, machinesById } from '@cluster/fleet-ops'

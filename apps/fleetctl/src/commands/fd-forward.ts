@@ -1,6 +1,6 @@
 /**
- * `fleetctl fd-forward SOCKET`: what a fleetctl elsewhere starts here for its `--tunnel`. Source:
- * docs/rules/fleet.md §10.3.
+ * `fleetctl fd-forward SOCKET`: connects stdin and stdout to a socket. An original fleetctl runs this over SSH for its
+ * `--tunnel`. Source: docs/rules/fleet.md §10.3.
  */
 import { defineCommand, exitCodes, type Invocation, isInterruption } from '@cluster/cli'
 import { describeError } from '@cluster/prelude'

@@ -1,4 +1,4 @@
-/** `fleetctl journal`: the log of a unit, from its machine; of a global unit from all that have it. */
+/** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
 import {
@@ -93,7 +93,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof journalF
     if (request.follow) return await followLogs(context, names, request, invocation)
     let exitCode: number = exitCodes.done
     for (const place of all) {
-      // The heading is no part of the log.
+      // The heading goes to stderr, so that stdout holds only log lines.
       if (all.length > 1) io.stderr.write(`${place.unit} on ${machineLabel(place.machineId, machines)}:\n`)
       const code = await printUnitLog(context, place, request, invocation)
       exitCode ||= code
@@ -104,14 +104,14 @@ async function run(context: FleetContext, invocation: Invocation<typeof journalF
   }
 }
 
-/** A unit that has moved has left its older lines where it was. */
+/** Points to the machine that a rescheduled unit came from, which has its older log lines. */
 function tellOlder({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)
 }
 
-/** What one machine has of the units, whether or not they are there now. */
+/** `--machine`: prints that machine's log of the units, even if they run elsewhere now. */
 async function printFrom(
   context: FleetContext,
   units: readonly string[],

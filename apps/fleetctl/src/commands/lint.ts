@@ -1,4 +1,4 @@
-/** `fleetctl lint`: what is wrong or doubtful in unit files, before a cluster sees them. Ours; needs no daemon. */
+/** `fleetctl lint`: checks local unit files, without contacting fleetd. Not in the original. */
 import {
   booleanFlag,
   choiceFlag,
@@ -60,7 +60,7 @@ const ranks: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, in
 
 const isSeverity = (text: string): text is LintSeverity => Object.hasOwn(ranks, text)
 
-/** The command on the files of a computer. */
+/** Binds the command to a file system, which tests replace. */
 export const runOn =
   (disk: LintFiles) =>
   async (context: Context, { args, flags }: Invocation<typeof lintFlags>): Promise<number> => {
@@ -96,7 +96,7 @@ export const runOn =
       omissions,
       shownOmissions: omissions.flatMap((omission) => shownPart(omission, rank)),
       files: [...fixed.files, ...quadlet],
-      // with --fix the text of stdin is the answer
+      // With `--fix -`, stdout carries the fixed text, so findings must go to stderr.
       isFilter: flags.fix && args.includes('-'),
     }
     print(context, report)
@@ -138,7 +138,7 @@ async function contextOf(
     : { systemdVersion, unitExists: (name) => (isBeside(name) ? true : undefined) }
 }
 
-/** Writes what has changed, and tells each change; false where a file could not be written. */
+/** Writes the fixed files and reports each fix. Returns false if a file could not be written. */
 async function write(
   { io }: Context,
   disk: LintFiles,
@@ -148,7 +148,7 @@ async function write(
 ): Promise<boolean> {
   let isWhole = true
   for (const [index, file] of after.entries()) {
-    // a text from stdin has no mode; it goes on to stdout, repaired or not
+    // Only stdin has no mode. Its text always goes to stdout, even if nothing was fixed.
     if (file.mode === undefined) io.stdout.write(textOf(file))
     if (file === before[index]) continue
     const failure = file.mode === undefined ? undefined : await disk.write(file).then(() => undefined, failureOf)
@@ -169,16 +169,16 @@ type Report = {
   readonly form: string
   readonly findings: readonly LintFinding[]
   readonly shown: readonly LintFinding[]
-  /** What was found and is not told. */
+  /** For each file, the findings that were cut off, for example by `--max-findings`. */
   readonly omissions: readonly LintOmission[]
-  /** The same, of the severities that are asked for. */
+  /** `omissions`, restricted to the severities that `--severity` selects. */
   readonly shownOmissions: readonly LintOmission[]
   readonly files: readonly LintFile[]
-  /** Whether stdout has the text of a unit already. */
+  /** Whether stdout carries the text of a unit. */
   readonly isFilter: boolean
 }
 
-/** Of what is not told, the part that would have been. */
+/** Restricts an omission's counts to the selected severities; empty if nothing remains. */
 function shownPart(omission: LintOmission, rank: number): readonly LintOmission[] {
   const { error, warning, info } = omission.counts
   const counts = { error, warning: rank >= ranks.warning ? warning : 0, info: rank >= ranks.info ? info : 0 }

@@ -1,4 +1,4 @@
-/** `fleetctl list-machines`: the machines that are up. */
+/** `fleetctl list-machines`: lists the machines that are up. */
 
 import { exitCodes, type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
@@ -53,7 +53,7 @@ async function run(
   try {
     const all = await fleet.listMachines(signal)
     const { machines, complaints } = filterMachines(all, args, flags.metadata)
-    // The recorded columns, unless there is more to tell: host names to a person, cordons to everybody.
+    // Default to the original's columns. Add host names on a terminal, and cordons if any machine has one.
     const shown = given.fields
       ? columns.value
       : known.filter(({ name }) => {

@@ -1,4 +1,4 @@
-/** `fleetctl list-unit-files`: all units of the cluster, what is wanted of them and where they are. */
+/** `fleetctl list-unit-files`: lists all stored units, with their target state and machine. */
 
 import { type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'

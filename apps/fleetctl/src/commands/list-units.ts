@@ -1,4 +1,4 @@
-/** `fleetctl list-units`: what systemd says of units, one line for each machine that has them, and why some are in trouble. */
+/** `fleetctl list-units`: lists systemd's state of each unit on each machine, and the reasons for failures. */
 import { type Invocation, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { type MachinesById, machineLabel, machinesById, reasonLines, systemdStates } from '@cluster/fleet-ops'
@@ -99,10 +99,10 @@ async function run(context: FleetContext, invocation: Invocation<typeof listUnit
   }
 }
 
-/** Reasons are shown for at most this many units in trouble. */
+/** Print reasons for at most this many units. */
 const troubledMax = 10
 
-/** Below the table and not in it: scripts count its columns. */
+/** Prints the reasons to stderr instead of adding a column, because scripts rely on the original's columns. */
 function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {

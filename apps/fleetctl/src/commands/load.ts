@@ -1,4 +1,4 @@
-/** `fleetctl load`: units onto a machine, without starting them. */
+/** `fleetctl load`: schedules units without starting them. */
 
 import { runActivation } from '../change/activation.ts'
 import { activationFlags, unitCompletions } from '../flags.ts'

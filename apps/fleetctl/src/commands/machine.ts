@@ -1,4 +1,4 @@
-/** `fleetctl machine revoke`: shuts a machine out of the cluster. Ours; needs the cluster's authority. */
+/** `fleetctl machine revoke`: revokes a machine's certificate. Needs the cluster's CA key. Not in the original. */
 
 import { readFile } from 'node:fs/promises'
 import { type CommandGroup, defineCommand, exitCodes, type Invocation } from '@cluster/cli'
@@ -13,7 +13,9 @@ import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files
 import { removeFromStore } from '../machines/store-members.ts'
 import { printFailure } from '../print/failure.ts'
 
-/** fleetd on this machine looks once a second; but if the machine that leaves has led the store, an election comes first. */
+/**
+ * How long to wait for fleetd to publish the revocation. If the revoked machine led the store, an election comes first.
+ */
 const timeoutMs = 30_000
 
 export const command: CommandGroup<Context> = {
@@ -58,7 +60,7 @@ async function revoke(context: Context, { args, flags }: Invocation<typeof clust
     if (roleOf(readCertificate(await readFile(folders.certFile)))?.holder === machine)
       return refuse('this is the machine with the authority of the cluster')
 
-    // First: without its certificate, it could not confirm that it leaves, and the store may need that.
+    // Remove the store member before revoking: the store may need that member's vote to commit its removal.
     const store = (await openFleetConf(flags.config)).get('store_listen')
     const leaving = store === undefined ? undefined : removeFromStore(store, await readTlsFiles(folders), machine)
     const trouble = await leaving?.catch((error: unknown) => error)

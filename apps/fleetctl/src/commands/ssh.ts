@@ -68,10 +68,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
     mayAsk: true,
     forwardsAgent: flags.forwardAgent,
   })
-  // By itself ssh gives a command no terminal, and complains of a shell without one.
+  // By default, ssh allocates no TTY for a command, and warns when it starts a shell without one.
   const terminal = (await host.hasTerminal()) ? '-t' : '-T'
-  // ssh joins the words, and the shell over there takes them apart again.
+  // The arguments are not quoted: as with plain ssh, the remote shell parses them.
   const exitCode = await runSsh(context, [program, terminal, ...call, ...words], machine)
-  // A shell for a person ends with the code of its last command: that says nothing about this one.
+  // An interactive shell exits with the code of its last command, which is not a failure of `fleetctl ssh`.
   return words.length === 0 && exitCode !== sshFailed ? exitCodes.done : exitCode
 }

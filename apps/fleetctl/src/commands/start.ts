@@ -1,4 +1,4 @@
-/** `fleetctl start`: units into the cluster, onto a machine, and running. */
+/** `fleetctl start`: submits, schedules and starts units. */
 
 import { runActivation } from '../change/activation.ts'
 import { activationFlags, unitCompletions } from '../flags.ts'

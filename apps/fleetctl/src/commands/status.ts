@@ -1,6 +1,6 @@
 /**
- * `fleetctl status`: how units are, from their machines; of a global unit from all that have it. Here these are systemd's
- * own words; of other machines what they publish, or systemd's words by ssh where that is all there is.
+ * `fleetctl status`: shows a unit on each machine that has it. Runs `systemctl status` for the local machine. For
+ * others, prints their published state, and falls back to `systemctl status` over SSH.
  */
 
 import { choiceFlag, exitCodes, type Invocation } from '@cluster/cli'
@@ -89,9 +89,9 @@ async function run(context: FleetContext, invocation: Invocation<typeof statusFl
 const firstBad = (codes: readonly number[]): number => codes.find((code) => code !== exitCodes.done) ?? exitCodes.done
 
 type Place = {
-  /** Called ahead of the first line about the unit on stdout. */
+  /** Called before the unit's first line on stdout, to separate it from the previous unit. */
   readonly begin: () => void
-  /** Of many that a pattern stands for, those that no machine has are passed over. */
+  /** Whether a pattern matched the unit. Such a unit is skipped if no machine has it. */
   readonly isOneOfMany: boolean
 }
 
@@ -157,7 +157,7 @@ async function printStatusOn(
     }
   }
   const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], invocation)
-  // What kept the unit from starting systemd may have told fleetd only; its log is above.
+  // Add the agent's reason: systemd reports some refusals only to its caller. `systemctl` has printed the log already.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
   const { log: _, ...reason } = state?.report?.reason ?? {}

@@ -1,4 +1,4 @@
-/** `fleetctl stop`: units no longer running, but still on their machine. */
+/** `fleetctl stop`: stops units and keeps them loaded on their machines. */
 
 import { runDeactivation } from '../change/deactivation.ts'
 import { deactivationFlags, unitCompletions } from '../flags.ts'

@@ -1,4 +1,4 @@
-/** `fleetctl store`: which machines keep the store together, and changes of that. Ours. */
+/** `fleetctl store`: shows and changes the members of the store inside fleetd. Not in the original. */
 
 import { type CommandGroup, exitCodes, isInterruption, type OutputForm, outputFlag, printTable } from '@cluster/cli'
 import { type FleetStore, type FleetStoreMember, isFleetApiError, orUnsupported } from '@cluster/fleet-api'
@@ -34,7 +34,7 @@ const changeCommand = (name: string, change: typeof add, description: string) =>
         return exitCodes.usage
       }
       return await withStore(context, name, async (store) => {
-        // Without a majority of the store, fleetd lists no machines; the members are known all the same.
+        // Without a quorum fleetd cannot list machines, but members can still be named by address.
         const listed = await emptyOnError(fleet.listMachines(signal))
         return await change(context, store, wanted, machinesById(listed))
       })
@@ -120,7 +120,7 @@ function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
   return `${votes ? 'follows' : 'gets the data'}${distance}`
 }
 
-/** What may happen to the store, and what makes it safer. */
+/** Describes how many failures the store tolerates, and how to improve that. */
 function safetyOf({ mayFail, members }: FleetStore): string {
   const voters = members.filter(({ votes }) => votes).length
   const lines = members.flatMap((member) => {
@@ -138,7 +138,7 @@ function safetyOf({ mayFail, members }: FleetStore): string {
   return [`${may} may fail without harm to the store.`, ...lines].map((line) => `${line}\n`).join('')
 }
 
-/** After this time, somebody may have to be told what the other machine needs. */
+/** If the new member has not started after this time, print the settings that it needs. */
 const startMs = 5000
 
 async function add(context: FleetContext, store: FleetStore, wanted: string, machines: MachinesById): Promise<number> {
@@ -199,14 +199,14 @@ async function remove(
   io.stdout.write(
     'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n',
   )
-  // That may be the fleetd that is being asked.
+  // The removed member may be the fleetd that this command is connected to.
   return await untilStore(context, 'the member is removed', isLed, 'On another machine, see: fleetctl store status\n')
 }
 
 /**
- * Waits until the store is as wanted, then says how safe it is.
+ * Waits until `isWanted` holds, then prints how many failures the store tolerates.
  *
- * @param ifGone what to say if fleetd stops answering; absent: that is a failure
+ * @param ifGone the message to print if fleetd stops answering; if absent, that is an error
  */
 async function untilStore(
   context: FleetContext,

@@ -1,4 +1,4 @@
-/** `fleetctl submit`: units into the cluster, without starting them. */
+/** `fleetctl submit`: stores units without scheduling them. */
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import type { FleetContext } from '../context.ts'
 import { replaceFlag, signFlag } from '../flags.ts'

@@ -1,4 +1,7 @@
-/** `fleetctl token create`: the line that lets another machine join. Ours; needs no daemon, but the cluster's authority. */
+/**
+ * `fleetctl token create`: prints a join command with a new token. Needs the cluster's CA key, but no fleetd. Not in
+ * the original.
+ */
 import {
   booleanFlag,
   type CommandGroup,

@@ -1,4 +1,4 @@
-/** `fleetctl uncordon`: machines that get units again. Ours. */
+/** `fleetctl uncordon`: lets the engine assign units to machines again. Not in the original. */
 import { outputFlag } from '@cluster/cli'
 import { changeCordons } from '../change/cordons.ts'
 import { machineCompletions } from '../flags.ts'

@@ -1,4 +1,4 @@
-/** `fleetctl unload`: units off their machine, but still in the cluster. */
+/** `fleetctl unload`: unschedules units and keeps them stored. */
 
 import { runDeactivation } from '../change/deactivation.ts'
 import { deactivationFlags, unitCompletions } from '../flags.ts'

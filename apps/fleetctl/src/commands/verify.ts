@@ -1,4 +1,4 @@
-/** `fleetctl verify`: gone from the original as well; says so, in its words. */
+/** `fleetctl verify`: prints the original's notice that the command is deprecated. */
 import { fleetCommand } from '../fleet-command.ts'
 
 export const command = fleetCommand({

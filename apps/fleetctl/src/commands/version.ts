@@ -1,4 +1,4 @@
-/** `fleetctl version`. As the original it makes a client first, so that a bad endpoint shows. */
+/** `fleetctl version`. Like the original, it creates a client first, so an invalid endpoint is an error. */
 import { outputFlag, printJson } from '@cluster/cli'
 import { fleetCommand } from '../fleet-command.ts'
 import { version } from '../version.ts'

@@ -1,4 +1,4 @@
-/** `fleetctl what-if`: where changes would lead, planned here on what the API tells once. Ours; changes nothing. */
+/** `fleetctl what-if`: simulates a change locally, on one snapshot of the cluster. Not in the original. */
 
 import {
   booleanFlag,
@@ -54,7 +54,7 @@ type Asking = {
     readonly form: OutputForm
     readonly all: boolean
     readonly full: boolean
-    /** Whether a unit without a machine is a failure. */
+    /** Exit with 1 if a unit would be left without a machine. */
     readonly failOnUnplaced: boolean
   }
 }
@@ -139,21 +139,21 @@ async function withUnits(context: FleetContext, question: NamedQuestion): Promis
   }
 }
 
-/** The question with the IDs of its machines; or one line that says which is none. */
+/** Resolves the question's machine arguments to IDs. The error is a one-line message. */
 function withMachines(question: WhatIfQuestion, { machines }: FleetSnapshot): Result<WhatIfQuestion, string> {
   if (question.kind !== 'lose' && question.kind !== 'drain') return ok(question)
   const found = findMachines(question.machines, machines)
   return found.ok ? ok({ ...question, machines: found.value.map(({ id }) => id) }) : found
 }
 
-/** What a set of machines is called; `undefined` where its machines say it. */
+/** For `--by KEY`, returns a function that names a set `KEY=VALUE`. Other sets are shown as lists of machines. */
 function setNames({ question, snapshot }: Asking): ((machines: readonly string[]) => string) | undefined {
   if (question.kind !== 'lose-sets' || question.which.kind !== 'metadata') return undefined
   const { key } = question.which
   return ([first = '']) => `${key}=${snapshot.machines.get(first)?.metadata[key] ?? ''}`
 }
 
-/** A pattern that means no unit stays, and is told as a name that is not there. */
+/** Expands patterns. One without a match is kept, so that it is reported as a missing unit. */
 async function inCluster(context: FleetContext, names: readonly string[]): Promise<readonly UnitArgument[]> {
   const { units, unmatched } = await resolveUnits(context, names, { templates: true })
   return [...units, ...parseUnitArguments(unmatched)]
@@ -211,7 +211,7 @@ async function answerSets(asking: Asking, { sets }: Extract<WhatIfPlan, { kind: 
   return exitCodes.failed
 }
 
-/** Sets with names are few; of these each outcome is kept. */
+/** Collects the outcome of every set into `each`. Used only with `--by`, which yields few sets. */
 function* keeping(steps: Iterable<SetsProgress>, each: SetOutcome[]): Generator<SetsProgress, void, undefined> {
   for (const step of steps) {
     if (step.latest !== undefined) each.push(step.latest)

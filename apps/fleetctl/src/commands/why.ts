@@ -1,4 +1,7 @@
-/** `fleetctl why`: for each machine the rule that decided, the line of the unit file, and what would help. Ours. */
+/**
+ * `fleetctl why`: shows each machine's verdict on a unit, the deciding line, and changes that would help. Not in the
+ * original.
+ */
 
 import { booleanFlag, exitCodes, type Invocation, outputFlag, paintFor, printJson, stringFlag } from '@cluster/cli'
 import {

@@ -1,9 +1,12 @@
-/** Files by pattern, as a shell finds them. */
+/** Expands shell patterns with fast-glob. */
 import fastGlob from 'fast-glob'
 
-/** What cannot be entered has no files, as to a shell. */
+/** Like a shell, treat an unreadable directory as empty. */
 const quiet = { extglob: false, onlyFiles: true, suppressErrors: true }
 
-/** Paths below a folder. `\x2d` is part of many unit names, and `!` of some; to fast-glob they would be an escape and a negation. */
+/**
+ * Matches files relative to `folder`. `\` and `!` are escaped: unit names contain them, and fast-glob would treat them
+ * as syntax.
+ */
 export const globFiles = (pattern: string, folder: string): Promise<readonly string[]> =>
   fastGlob(pattern.replaceAll('\\', '\\\\').replace(/^!/, '\\!'), { cwd: folder, ...quiet })

@@ -1,4 +1,4 @@
-/** Unit files to lint on this computer: found by name or folder, read with their modes, written back as a whole or not. */
+/** The file system adapter of `fleetctl lint`: finds and reads unit files, and writes fixes atomically. */
 import { accessSync, constants, statSync } from 'node:fs'
 import { chmod, chown, open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -10,30 +10,30 @@ export type UnreadableFile = { readonly path: string; readonly why: string; read
 
 export type FoundFiles = { readonly files: readonly LintFile[]; readonly unreadable: readonly UnreadableFile[] }
 
-/** What is known of other units and of programs on this computer. */
+/** Lets lint check references to other units and to programs on this host. */
 export type Surroundings = {
-  /** Whether a unit of this name lies in one of the folders that files were taken from. */
+  /** Whether a folder of the linted files has a unit of this name. */
   readonly isBeside: (unitName: string) => boolean
-  /** Whether systemd would find a unit of this name here. */
+  /** Whether systemd's search path on this host has a unit of this name. */
   readonly isInstalled: (unitName: string) => boolean
   readonly isExecutable: (path: string) => boolean
 }
 
 export type LintFiles = {
-  /** Files as they are named; of folders the units and drop-ins in them and below, sorted. */
+  /** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
   readonly find: (paths: readonly string[]) => Promise<FoundFiles>
   readonly surroundings: (files: readonly LintFile[]) => Promise<Surroundings>
-  /** Replaces a file as a whole; mode and owner stay, and a link still leads to it. */
+  /** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. */
   readonly write: (file: LintFile) => Promise<void>
 }
 
-/** Files that a folder may have below it before this is no folder of units. */
+/** Give up on a folder with more unit files than this; it is probably the wrong folder. */
 const filesMax = 100_000
 
 const unitSuffix = new RegExp(`\\.(?:${unitTypes.join('|')})$|${quadletSuffix.source}`)
 const dropInFolder = new RegExp(`(?:^|\\.)(?:${[...unitTypes, ...quadletTypes].join('|')})\\.d$`)
 
-/** The files of this computer; relative paths start at the folder the program was started in. */
+/** The real file system. Relative paths are resolved against the working directory. */
 export const lintFiles: LintFiles = {
   find: async (paths) => {
     const files: LintFile[] = []
@@ -82,7 +82,7 @@ export const lintFiles: LintFiles = {
       if (own.uid !== before.uid || own.gid !== before.gid) await chown(temporary, before.uid, before.gid)
       await rename(temporary, target)
     } catch (error) {
-      // what another run is writing is not ours to remove
+      // On EEXIST the temporary file belongs to a concurrent run, so leave it.
       const isTaken = error instanceof Error && 'code' in error && error.code === 'EEXIST'
       if (!isTaken) await rm(temporary, { force: true })
       throw error
@@ -92,7 +92,7 @@ export const lintFiles: LintFiles = {
 
 class TooManyFiles extends Error {}
 
-/** Units and drop-ins below a folder; hidden folders are passed over. */
+/** Lists units and drop-ins recursively, skipping hidden folders. */
 async function unitsBelow(folder: string): Promise<readonly string[]> {
   const found: string[] = []
   const open = [folder]
@@ -103,7 +103,7 @@ async function unitsBelow(folder: string): Promise<readonly string[]> {
       if (entry.isDirectory()) {
         if (!entry.name.startsWith('.') && entry.name !== 'node_modules') open.push(path)
       } else if (isDropInFolder || unitSuffix.test(entry.name)) {
-        // masked units and links of `systemctl enable` are no files of their own
+        // Skip masked units and the symlinks that `systemctl enable` creates.
         if (entry.isFile() || (entry.isSymbolicLink() && isFileAt(path))) found.push(path)
       }
       if (found.length > filesMax) throw new TooManyFiles(`it has more than ${filesMax} unit files`)
@@ -138,7 +138,7 @@ function unreadableOf(path: string, error: unknown): UnreadableFile {
 async function namesIn(folders: readonly string[]): Promise<ReadonlySet<string>> {
   const names = new Set<string>()
   for (const folder of new Set(folders)) {
-    // a folder of the search path that is not there holds nothing
+    // Many folders of the search path do not exist.
     for (const name of await readdir(folder).catch(() => [])) names.add(name)
   }
   return names

@@ -13,14 +13,14 @@ afterEach(() => rmSync(folder, { recursive: true }))
 
 const write = (path: string, text: string | Uint8Array = '[Service]\n'): void => writeFileSync(join(folder, path), text)
 
-it('a file is its text, a link that of its target', async () => {
+it('reads the text of a file, and follows a symlink', async () => {
   write('a.service', 'ä')
   symlinkSync('a.service', join(folder, 'b.service'))
   expect(await filesIn(folder).read('a.service')).toEqual({ kind: 'text', text: 'ä' })
   expect(await filesIn('/').read(join(folder, 'b.service'))).toEqual({ kind: 'text', text: 'ä' })
 })
 
-it('what is not there is absent, also below a file', async () => {
+it('a missing path is absent, also if its parent is a file', async () => {
   write('a')
   for (const path of ['b', 'a/b', 'x'.repeat(1000)])
     expect(await filesIn(folder).read(path)).toEqual({ kind: 'absent' })
@@ -38,12 +38,12 @@ it.each([
     },
     `it has 10000000 bytes, and a unit has at most ${unitFileBytesMax}`,
   ],
-])('a file that is %s is told as such', async (_, make, why) => {
+])('a file that is %s is reported as unreadable', async (_, make, why) => {
   make()
   expect(await filesIn(folder).read('a')).toMatchObject({ kind: 'unreadable', why, remedy: expect.any(String) })
 })
 
-it('a file without permission is told as such', () => {
+it('a file without read permission is reported as unreadable', () => {
   const error = Object.assign(new Error('EACCES: permission denied, open'), { code: 'EACCES' })
   expect(fileOfError(error)).toMatchObject({ kind: 'unreadable', why: 'permission denied' })
 })
@@ -59,18 +59,18 @@ it.each([
   [['none/*.service'], ['none/*.service']],
   [['units/b@(1).service'], ['units/b@(1).service']],
   [['!(a)*.service'], ['!(a)*.service']],
-])('%j stands for %j', async (args, expected) => {
+])('the pattern %j matches %j', async (args, expected) => {
   mkdirSync(join(folder, 'units'))
   for (const name of ['a.service', 'b@.service', 'dev-disk\\x2done.mount', 'README.md']) write(`units/${name}`)
   expect(await expandPatterns(args, filesIn(folder))).toEqual(expected)
 })
 
-it('a pattern finds nothing below what is no folder', async () => {
+it('a pattern matches nothing below a path that is not a folder', async () => {
   write('t.target')
   expect(await filesIn(folder).glob('t.target/*')).toEqual([])
 })
 
-it('drop-ins are found beside a unit in systemd order: of itself, its template and its type, masks without effect', async () => {
+it('finds the drop-ins of a unit, its template and its type in systemd order, and a masked one adds nothing', async () => {
   const texts = {
     'web@1.service.d/20.conf': 'own',
     'web@.service.d/10.conf': 'template',

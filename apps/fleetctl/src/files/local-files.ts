@@ -1,15 +1,20 @@
-/** Unit files on this computer. Read synchronously: they are small, and `fs/promises` takes longer to load than they do. */
+/**
+ * Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than reading the files.
+ */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FoundDropIn, FoundFile, UnitFileReader } from '@cluster/fleet-ops'
 
-/** The largest file that is taken for a unit. The store refuses far smaller values by default. */
+/** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
 
-/** The files as seen from a folder. */
+/** Creates a reader that resolves relative paths against `folder`. */
 export function filesIn(folder: string): UnitFileReader {
   const listings = new Map<string, readonly string[]>()
-  /** Read once each: all units of a folder ask for the same. One that is not there or not ours to read is empty. */
+  /**
+   * Lists a directory, cached because all units of a folder need the same listing. An unreadable directory counts as
+   * empty.
+   */
   const list = (path: string): readonly string[] => {
     const known = listings.get(path) ?? unlessFailed(() => readdirSync(path)) ?? []
     listings.set(path, known)
@@ -24,7 +29,7 @@ export function filesIn(folder: string): UnitFileReader {
   }
 }
 
-/** What a call gives; `undefined` where it throws. */
+/** Returns the result of `call`, or `undefined` if it throws. */
 export function unlessFailed<Value>(call: () => Value): Value | undefined {
   try {
     return call()
@@ -33,7 +38,7 @@ export function unlessFailed<Value>(call: () => Value): Value | undefined {
   }
 }
 
-/** @param asNamed the path as the person knows it */
+/** @param asNamed the path as the user typed it, for messages */
 async function readDropIns(
   path: string,
   asNamed: string,
@@ -52,7 +57,7 @@ async function readDropIns(
   }))
 }
 
-/** A link to /dev/null takes away what a lower place has under this name, and adds nothing. */
+/** A symlink to /dev/null masks a lower-priority drop-in of the same name, and counts as empty. */
 function readDropIn(path: string): FoundFile {
   const isMask = unlessFailed(() => realpathSync(path)) === '/dev/null'
   return isMask ? { kind: 'text', text: '' } : readUnit(path)
@@ -79,7 +84,7 @@ function decode(bytes: Uint8Array): FoundFile {
   }
 }
 
-/** What there is instead of a text when reading failed. Never throws. */
+/** Maps a file system error to `absent` or `unreadable`. Never throws. */
 export function fileOfError(error: unknown): FoundFile {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   switch (code) {

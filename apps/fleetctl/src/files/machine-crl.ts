@@ -1,2 +1,2 @@
-/** Apart from the rest of `@cluster/http`, for a start that reads no more than it needs. */
+/** A bundle entry of its own, so that it is loaded only with `--ca-file`. */
 export { machineCrlFile } from '@cluster/http'

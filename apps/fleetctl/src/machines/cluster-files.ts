@@ -24,7 +24,7 @@ export function foldersOf(flags: FlagValues<typeof clusterFileFlags>): ClusterFo
   }
 }
 
-/** @throws SettingsError when another machine has it */
+/** Opens the cluster's CA. @throws SettingsError if its files are not on this machine */
 export async function openAuthorityHere({ authority }: ClusterFolders): Promise<ClusterAuthority> {
   if (!existsSync(authority))
     throw new SettingsError('fleetctl/invalid-settings', `there is no ${authority}`, {
@@ -33,7 +33,7 @@ export async function openAuthorityHere({ authority }: ClusterFolders): Promise<
   return await openClusterAuthority(authority)
 }
 
-/** @throws SettingsError */
+/** The ID from `--machine-id` or /etc/machine-id. @throws SettingsError if it is invalid */
 export async function machineIdOf({ host }: Context, flags: { readonly machineId: string }): Promise<string> {
   const id = flags.machineId || ((await host.machineId()) ?? '')
   if (/^[0-9a-f]{32}$/.test(id)) return id
@@ -42,7 +42,7 @@ export async function machineIdOf({ host }: Context, flags: { readonly machineId
   })
 }
 
-/** What went wrong, with the remedy if somebody else than root has tried. */
+/** Adds the hint to run as root to an EACCES error. */
 export function forRoot(error: unknown): unknown {
   if (!(error instanceof Error && 'code' in error && error.code === 'EACCES')) return error
   return new SettingsError('fleetctl/invalid-settings', error.message, { hint: 'run this command as root' })

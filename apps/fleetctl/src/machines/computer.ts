@@ -1,4 +1,4 @@
-/** What `fleetctl doctor` may ask of a computer, and what it says about it. */
+/** The real `HostProbe` of `fleetctl doctor`. */
 
 import { execFile } from 'node:child_process'
 import { lookup } from 'node:dns/promises'
@@ -11,14 +11,14 @@ import { settingsIn } from '../files/fleet-conf.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 
-/** The computer that this runs on. */
+/** Creates a probe of the local machine. */
 export const probeThisHost = (fleetd: Pick<HostProbe, 'askFleetd' | 'peerUrls'>): HostProbe => ({
   hostName: hostname(),
   isRoot: process.getuid?.() === 0,
   read: (path) => orUndefined(readFile(path, 'utf8')),
   run: (program, ...args) =>
     new Promise((resolve) => {
-      // "degraded" comes with exit code 1.
+      // Accept output despite an exit code: `systemctl is-system-running` prints "degraded" and exits with 1.
       execFile(program, args, { timeout: 5000 }, (error, stdout) =>
         resolve(error !== null && stdout === '' ? undefined : stdout),
       )

@@ -1,4 +1,4 @@
-/** The log of a unit on another machine, through fleetd: that needs no ssh, and works wherever the cluster does. */
+/** Reads the log of a remote unit through fleetd's API, which needs no SSH access. */
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
 import { type LogPlace, type LogRequest, logForms, namedMachine } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
@@ -7,7 +7,8 @@ const linesMax = 1000
 const lookAgainMs = 1000
 
 /**
- * Prints the latest lines, and with `follow` those to come. `unsupported`: fleetd cannot give them, or not in this form.
+ * Prints the latest lines, and with `follow` polls for more. Returns `unsupported` if fleetd cannot supply the log in
+ * this format.
  */
 export async function printFleetLog(
   context: FleetContext,
@@ -27,12 +28,12 @@ export async function printFleetLog(
   if (lines > linesMax && first.length === linesMax) {
     io.stderr.write(`fleetd gives the latest ${linesMax} lines; --sudo reads more, by SSH\n`)
   }
-  // Where there was nothing all is new, whatever the clocks say.
+  // If the log is empty so far, set no lower bound from the local clock, which may be ahead of the machine's.
   let afterMs = first.at(-1)?.timeMs ?? (lines === 0 ? clock.nowMs() : sinceMs)
   while (follow) {
     await clock.sleep(lookAgainMs, signal)
     signal.throwIfAborted()
-    // A machine or a fleetd that is away for a moment ends nothing.
+    // Keep following through a short outage of the machine or of fleetd.
     const next = await readFleetLog(context, unit, { lines: linesMax, afterMs, machineId })
     if (next === 'unsupported') continue
     print(next)
@@ -41,7 +42,7 @@ export async function printFleetLog(
   return 0
 }
 
-/** What fleetd gives of a log; `unsupported` where it cannot. */
+/** Requests log lines. Any API error yields `unsupported`, so that the caller falls back to SSH. */
 export async function readFleetLog(
   { io, fleet, signal }: FleetContext,
   unit: string,

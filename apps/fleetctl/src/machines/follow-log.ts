@@ -1,4 +1,4 @@
-/** Following units from machine to machine: their logs go on where they run. */
+/** `journal --follow`: follows the logs of units, and switches machines when a unit is rescheduled. */
 
 import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
 import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
@@ -9,11 +9,11 @@ import type { sshPortFlag } from '../flags.ts'
 import { sshFailed } from './on-machine.ts'
 import { printUnitLog } from './unit-log.ts'
 
-/** How often it is looked where the units are. */
+/** How often to check where the units run. */
 const lookAgainMs = 1000
-/** An SSH connection that ends sooner was none, and is not tried again. */
+/** Reconnect after an SSH failure only if the connection had lasted this long. */
 const connectedMs = 3000
-/** Clocks of machines differ: another machine is asked for lines from a little before the unit came to it. */
+/** After a move, request lines from this much earlier, to allow for clock skew between machines. */
 const clockSkewMs = 5000
 
 type End = { readonly kind: 'exit'; readonly code: number } | { readonly kind: 'error'; readonly error: unknown }
@@ -21,13 +21,13 @@ type End = { readonly kind: 'exit'; readonly code: number } | { readonly kind: '
 type Reader = {
   readonly place: LogPlace
   readonly startedMs: number
-  /** Ends it and waits for that. */
+  /** Stops the reader and waits until it has ended. */
   readonly stop: () => Promise<void>
-  /** Once it has ended by itself. */
+  /** Set when the reader ends. */
   end?: End
 }
 
-/** Prints the lines of the units as they come, wherever they are, until the signal fires. Gives the exit code. */
+/** Prints new lines until the signal fires or the units are destroyed. Returns the exit code. */
 export async function followLogs(
   context: FleetContext,
   units: readonly string[],
@@ -43,7 +43,7 @@ export async function followLogs(
     for (;;) {
       const places = [...readers.values()].map(({ place }) => place)
       const seen = await locateLogs(context, units, places).catch((error: unknown) => {
-        // What is followed goes on while the daemon is away.
+        // After the first round, keep the current readers while fleetd is unreachable.
         if (seenMs === undefined || isInterruption(error) || !isClusterError(error)) throw error
         return undefined
       })

@@ -1,9 +1,9 @@
-/** Standard input to a socket, and what it says to standard output: how `--tunnel` of a fleetctl elsewhere reaches fleetd. */
+/** Pipes two streams through a Unix socket, for `fleetctl fd-forward`. */
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 
-/** Over as soon as one direction has ended. @throws what the system says when nobody listens there */
+/** Returns when either direction ends. @throws the system error if the connection fails */
 export async function forward(path: string, input: Readable, output: Writable, signal: AbortSignal): Promise<void> {
   const socket = connect({ path, signal })
   await once(socket, 'connect')

@@ -1,6 +1,6 @@
 /**
- * Runs a program on the machine that has a unit: here, if that is this computer, else through the system's ssh.
- * Source: docs/rules/fleet.md §10.4.
+ * Runs a program on a cluster machine: directly on the local one, otherwise through the system's ssh. Source:
+ * docs/rules/fleet.md §10.4.
  */
 import type { Invocation } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
@@ -11,10 +11,10 @@ import { knownHostsFile, shellQuoted, sshCall } from './ssh.ts'
 
 export type Command = readonly [string, ...string[]]
 
-/** Exit code of ssh itself when it could not get there. */
+/** The exit code of ssh when the connection fails. */
 export const sshFailed = 255
 
-/** The exit code of the command on the machine of that ID; what cannot be reached is told on stderr. */
+/** Runs the command on the machine and returns its exit code. Prints an error if the machine is unreachable. */
 export async function runOnMachine(
   context: FleetContext,
   machineId: string,
@@ -37,10 +37,10 @@ export async function runOnMachine(
   return await runSsh(context, [...call, command.map(shellQuoted).join(' ')], machine)
 }
 
-/** Whether ssh can get to the machine from here; if not, it is told why. */
+/** Whether the machine's address is usable for ssh. If not, prints the reason. */
 export function isReachable({ io }: FleetContext, machine: FleetMachine): boolean {
   const cell = machineLabel(machine.id, machinesById([machine]))
-  // A machine can publish any text, and ssh puts it into the shell command of a tunnel.
+  // Prevent shell injection: a machine can publish any text as its address, and ssh inserts it into `ProxyCommand`.
   if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {
     io.stderr.write(
       `Error getting machine IP: machine ${cell} publishes no address\nSet public_ip in its fleet.conf.\n`,
@@ -63,7 +63,7 @@ export async function runHere({ io, runProgram, signal }: FleetContext, command:
   return 1
 }
 
-/** Runs a call of ssh to a machine; what keeps it from getting there is told. */
+/** Runs an ssh command line, and prints a hint if the connection fails. */
 export async function runSsh(
   { io, runProgram, signal, settings }: FleetContext,
   call: Command,

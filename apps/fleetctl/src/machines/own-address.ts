@@ -1,12 +1,12 @@
-/** The address at which other machines reach this one. It goes into certificates, so a wrong one is hard to take back. */
+/** Chooses and validates this machine's address. It is written into certificates, so a mistake is costly. */
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { findPublicIp } from '@cluster/daemon/system'
 import { SettingsError } from '../print/failure.ts'
 
 /**
- * @param given an address or a name; undefined: the address on the way out
- * @throws SettingsError if fleetd could not listen there
+ * @param given an IP address or host name; by default, the source address of the default route
+ * @throws SettingsError if the address does not belong to this machine
  */
 export async function ownAddress(given: string | undefined): Promise<string> {
   const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])

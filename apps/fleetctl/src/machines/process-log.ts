@@ -1,2 +1,2 @@
-/** What this program needs of @cluster/supervisor, which is bundled apart: few commands read it. */
+/** A bundle entry of its own, because few commands need @cluster/supervisor. */
 export { readProcessDescription, readProcessJournal } from '@cluster/supervisor'

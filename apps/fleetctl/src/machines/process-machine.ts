@@ -1,6 +1,6 @@
 /**
- * `status` and `journal` where fleetd runs units as processes on this computer: there is no systemctl and no journalctl
- * to ask, but the log in the process manager's folder, and what the machine has published.
+ * `status` and `journal` without systemctl and journalctl: from a machine's published state, and from the log directory
+ * of a local supervisor (`unit_manager = process`).
  */
 
 import type { FleetUnit } from '@cluster/fleet-api'
@@ -16,7 +16,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
-/** The process manager's folder of a machine, when it is among those that `--process-dir` names. */
+/** The supervisor directory of a machine, if `--process-dir` lists it. */
 export async function processFolderOf(
   { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
@@ -31,11 +31,11 @@ export type ProcessLogRequest = UnitPlace & {
   readonly lines?: number
   readonly sinceMs?: number
   readonly follow: boolean
-  /** In the words of journalctl. */
+  /** A value of `journalctl --output`. */
   readonly form: string
 }
 
-/** Prints the latest entries, and with `follow` those to come until the person interrupts. Gives the exit code. */
+/** Prints the latest entries, and with `follow` new ones until Ctrl-C. Returns the exit code. */
 export async function printProcessLog(context: FleetContext, request: ProcessLogRequest): Promise<number> {
   const { io, host, fleet, signal } = context
   const render = logForms.get(request.form)
@@ -60,13 +60,13 @@ const notActive = 3
 export type PublishedStatus = {
   readonly unit: FleetUnit
   readonly machineId: string
-  /** With specifiers filled in, where somebody has done that. */
+  /** `Description=` with specifiers expanded. Default: the unexpanded value. */
   readonly description?: string | undefined
-  /** What runs the unit, where that is not systemd. */
+  /** Describes the unit manager, if it is not systemd. */
   readonly manager?: string
 }
 
-/** Prints what the machine has published of the unit, and its latest lines, in the manner of systemctl. */
+/** Prints the unit's published state and latest log lines, in the layout of `systemctl status`. */
 export async function printPublishedStatus(
   { io, fleet, signal }: FleetContext,
   { unit, machineId, description: filledIn, manager }: PublishedStatus,
@@ -80,7 +80,7 @@ export async function printPublishedStatus(
   const description =
     filledIn ?? options.findLast((option) => option.section === 'Unit' && option.name === 'Description')?.value
   const isActive = state?.activeState === 'active' || state?.activeState === 'reloading'
-  // The log is below.
+  // Drop the reason's log lines; the log is printed below.
   const { log: _, ...reason } = state?.report?.reason ?? {}
   const [text = '', ...details] = 'text' in reason ? [reason.text, ...reasonDetails(reason, storedSource(unit))] : []
   const rows = [
@@ -103,7 +103,7 @@ export async function printPublishedStatus(
   return isActive ? 0 : notActive
 }
 
-/** The same where fleetd runs the unit as a process of this computer. */
+/** {@link printPublishedStatus} for a unit of a local supervisor. */
 export async function printProcessStatus(
   context: FleetContext,
   { unit, machineId, folder }: { readonly unit: FleetUnit; readonly machineId: string; readonly folder: string },

@@ -1,4 +1,4 @@
-/** `fleetctl cluster rotate-ca`: makes the next authority, and watches fleetd bring it to all machines. */
+/** `fleetctl cluster rotate-ca`: creates a new CA, and waits while fleetd distributes it to all machines. */
 import { exitCodes, type FlagValues } from '@cluster/cli'
 import { type MachineCertificate, rotateClusterAuthority } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'

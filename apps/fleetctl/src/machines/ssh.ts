@@ -1,21 +1,21 @@
 /**
- * How the system's ssh is called: for commands on machines, for shells, and for the way to a far cluster. Source:
- * docs/rules/fleet.md §10.4.
+ * Builds command lines for the system's ssh: for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md
+ * §10.4.
  */
 import type { Context } from '../context.ts'
 
 export type SshOptions = {
   readonly port?: number
-  /** In the place of `--ssh-username`. */
+  /** Overrides `--ssh-username`. */
   readonly user?: string | undefined
-  /** Whether the person may be asked for a password, and whether to believe an unknown machine. */
+  /** Whether ssh may prompt for a password, or to accept an unknown host key. */
   readonly mayAsk?: boolean
   readonly forwardsAgent?: boolean
-  /** Whether `--tunnel` is heeded; the way to the tunnel's own machine is direct. */
+  /** Ignore `--tunnel`. Set for the connection to the jump host itself. */
   readonly isDirect?: boolean
 }
 
-/** The words of a call up to the address; what is run there follows. */
+/** The ssh command line up to and including the address. The caller appends the remote command. */
 export function sshCall(
   { settings, host }: Pick<Context, 'settings' | 'host'>,
   address: string,
@@ -30,9 +30,9 @@ export function sshCall(
     ...(settings.strictHostKeyChecking
       ? [
           ...option(`StrictHostKeyChecking=${mayAsk ? 'ask' : 'yes'}`),
-          // The original cannot read hashed names, and may use the same file.
+          // The original fleetctl may share this file, and cannot read hashed host names.
           ...(mayAsk ? option('HashKnownHosts=no') : []),
-          // fleet's own file first, where new keys go; then the one that ssh itself keeps.
+          // ssh adds new keys to the first file, which is fleetctl's. The user's own known_hosts is read, too.
           ...option(`UserKnownHostsFile="${knownHostsFile({ settings, host })}" "${host.homeFolder}/.ssh/known_hosts"`),
         ]
       : [
@@ -50,29 +50,29 @@ export function sshCall(
   ]
 }
 
-/** Where keys of machines are kept. */
+/** The path of `--known-hosts-file`, with `~` expanded. */
 export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'host'>): string =>
   settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
-/** The parts of `--tunnel`: `[USER@]HOST[:PORT]`. */
+/** Parses `--tunnel`: `[USER@]HOST[:PORT]`. */
 export function tunnelPlace(text: string): {
   readonly user: string | undefined
   readonly address: string
   readonly port: number
 } {
   const [, user, tunnel = text] = /^(.+)@(.*)$/.exec(text) ?? []
-  // An IPv6 address has a port only behind brackets.
+  // An IPv6 address needs brackets to be followed by a port.
   const [, address = tunnel, port = '22'] = /^\[(.*)\](?::(\d+))?$/.exec(tunnel) ?? /^([^:]*):(\d+)$/.exec(tunnel) ?? []
   return { user, address, port: Number(port) }
 }
 
-/** The same person, keys and checks on the way through the tunnel's machine. */
+/** The `ProxyCommand` that connects through the jump host, with the same host key settings. */
 function proxyCommand(context: Pick<Context, 'settings' | 'host'>, tunnel: string, mayAsk: boolean): string {
   const { user, address, port } = tunnelPlace(tunnel)
   const [program, ...words] = sshCall(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')
 }
 
-/** A word that a shell leaves as it is. */
+/** Quotes an argument for a POSIX shell, if necessary. */
 export const shellQuoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

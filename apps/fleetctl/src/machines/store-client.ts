@@ -1,6 +1,6 @@
 /**
- * `--driver=etcd`: the cluster through its store, without asking a fleetd. What fleetd's API answers is worked out here;
- * the fleetds of the cluster see the change in the store and carry it out. Source: docs/rules/fleet.md §10.1.
+ * `--driver=etcd`: runs fleetd's API handlers in this process, directly on the store. The cluster's daemons see the
+ * writes and act on them. Source: docs/rules/fleet.md §10.1.
  */
 
 import { createStoreApi } from '@cluster/fleet'
@@ -15,12 +15,12 @@ import { version } from '../version.ts'
 
 export type StorePlace = {
   readonly endpoints: readonly string[]
-  /** Of a tunnel to the first endpoint. */
+  /** The local socket of an SSH tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
   readonly tls?: ClientTls | undefined
 }
 
-/** Nothing is sent yet. @throws KvClientError `kv-client/invalid-endpoint` */
+/** Creates the client without connecting. @throws KvClientError `kv-client/invalid-endpoint` */
 export function openStore(
   { settings, clock }: Pick<Context, 'settings' | 'clock'>,
   { endpoints, socketPath, tls }: StorePlace,
@@ -34,7 +34,7 @@ export function openStore(
 export type StoreClientOptions = {
   readonly prefix: string
   readonly clock: Clock
-  /** What errors call the store. */
+  /** The store's address in error messages. */
   readonly endpoint: string
 }
 
@@ -46,7 +46,7 @@ export function clientOfStore(kv: Kv, { prefix, clock, endpoint }: StoreClientOp
   const send = handlerTransport(createStoreApi({ kv, prefix, version, clock, onFailure }))
   return createFleetClient(endpoint, async (request) => {
     const answer = await send(request)
-    // There is no daemon between the person and the store that could have failed.
+    // Report the store's own error instead of an HTTP 5xx, since no fleetd is involved.
     if (answer.status < 500 || !isClusterError(failure)) return answer
     if (failure.code === 'kv/aborted') throw new FleetApiError('fleet-api/aborted', 'the request was given up')
     throw new FleetApiError('fleet-api/unreachable', 'the store cannot do it now', { cause: failure })

@@ -3,12 +3,15 @@ import type { ClientTls } from '@cluster/http'
 import { createV2Api, type V2Api } from '@cluster/kv-client'
 import { systemRandom } from '@cluster/prelude/system'
 
-/** A store without a majority does not answer; a busy one needs seconds for a handshake and a write to its disk. */
+/**
+ * Generous, because a busy store needs seconds for a TLS handshake and an fsync. A store without a quorum never
+ * answers.
+ */
 const timeoutMs = 15_000
 
 export type StoreMembers = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
 
-/** Those that keep the store; with `peerUrl`, this machine is one of them from now on. @throws V2ApiError */
+/** Lists the store's members. With `peerUrl`, first adds this machine as a member. @throws V2ApiError */
 export async function storeMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMembers> {
   await using api = apiOf(store, tls)
   const all = await api.members.list()
@@ -19,7 +22,7 @@ export async function storeMembers(store: string, tls: ClientTls, peerUrl?: stri
   return { peerUrls: [...peerUrls, peerUrl], clientUrls }
 }
 
-/** Takes a machine out of those that keep the store. It may be none of them. @throws V2ApiError */
+/** Removes the machine's store member, if it has one. @throws V2ApiError */
 export async function removeFromStore(store: string, tls: ClientTls, machine: string): Promise<void> {
   await using api = apiOf(store, tls)
   const member = (await api.members.list()).find(({ name }) => name === machine)

@@ -1,6 +1,6 @@
 /**
- * The computer that fleetctl runs on, as far as only some commands need it: programs, folders, questions. Each module of
- * Node costs milliseconds to load, `fs/promises` and `child_process` most of all.
+ * Host access that only some commands need. It is loaded on demand, because Node modules such as `child_process` add
+ * milliseconds to the start.
  */
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -33,7 +33,7 @@ export async function hasTerminal(): Promise<boolean> {
 export const readMachineId = (folder = '/etc'): string | undefined =>
   unlessFailed(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
-/** Where the folder cannot be made, ssh says so. */
+/** Errors are ignored; ssh reports them when it needs the folder. */
 export const makeFolderFor = (path: string): void => unlessFailed(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
 export const findProcessMachines = (folders: readonly string[]): ReadonlyMap<string, string> =>

@@ -1,4 +1,4 @@
-/** The way to a far cluster: the ssh of this computer forwards a socket here to where fleetd listens there. */
+/** `--tunnel`: forwards a local Unix socket to a remote fleetd with `ssh -L`. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,14 +11,14 @@ import { SettingsError } from '../print/failure.ts'
 import { knownHostsFile, sshCall, tunnelPlace } from './ssh.ts'
 
 export type Tunnel = AsyncDisposable & {
-  /** Where the far fleetd can be asked here. */
+  /** The local endpoint that leads to the remote fleetd. */
   readonly endpoint: string
 }
 
 /**
- * Opens it through the machine that `--tunnel` names. ssh may ask the person.
+ * Opens the tunnel through the host in `--tunnel`. ssh may prompt the user.
  *
- * @throws SettingsError `fleetctl/tunnel-failed`; the interruption of the person
+ * @throws SettingsError `fleetctl/tunnel-failed`; the abort reason on Ctrl-C
  */
 export async function openTunnel(
   context: Pick<Context, 'settings' | 'host' | 'signal'>,
@@ -32,7 +32,7 @@ export async function openTunnel(
   const socket = join(folder, 'fleet.sock')
   const [program, ...words] = sshCall(context, address, { user, port, mayAsk: true, isDirect: true })
   const forwarding = ['-o', 'ExitOnForwardFailure=yes', '-L', `${socket}:${place}`]
-  // The far side speaks when the way is open, and ends when this program does, however it ends.
+  // `echo` signals that the tunnel is up. `cat` exits when its stdin closes, so ssh cannot outlive this process.
   const ssh = spawn(program, [...forwarding, ...words, 'echo open; exec cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
   const close = async (): Promise<void> => {
     ssh.kill()
@@ -60,7 +60,7 @@ export async function openTunnel(
   }
 }
 
-/** Where fleetd listens, as the far machine sees it. */
+/** The target of `ssh -L`: fleetd's socket or address, as seen from the jump host. */
 function placeOf(endpoint: FleetEndpoint): string {
   if (endpoint.kind === 'unix') return endpoint.socketPath
   if (endpoint.kind === 'http') {

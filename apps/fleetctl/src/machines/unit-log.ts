@@ -1,6 +1,6 @@
 /**
- * The log of a unit on one machine: of journalctl here, through fleetd from elsewhere, by ssh where fleetd cannot give it;
- * or of the process manager's folder here.
+ * Chooses the source of a unit's log on one machine: a local supervisor, local journalctl, fleetd's API, or journalctl
+ * over SSH.
  */
 import type { Invocation } from '@cluster/cli'
 import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
@@ -10,7 +10,7 @@ import { printFleetLog } from './fleet-log.ts'
 import { runOnMachine } from './on-machine.ts'
 import { printProcessLog, processFolderOf } from './process-machine.ts'
 
-/** Prints the latest lines, and with `follow` those to come until the signal fires. Gives the exit code. */
+/** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
 export async function printUnitLog(
   context: FleetContext,
   { unit, machineId }: LogPlace,

@@ -1,26 +1,26 @@
-/** Errors of the daemon and of the way to it, in the words that scripts around the original know. */
+/** Formats API and connection errors, with the original fleetctl's wording where scripts may depend on it. */
 import { exitCodes, isInterruption } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 
-/** Global flags that no client can be made of, or that lead nowhere. */
+/** Invalid flags or configuration, or a tunnel that cannot be opened. */
 export class SettingsError extends ClusterError<'fleetctl/invalid-settings' | 'fleetctl/tunnel-failed'> {
   override readonly name = 'SettingsError'
 }
 
 export type Failure = {
-  /** One line: what the original says, where it says something of its own. */
+  /** One line; the original's text where it has one. */
   readonly message: string
-  /** Why, and what to do. */
+  /** Further lines: the cause and the remedy. */
   readonly more: readonly string[]
 }
 
 /**
- * What went wrong. Where the daemon says no, that reads as the original's Google client has it; where it fails, the
- * daemon's own reason is told.
+ * Formats an error. A 4xx response reads as in the original (`googleapi: Error …`); a 5xx response shows fleetd's own
+ * reason.
  *
- * @throws the error itself when it is the person's interruption
+ * @throws the error itself if it is an interruption
  */
 export function failureOf(error: unknown): Failure {
   if (isInterruption(error)) throw error
@@ -39,11 +39,11 @@ export function failureOf(error: unknown): Failure {
   return { message, more: more.filter((line, index) => !isSaid(line, more[index - 1])) }
 }
 
-/** `connect ENOENT /run/fleet.sock` below `/run/fleet.sock does not exist`. */
+/** Whether a raw system error (`connect ENOENT …`) only repeats the explanation on the previous line. */
 const isSaid = (line: string, before: string | undefined): boolean =>
   /^(connect|read|write) E[A-Z]+\b/.test(line) && before?.endsWith(' failed') === false
 
-/** Prints a failure behind its prefix, then why and what to do. Returns 1. */
+/** Prints the error after `prefix`, then its cause and remedy. Returns exit code 1. */
 export function printFailure({ io }: Pick<Context, 'io'>, prefix: string, error: unknown): number {
   const { message, more } = failureOf(error)
   io.stderr.write([`${prefix}${message}`, ...more].map((line) => `${line}\n`).join(''))

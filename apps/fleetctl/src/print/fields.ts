@@ -7,7 +7,7 @@ export type Column<Row> = {
   readonly cell: (row: Row) => string
 }
 
-/** The columns that were asked for, in that order, repeats kept; or what to say instead. */
+/** Selects the columns in the requested order, keeping duplicates. The error is the message for an invalid field. */
 export function chooseColumns<Row>(
   fields: string,
   columns: readonly Column<Row>[],
@@ -22,13 +22,16 @@ export function chooseColumns<Row>(
   return ok(chosen)
 }
 
-/** Gives the original's exit code; with `--watch`, which outlasts failures, that of wrong usage. */
+/**
+ * Prints the error and returns the original's exit code. With `--watch`, returns the usage code, the only one that ends
+ * the watch.
+ */
 export function refuseFields({ stderr }: Io, flags: { readonly watch: boolean }, why: string): number {
   stderr.write(`${why}\n`)
   return flags.watch ? exitCodes.usage : exitCodes.failed
 }
 
-/** Heading and cells of the rows. */
+/** Builds the heading and the cells of a table. */
 export const layOut = <Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
@@ -37,7 +40,7 @@ export const layOut = <Row>(
   rows: rows.map((row) => columns.map(({ cell }) => cell(row))),
 })
 
-/** `k=v,…` by key; `-` for none. */
+/** Formats metadata as `k=v,…`, sorted by key; `-` if empty. */
 export const metadataCell = (metadata: Readonly<Record<string, string>>): string =>
   Object.entries(metadata)
     .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -1,4 +1,4 @@
-/** Findings for people: each with its line and a caret, what to do, and how many there are. */
+/** Formats lint findings as compiler-style text and as JSON. */
 import type { Paint } from '@cluster/cli'
 import {
   decodeBytes,
@@ -9,7 +9,7 @@ import {
   parseUnitFile,
 } from '@cluster/unit-file'
 
-/** Lines of files by path, as lint counts them. */
+/** Splits each file into lines, numbered as in findings. Keyed by path. */
 export function linesOf(files: readonly LintFile[]): ReadonlyMap<string, readonly string[]> {
   return new Map(
     files.map(({ path, text }) => [
@@ -21,7 +21,7 @@ export function linesOf(files: readonly LintFile[]): ReadonlyMap<string, readonl
 
 const columnsMax = 160
 
-/** One finding: place, what is wrong, the line with a caret, what to do. */
+/** Formats one finding: location, message, the source line with a caret, and the remedy. */
 export function renderFinding(
   { id, severity, path, range, message, remedy, fix }: LintFinding,
   lines: readonly string[],
@@ -35,7 +35,7 @@ export function renderFinding(
   if (text === undefined || text === '') return `${head}    = ${advice}\n`
   const number = String(start.line)
   const margin = ' '.repeat(number.length)
-  // a long line is shown around the place
+  // Crop a long line around the finding's column.
   const from = Math.max(0, start.column - 1 - columnsMax / 2)
   const shown = text.slice(from, from + columnsMax)
   const to = end.line === start.line ? end.column - 1 : text.length
@@ -48,7 +48,9 @@ export function renderFinding(
   )
 }
 
-/** What a terminal would act on is shown as a mark of its own, and bytes that are no text too. */
+/**
+ * Replaces control characters and invalid UTF-8 by U+FFFD, so that a file cannot send escape sequences to the terminal.
+ */
 const showable = (text: string): string =>
   text.replaceAll(/[\0-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufeff]/g, (character, at: number) => {
     const isHalf = /[\ud800-\udfff]/.test(character)
@@ -56,7 +58,7 @@ const showable = (text: string): string =>
     return isPair ? character : '\ufffd'
   })
 
-/** `2 errors, 1 warning in 3 files; --fix can repair 1`, and what is not shown. */
+/** Formats the totals: `2 errors, 1 warning in 3 files; --fix can repair 1`, plus the number of hidden findings. */
 export function renderSummary(
   {
     findings,
@@ -85,13 +87,13 @@ export function renderSummary(
   ].join('; ')
 }
 
-/** One line on what is not told of a file. */
+/** Formats one line about the findings that were omitted for a file. */
 export const renderOmission = (omission: LintOmission, paint: Paint): string =>
   `${paint.bold(`${omission.path}:`)} ${omissionText(omission)}${remedyOf(omission)}\n`
 
 const remedyOf = ({ why }: LintOmission): string => (why === undefined ? ' (--max-findings 0 tells all)' : '')
 
-/** What is not told of a file, among the findings as JSON: the same keys, and `omitted` in place of an ID. */
+/** Represents omitted findings in the JSON list, with the keys of a finding and the ID `omitted`. */
 export const omissionJson = (omission: LintOmission): unknown => ({
   id: 'omitted',
   severity: omission.counts.error > 0 || omission.why !== undefined ? 'error' : 'warning',
@@ -107,7 +109,7 @@ export const omissionJson = (omission: LintOmission): unknown => ({
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
-/** A finding as JSON; keys are API. */
+/** A finding as JSON. The keys are a stable interface. */
 export const findingJson = ({ id, severity, path, range, message, remedy, fix }: LintFinding): unknown => ({
   id,
   severity,
@@ -133,5 +135,5 @@ export const findingJson = ({ id, severity, path, range, message, remedy, fix }:
         },
 })
 
-/** The text of a file, for a terminal or a pipe. */
+/** The file's content as a string. */
 export const textOf = ({ text }: LintFile): string => (typeof text === 'string' ? text : decodeBytes(text))

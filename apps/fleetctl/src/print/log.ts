@@ -1,7 +1,7 @@
-/** Lines in the form of the original's log, which goes to stderr: `2006/01/02 15:04:05 LEVEL source: text`. */
+/** Messages on stderr. */
 import type { Context } from '../context.ts'
 
-/** Writes one line, with local time. */
+/** Writes a line in the original's log format, in local time: `2006/01/02 15:04:05 LEVEL source: text`. */
 export function log(
   { io, clock }: Pick<Context, 'io' | 'clock'>,
   level: 'INFO' | 'WARN' | 'ERROR',
@@ -14,7 +14,7 @@ export function log(
   io.stderr.write(`${date} ${time} ${level} fleetctl: ${text}\n`)
 }
 
-/** A remedy behind one of the original's one-line errors; only for a person, since scripts compare stderr. */
+/** Adds a remedy after one of the original's errors, but only on a terminal, because scripts compare stderr. */
 export function hint({ io }: Pick<Context, 'io'>, text: string): void {
   if (io.stderr.isTerminal) io.stderr.write(`${text}\n`)
 }

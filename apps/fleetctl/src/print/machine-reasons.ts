@@ -1,13 +1,13 @@
-/** What machines say to a unit, for a terminal. */
+/** Formats the scheduler's grouped verdicts for a terminal. */
 import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
 import { wrapped } from './wrap.ts'
 
 export type ReasonStyle = {
-  /** How a machine is shown. */
+  /** Returns the label of a machine. */
   readonly cell: (machineId: string) => string
   /** Whether every machine is named, not only the first few of a group. */
   readonly all: boolean
-  /** Of the terminal; absent: lines are not broken. */
+  /** Terminal width; absent: no wrapping. */
   readonly width?: number | undefined
   readonly indent?: string
 }
@@ -15,7 +15,7 @@ export type ReasonStyle = {
 /** At most this many machines of a group are named. */
 const namedMax = 3
 
-/** The groups as text, one after the other. */
+/** Formats each group as a heading, the deciding line and the machines. */
 export const renderReasons = (groups: readonly ReasonGroup[], style: ReasonStyle): string =>
   groups.map((group) => renderGroup(group, style)).join('')
 
@@ -43,7 +43,7 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
   )
 }
 
-/** The line of the file; of many that read the same the first. */
+/** The deciding line of a group. If several files have the same line, shows the first and a count. */
 function linesOf(reasons: readonly MachineReason[]): readonly string[] {
   const lines = new Set(reasons.flatMap(({ line }) => (line === undefined ? [] : [fileLineText(line)])))
   const [first] = lines

@@ -1,29 +1,29 @@
-/** What a command did to each unit: lines as it happens, or one JSON list at the end. */
+/** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
 import { exitCodes, type Io, type OutputForm, printJson } from '@cluster/cli'
 import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printLines } from './log.ts'
 import type { MachineLabels } from './progress.ts'
 
-/** What was done with a unit, so far. The keys are API. */
+/** The result for one unit. The JSON keys are a stable interface. */
 export type UnitResult = {
   readonly unit: string
   readonly action: 'created' | 'replaced' | 'changed' | 'unchanged' | 'restarted' | 'destroyed' | 'not-found' | 'failed'
-  /** What was asked for; `null` for a destroyed unit. */
+  /** `null` for a destroyed unit. */
   readonly targetState: string | null
-  /** The last state seen; `null` when it was not looked at. */
+  /** The last state seen; `null` if it was never read. */
   readonly currentState: string | null
-  /** ID of the machine that has it. */
+  /** ID of the unit's machine. */
   readonly machine: string | null
-  /** Why it is not as it was asked to be; `null` when it is, or nothing is known. */
+  /** Why the command failed for this unit; `null` on success or if unknown. */
   readonly reason: string | null
 }
 
 export type Results = {
-  /** A line of the original's output; kept back when the answer is JSON. */
+  /** Prints a line of the original's output, unless the output is JSON. */
   readonly line: (text: string) => void
   readonly note: (unit: string, change: Partial<Omit<UnitResult, 'unit'>>) => void
-  /** Prints the list when the answer is JSON. Call it once, also after a failure: it tells what was done. */
+  /** Prints the JSON list, if requested. Call it once, also after a failure, so that partial results are reported. */
   readonly end: () => void
 }
 

@@ -1,4 +1,4 @@
-/** Consequences for people and programs. */
+/** Formats the predictions of `what-if` and `drain` as text, tab-separated lines and JSON. */
 
 import { type Paint, renderTable } from '@cluster/cli'
 import {
@@ -22,17 +22,17 @@ export type ReportStyle = {
   /** Whether every move, unit and machine is named. */
   readonly all: boolean
   readonly width?: number | undefined
-  /** Whether a unit that fits nowhere else would stay where it is: a drained machine goes on. */
+  /** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
   readonly isDrain: boolean
 }
 
 /** At most this many lines of a list are shown. */
 const shownMax = 20
-/** At most this many groups of units without a machine are shown with their reasons, and units named of each. */
+/** Show reasons for at most this many groups of unschedulable units. */
 const reasonedMax = 5
 const namedMax = 5
 
-/** Everything that would change, worst first. */
+/** Formats all predicted changes, unschedulable units first. */
 export function renderConsequences(consequences: Consequences, style: ReportStyle): string {
   const { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
   const parts = [
@@ -71,7 +71,7 @@ function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ReportStyle): 
   ].join('')
 }
 
-/** Units with the same reasons together; those of the first one are shown. */
+/** Groups units with identical reasons, so that the reasons are printed once. */
 const groupUnplaced = (unplaced: readonly UnplacedUnit[]): readonly (readonly UnplacedUnit[])[] =>
   groupBy(unplaced, ({ lines, reasons }) => {
     const said = reasons.map((group) =>
@@ -123,7 +123,7 @@ function renderMoves(moves: Consequences['moves'], style: ReportStyle): string {
   )
 }
 
-/** Machines that are lost or new first, then the fullest. */
+/** The table of loads: lost and new machines first, then by descending load. */
 function renderLoads(loads: Consequences['loads'], style: ReportStyle): string {
   if (loads.length === 0) return ''
   const isThroughout = ({ before, after }: Consequences['loads'][number]): boolean => before !== null && after !== null
@@ -157,7 +157,7 @@ function namesOf(what: string, units: readonly string[], { all, width }: ReportS
   return wrapped(text, { width, hanging: '  ' })
 }
 
-/** One line for each fact, cells divided by TABs: `move`, `unplaced`, `load`. */
+/** One tab-separated line for each `move`, `unplaced` unit and `load`. */
 export function plainConsequences({ moves, unplaced, loads }: Consequences): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),
@@ -167,7 +167,7 @@ export function plainConsequences({ moves, unplaced, loads }: Consequences): str
   return rows.map((row) => `${row.join('\t')}\n`).join('')
 }
 
-/** Keys are API. */
+/** The JSON keys are a stable interface. */
 export const consequencesJson = (
   { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: Consequences,
   machines: MachinesById,

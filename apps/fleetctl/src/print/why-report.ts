@@ -1,4 +1,4 @@
-/** The answer of `fleetctl why` for a person. */
+/** Formats the answer of `fleetctl why` as text. */
 
 import type { Paint } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
@@ -22,11 +22,11 @@ export type WhyStyle = {
   readonly full: boolean
   /** Whether every machine and remedy is named. */
   readonly all: boolean
-  /** Of the terminal; absent: lines are not broken. */
+  /** Terminal width; absent: no wrapping. */
   readonly width?: number | undefined
 }
 
-/** The same for a person, with machines as lists show them. */
+/** Replaces the machine IDs in an answer's texts by labels. */
 export function withCells(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
   const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
@@ -38,7 +38,7 @@ export function withCells(answer: WhyAnswer, machines: MachinesById, full: boole
   }
 }
 
-/** What becomes of the unit, what its machines say, and what would help. @param states what its machines say of it */
+/** Formats the summary, the unit's current states, the machines' verdicts and the remedies. */
 export function renderWhy(
   answer: WhyAnswer,
   states: readonly FleetUnitState[],
@@ -82,7 +82,7 @@ function renderRemedies(
   ]
 }
 
-/** At most this many remedies of a kind are shown: a thousand machines can be relabelled in a thousand ways. */
+/** Show at most this many remedies of one kind: a large cluster offers the same change for every machine. */
 const ofOneKindMax = 2
 
 const firstOfEachKind = (remedies: readonly TestedRemedy[]): readonly TestedRemedy[] =>

@@ -1,9 +1,9 @@
-/** Lines for a terminal: broken at blanks, what follows is indented. */
+/** Word wrapping with a hanging indent. */
 
 /**
- * The text with line breaks, ended by a newline; a word longer than a line stays whole.
+ * Wraps the text at spaces and appends a newline. A word longer than the line is not split.
  *
- * @param width of the terminal; absent: nothing is broken, so that lines can be searched
+ * @param width terminal width; if absent, nothing is wrapped, so that piped output can be searched by line
  */
 export function wrapped(
   text: string,

@@ -64,7 +64,10 @@ function named(some: readonly FleetMachine[], machines: MachinesById): string {
   return `${shown.join(', ')}${some.length > namedMax ? ` and ${some.length - namedMax} more` : ''}`
 }
 
-/** The machines that are named, by any of their names or a pattern over them, and have the metadata. */
+/**
+ * Selects machines by name or pattern, and by metadata (`KEY` or `KEY=VALUE`). `complaints` has a line for each name
+ * that matches no single machine.
+ */
 export function filterMachines(
   all: readonly FleetMachine[],
   args: readonly string[],

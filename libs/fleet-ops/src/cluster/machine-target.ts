@@ -7,13 +7,13 @@ import { isGlobal } from './cluster-snapshot.ts'
 import { findMachine } from './find-machine.ts'
 import { machinesById } from './machine-label.ts'
 
-/** The first line is the original's. */
+/** `message` is the original fleetctl's text; `more` is an additional hint. */
 export type TargetError = { readonly message: string; readonly more?: string }
 
 export type MachineTarget = {
   readonly machineName: string
   readonly unitName: string
-  /** A machine or a unit; absent when one of the others is there. */
+  /** A positional argument that may name a machine or a unit; absent if `machineName` or `unitName` is set. */
   readonly either: string | undefined
 }
 

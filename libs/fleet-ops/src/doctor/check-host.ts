@@ -1,4 +1,4 @@
-/** `fleetctl doctor`: what usually keeps a machine from being a good member of a cluster, and what to do. Ours. */
+/** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
 import { isClusterError } from '@cluster/prelude'
 import { pluralize } from '../explain/machine-reasons.ts'
 import { checkNetwork } from './check-network.ts'
@@ -82,11 +82,11 @@ async function checkSelinux({ read }: HostProbe): Promise<HostCheck> {
 }
 
 const mebibyte = 2 ** 20
-/** The store of a cluster refuses writes with less. */
+/** The store refuses writes when less disk space than this is free. */
 const freeMin = 256 * mebibyte
 
 async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheck[]> {
-  // A store often has a disk of its own.
+  // Check the store's directory separately, because it is often on its own file system.
   const store = parseConfig((await read('/etc/fleet/fleet.conf')) ?? '')('store_dir') || '/var/lib/kvd'
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))

@@ -1,4 +1,4 @@
-/** The part of `fleetctl doctor` that follows fleet.conf: own ports, the way to the store and its members, their clocks. */
+/** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { isClusterError } from '@cluster/prelude'
 import type { HostCheck, HostProbe, ProbeTls } from './host-probe.ts'
 
@@ -19,7 +19,7 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
 const urlsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
-/** Whether another program has a port that fleetd needs. */
+/** Checks that no other program listens on a port that fleetd needs. */
 async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
   const wanted = ['listen', 'store_listen', 'peer_address', 'join_listen'].flatMap((key) =>
     [...setting(key).matchAll(/([^\s",/]*):(\d+)(?=[\s",/]|$)/g)].map(([, host = '', port = '']) => ({
@@ -58,14 +58,14 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
       'this machine is in no cluster: "fleetctl cluster init" or "join"; or alone: systemctl enable --now kvd'
     return parts.map((part) => (part.state === 'error' && part.about === 'store' ? { ...part, hint } : part))
   }
-  // fleet.conf has the members of the day on which this machine joined.
+  // Prefer fleetd's list: `peers` in fleet.conf is as old as this machine's join.
   const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
   if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
   const tls = await readTls(probe, setting, 'api')
   return (await Promise.all(urls.map((url) => dial(probe, url, '/members', tls)))).flat()
 }
 
-/** A machine that has joined uses the files of its cluster, as its fleetd does. */
+/** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */
 async function readTls({ read, trustFilesIn }: HostProbe, setting: Setting, side: 'etcd' | 'api'): Promise<ProbeTls> {
   const joined = setting('trust_dir') === '' ? undefined : trustFilesIn(setting('trust_dir'))
   const tls: ProbeTls = {}
@@ -76,7 +76,7 @@ async function readTls({ read, trustFilesIn }: HostProbe, setting: Setting, side
   return tls
 }
 
-/** An answer has its time in whole seconds, and may be three seconds on its way. */
+/** Tolerated skew. The `Date` header has whole seconds, and a response may take three seconds. */
 const skewMsMax = 5000
 
 async function dial({ ask }: HostProbe, url: string, path: string, tls: ProbeTls): Promise<readonly HostCheck[]> {

@@ -1,4 +1,4 @@
-/** Why a unit is not as it should be, in the machine's words, for a person. */
+/** Formats the reasons that agents report for failed or waiting units. */
 
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
 import { fileLineText, type UnitSource } from '../files/unit-source.ts'
@@ -6,17 +6,17 @@ import { reasonOf } from '../wait/unit-status.ts'
 import { pluralize } from './machine-reasons.ts'
 
 export type ReasonStyle = {
-  /** How a machine is shown. */
+  /** Returns the label of a machine. */
   readonly cell: (machineId: string) => string
-  /** The text that the reason's line is of. */
+  /** The unit's text, to cite the reason's line by file and number. */
   readonly source?: UnitSource | undefined
   readonly indent?: string
 }
 
 /**
- * Each reason once, with the machines that have it, then line, remedy and the last lines of its log.
+ * Formats each distinct reason once, with its machines and its details.
  *
- * @param what happened there: `web.service failed`
+ * @param what the start of each heading: `web.service failed`
  */
 export function reasonLines(
   what: string,
@@ -40,7 +40,7 @@ export function reasonLines(
   })
 }
 
-/** Line, remedy and the last lines of its log. */
+/** Formats the details of a reason: the unit file's line, the remedy and the last log lines. */
 export function reasonDetails(
   { text, line, hint, log = [] }: UnitReason,
   source: UnitSource | undefined,
@@ -52,7 +52,10 @@ export function reasonDetails(
   ]
 }
 
-/** `line 4: ExecStart=/bin/web` as the person finds it: machines count the lines of what `fleetctl cat` prints. */
+/**
+ * Translates `line 4: ExecStart=…` to the local file. Agents number the lines of the stored text, which has no
+ * comments.
+ */
 function placed(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line

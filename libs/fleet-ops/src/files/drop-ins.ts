@@ -1,17 +1,17 @@
-/** The drop-ins that lie beside a unit's file: `web.service.d/10-memory.conf` and the like. */
+/** Selects the drop-ins next to a unit file, such as `web.service.d/10-memory.conf`. */
 import { createUnitTree, findDropIns, systemSearchPath } from '@cluster/unit-file'
 
 export type DropInPlace = {
-  /** From the folder of the unit's file. */
+  /** Relative to the unit file's folder. */
   readonly path: string
-  /** Whether it is of this very unit, not of its template, of a prefix of its name or of its type. */
+  /** True for `NAME.d/`; false if the drop-in is shared through a template, a name prefix or the unit type. */
   readonly isOwn: boolean
 }
 
 /**
- * Those of the files that systemd would apply to a unit beside them, in its order.
+ * Returns the files that systemd would apply to the unit, in systemd's order.
  *
- * @param files what is in the folders `*.d`, from the folder of the unit's file: `web.service.d/10-memory.conf`
+ * @param files the contents of the `*.d` folders, relative to the unit file's folder
  */
 export function dropInsAmong(files: readonly string[], unit: string): readonly DropInPlace[] {
   const tree = createUnitTree(files.map((path) => ({ path: `/${path}`, content: path })))

@@ -1,23 +1,23 @@
-/** What is asked of a log, and its lines as journalctl prints them. */
+/** Formats log lines as journalctl does. */
 import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
 import { visibleControls } from '@cluster/prelude'
 
 export type LogPlace = { readonly unit: string; readonly machineId: string }
 
 export type LogRequest = {
-  /** How many of the latest lines; absent: all since `sinceMs`. */
+  /** The number of latest lines; absent: all lines since `sinceMs`. */
   readonly lines?: number
   readonly sinceMs?: number
   readonly follow: boolean
-  /** In the words of journalctl. */
+  /** A value of `journalctl --output`. */
   readonly form: string
   readonly sudo: boolean
 }
 
-/** A line, and the unit that it is of. */
+/** A log line with its unit's name. */
 export type LoggedLine = FleetLogLine & { readonly unit: string }
 
-/** What a unit has logged must not steer the terminal of who reads it. */
+/** Escapes control characters, so that a unit cannot send escape sequences to the reader's terminal. */
 const shown = (message: string): string => message.split('\n').map(visibleControls).join('\n')
 
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
@@ -30,7 +30,7 @@ export const namedMachine = (id: string, machines: readonly FleetMachine[]): Nam
   host: machines.find((machine) => machine.id === id)?.hostName ?? id.slice(0, 8),
 })
 
-/** As journalctl's `short`. */
+/** journalctl's default format, `short`. */
 export function shortForm({ timeMs, message, program = 'unknown', pid }: LoggedLine, { host }: NamedMachine): string {
   const time = new Date(timeMs)
   const two = (value: number): string => String(value).padStart(2, '0')
@@ -39,7 +39,7 @@ export function shortForm({ timeMs, message, program = 'unknown', pid }: LoggedL
   return `${months[time.getMonth()]} ${two(time.getDate())} ${clock} ${host} ${who}: ${shown(message)}`
 }
 
-/** Field names of systemd.journal-fields(7). */
+/** journalctl's `json` format, with the field names of systemd.journal-fields(7). */
 const jsonForm = ({ timeMs, message, unit, pid, priority, program }: LoggedLine, { id }: NamedMachine): string =>
   JSON.stringify({
     __REALTIME_TIMESTAMP: String(Math.round(timeMs * 1000)),
@@ -51,7 +51,7 @@ const jsonForm = ({ timeMs, message, unit, pid, priority, program }: LoggedLine,
     MESSAGE: message,
   })
 
-/** By journalctl's name of them. */
+/** The supported formats, by their name in `journalctl --output`. */
 export const logForms: ReadonlyMap<string, (entry: LoggedLine, machine: NamedMachine) => string> = new Map([
   ['short', shortForm],
   ['cat', ({ message }: LoggedLine) => shown(message)],

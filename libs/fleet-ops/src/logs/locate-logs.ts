@@ -8,7 +8,7 @@ import type { LogPlace } from './journal-formats.ts'
 export type LogLocations = {
   readonly places: readonly LogPlace[]
   readonly machines: MachinesById
-  /** Whether the cluster has none of the units any more. */
+  /** Whether all the units have been destroyed. */
   readonly areGone: boolean
 }
 
@@ -28,7 +28,7 @@ export async function locateLogs(
     [...units.values()].map(async (unit) => {
       const ids = await machinesOf(fleet, unit, signal)
       const own = ids.filter((id) => machines.has(id)).map((machineId) => ({ unit: unit.name, machineId }))
-      // Between two places the last lines still come from the one before.
+      // While a unit is being rescheduled, keep reading the old machine, which logs its shutdown.
       const isBetween = own.length === 0 && !isGlobal(unit.name, unit.options)
       return isBetween ? before.filter((place) => place.unit === unit.name && machines.has(place.machineId)) : own
     }),

@@ -1,4 +1,4 @@
-/** The words of systemd 252 for how a unit is loaded, how it is, and how exactly: `systemctl --state=help`. */
+/** The load, active and sub states of systemd 252, from `systemctl --state=help`. */
 export const systemdStates: readonly string[] = [
   'stub loaded not-found bad-setting error merged masked',
   'active reloading inactive failed activating deactivating maintenance',
