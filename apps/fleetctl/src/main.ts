@@ -19,7 +19,7 @@ setMaxListeners(0, interruption.signal)
 const computer = () => import('./machines/this-computer.ts')
 let files: UnitFileReader | undefined
 const localFiles = async (): Promise<UnitFileReader> => {
-  files ??= (await computer()).filesIn(process.cwd())
+  files ??= (await computer()).createFileReader(process.cwd())
   return files
 }
 

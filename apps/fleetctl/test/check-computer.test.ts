@@ -4,7 +4,7 @@ import { checkHost } from '@cluster/fleet-ops'
 import { HttpError } from '@cluster/http'
 import { machineFilesIn } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
-import { settingsIn } from '../src/files/fleet-conf.ts'
+import { parseFleetConf } from '../src/files/fleet-conf.ts'
 
 const files: Readonly<Record<string, string>> = {
   '/sys/fs/cgroup/cgroup.controllers': 'cpu memory\n',
@@ -21,7 +21,7 @@ const well: HostProbe = {
   isRoot: true,
   peerUrls: async () => undefined,
   askFleetd: async () => 3,
-  parseConfig: settingsIn,
+  parseConfig: parseFleetConf,
   trustFilesIn: machineFilesIn,
 }
 

@@ -5,7 +5,7 @@ import { parseEndpoint } from '@cluster/fleet-api'
 import type { FoundFile, UnitFileReader } from '@cluster/fleet-ops'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
-import { dropInsAmong } from '../src/files/drop-in-files.ts'
+import { selectDropIns } from '../src/files/drop-in-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
 import { createFakeCluster, type FakeCluster } from './fake-cluster.ts'
 
@@ -90,7 +90,7 @@ export async function fleetctlWith(
     dropIns: async (path) => {
       const folder = path.slice(0, path.lastIndexOf('/') + 1)
       const among = [...world.files.keys()].filter((file) => file.startsWith(folder) && file.includes('.d/'))
-      const places = dropInsAmong(
+      const places = selectDropIns(
         among.map((file) => file.slice(folder.length)),
         path.slice(folder.length),
       )

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { tunnelPlace } from '../src/machines/ssh.ts'
+import { parseTunnel } from '../src/machines/ssh.ts'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { runningWorld, service } from './running-world.ts'
 
@@ -100,7 +100,7 @@ it.each([
   ['far:2022', 'far', 2022],
   ['fd00::12', 'fd00::12', 22],
   ['[fd00::12]:2022', 'fd00::12', 2022],
-])('--tunnel=%s is %s, port %i', (tunnel, address, port) => expect(tunnelPlace(tunnel)).toEqual({ address, port }))
+])('--tunnel=%s is %s, port %i', (tunnel, address, port) => expect(parseTunnel(tunnel)).toEqual({ address, port }))
 
 it('logs in to the machine of --tunnel as the user that it names', async () => {
   const world = await runningWorld()

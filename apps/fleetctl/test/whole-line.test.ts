@@ -9,7 +9,7 @@ import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createFakeSystemd, createModelKv, type FakeSystemd, type ModelKv } from '@cluster/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { filesIn } from '../src/files/local-files.ts'
+import { createFileReader } from '../src/files/local-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
 import { openFleet } from '../src/open-fleet.ts'
 
@@ -69,7 +69,7 @@ async function run(...argv: string[]) {
     io,
     settings,
     clock: systemClock,
-    files: filesIn(folder),
+    files: createFileReader(folder),
     host: {
       machineId: async () => ids[0],
       hasTerminal: async () => false,

@@ -123,7 +123,7 @@ export {
 
 // Unit names and files, as an operator gives them.
 
-export { dropInsAmong } from './files/drop-ins.ts'
+export { selectDropIns } from './files/drop-ins.ts'
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandPatterns, memoryFiles, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export {
@@ -142,11 +142,11 @@ export { type FileLine, fileLineText, sourceOf, storedSource, type UnitSource } 
 export { checkHost } from './doctor/check-host.ts'
 export type { HostCheck, HostProbe } from './doctor/host-probe.ts'
 export {
-  type LoggedLine,
-  type LogPlace,
+  formatShort,
+  journalFormats,
+  type LogLocation,
   type LogRequest,
-  logForms,
-  namedMachine,
-  shortForm,
+  logHostOf,
+  type UnitLogLine,
 } from './logs/journal-formats.ts'
 export { type LogLocations, locateLogs } from './logs/locate-logs.ts'

@@ -6,7 +6,13 @@ import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promis
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import { type HostUnit, type HostUnitFile, SystemdError, withContainerCleanup, withoutLocalAdditions } from '@cluster/unit-manager'
+import {
+  type HostUnit,
+  type HostUnitFile,
+  SystemdError,
+  withContainerCleanup,
+  withoutLocalAdditions,
+} from '@cluster/unit-manager'
 
 /** The administrator's unit directory. */
 const ownFolder = '/etc/systemd/system'

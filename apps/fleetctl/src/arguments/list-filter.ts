@@ -7,7 +7,7 @@ import type { Context } from '../context.ts'
 import type { machineFilterFlag } from '../flags.ts'
 
 /** The fields of a row that filters apply to. */
-export type Filtered = {
+export type FilterFields = {
   readonly unit: string
   readonly machineId: string | undefined
   /** The row's states; `--state` matches any of them. */
@@ -21,7 +21,7 @@ export type ListFilter<Row> = {
   readonly machines: MachinesById
   /** Valid values of `--state`, in addition to those that occur in the rows. */
   readonly knownStates: readonly string[]
-  readonly look: (row: Row) => Filtered
+  readonly look: (row: Row) => FilterFields
   /** Returns the message for a named unit that has no row. */
   readonly missing: (unit: string) => string
 }

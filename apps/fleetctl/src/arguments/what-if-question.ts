@@ -22,19 +22,19 @@ type QuestionInvocation = Invocation<typeof questionFlags>
 export const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
 
 /** A question whose machine and unit arguments are not resolved yet. */
-export type NamedQuestion =
+export type UnresolvedQuestion =
   | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
 /** A usage error, with an example of valid arguments. */
-export type WrongQuestion = { readonly message: string; readonly example: string }
+export type QuestionUsageError = { readonly message: string; readonly example: string }
 
 /** Limit of `--any N`: the number of combinations grows as machines to the power of N. */
 const anyMax = 3
 const machinesMax = 10_000
 
 /** Parses the question without contacting the cluster. */
-export function parseQuestion(invocation: QuestionInvocation): Result<NamedQuestion, WrongQuestion> {
+export function parseQuestion(invocation: QuestionInvocation): Result<UnresolvedQuestion, QuestionUsageError> {
   const { args, given } = invocation
   const [word, ...names] = args
   const subject = subjects.find((each) => each === word)
@@ -71,13 +71,13 @@ const exampleOf: Readonly<Record<(typeof subjects)[number], string>> = {
   edit: 'edit units/web.service',
 }
 
-const wrong = (message: string, example: string): Result<never, WrongQuestion> => err({ message, example })
+const wrong = (message: string, example: string): Result<never, QuestionUsageError> => err({ message, example })
 
 function someOf(
   kind: 'drain' | 'lose',
   machines: readonly string[],
   what: string,
-): Result<NamedQuestion, WrongQuestion> {
+): Result<UnresolvedQuestion, QuestionUsageError> {
   return machines.length === 0 ? wrong(`Name ${what} to ${kind}`, exampleOf[kind]) : ok({ kind, machines })
 }
 
@@ -95,7 +95,7 @@ const strayFlag = (subject: string, { given }: QuestionInvocation): string | und
 function parseSets(
   names: readonly string[],
   { flags, given }: QuestionInvocation,
-): Result<NamedQuestion, WrongQuestion> {
+): Result<UnresolvedQuestion, QuestionUsageError> {
   if (names.length > 0) return wrong('Name machines, or give --any or --by, not both', exampleOf.lose)
   if (given.any && given.by) return wrong('Give one of --any and --by', exampleOf.lose)
   if (given.any) {
@@ -113,7 +113,7 @@ function parseSets(
 function parseAddMachine(
   names: readonly string[],
   { flags }: QuestionInvocation,
-): Result<NamedQuestion, WrongQuestion> {
+): Result<UnresolvedQuestion, QuestionUsageError> {
   const { 'add-machine': example } = exampleOf
   if (names.length > 0) return wrong(`A new machine has no ID yet: leave ${names.join(' ')} out`, example)
   const { count } = flags

@@ -4,10 +4,10 @@ import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJso
 import { type FleetAccessRules, orUnsupported } from '@cluster/fleet-api'
 import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
 import { visibleText } from '@cluster/prelude'
-import { unsupported } from '../change/cordons.ts'
 import type { Context, FleetContext } from '../context.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
+import { printUnsupported } from '../shared/cordons.ts'
 
 /** The input of every subcommand. */
 type Request = {
@@ -49,7 +49,7 @@ const subcommand = (
       }
       try {
         const rules = await orUnsupported(fleet.accessRules(signal))
-        if (rules === 'unsupported') return unsupported(context, 'show who may do what')
+        if (rules === 'unsupported') return printUnsupported(context, 'show who may do what')
         return await run(context, { rules, args, isJson, say })
       } catch (error) {
         return printFailure(context, `Error with "auth ${name}": `, error)

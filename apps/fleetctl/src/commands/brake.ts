@@ -6,11 +6,11 @@
 import { exitCodes, type Invocation, outputFlag, paintFor, printJson } from '@cluster/cli'
 import { type FleetBrake, orUnsupported } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
-import { unsupported } from '../change/cordons.ts'
 import type { FleetContext } from '../context.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
-import { wrapped } from '../print/wrap.ts'
+import { wrapText } from '../print/wrap.ts'
+import { printUnsupported } from '../shared/cordons.ts'
 
 const brakeFlags = { output: outputFlag }
 
@@ -38,7 +38,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof bra
   const isJson = flags.output === 'json'
   try {
     const brake = await orUnsupported(fleet.brake(signal))
-    if (brake === 'unsupported') return unsupported(context, 'show the brake')
+    if (brake === 'unsupported') return printUnsupported(context, 'show the brake')
     if (word === 'status') {
       if (isJson) printJson(io, brakeJson(brake))
       else io.stdout.write(brakeLines(context, brake))
@@ -63,7 +63,7 @@ function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
   const width = io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,
-    wrapped(`${withMachineLabels(brake.text)}.`, { width }),
+    wrapText(`${withMachineLabels(brake.text)}.`, { width }),
     'Look at these machines. If they are lost: fleetctl brake release\n',
   ].join('')
 }

@@ -29,8 +29,8 @@ import {
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
 import { clusterFileFlags, machineIdFlag } from '../flags.ts'
-import { type ClusterFolders, foldersOf, forRoot, machineIdOf } from '../machines/cluster-files.ts'
-import { ownAddress } from '../machines/own-address.ts'
+import { type ClusterFolders, foldersOf, machineIdOf, withRootHint } from '../machines/cluster-files.ts'
+import { chooseHostAddress } from '../machines/host-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { storeMembers } from '../machines/store-members.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
@@ -48,7 +48,7 @@ const reporting =
   <F extends Flags>(name: string, run: CommandDeclaration<Context, F>['run']): CommandDeclaration<Context, F>['run'] =>
   (context, invocation) =>
     run(context, invocation).catch((error: unknown) =>
-      printFailure(context, `Error with "cluster ${name}": `, forRoot(error)),
+      printFailure(context, `Error with "cluster ${name}": `, withRootHint(error)),
     )
 
 const setupHelp =
@@ -155,7 +155,7 @@ async function init(context: Context, { flags }: Invocation<typeof initFlags>, g
     })
   conf.refuse(writtenKeys)
   await refuseRunningFleetd(context, flags)
-  const address = await ownAddress(given ?? conf.get('public_ip'))
+  const address = await chooseHostAddress(given ?? conf.get('public_ip'))
   const { client, peer, joins } = urlsAt(address, flags.port)
   const { request } = await createMachineRequest(machine, folders)
   const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {

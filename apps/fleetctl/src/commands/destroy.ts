@@ -16,7 +16,7 @@ import {
 import type { FleetContext } from '../context.ts'
 import { deactivationFlags, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { failureOf, printFailure } from '../print/failure.ts'
+import { describeFailure, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound } from '../print/results.ts'
@@ -67,7 +67,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof dea
           machine: (unit === 'unreadable' ? undefined : unit.machineId) ?? null,
         })
       } catch (error) {
-        const { message, more } = failureOf(error)
+        const { message, more } = describeFailure(error)
         io.stderr.write([`Error destroying units: ${message}`, ...more].map((line) => `${line}\n`).join(''))
         results.note(name, { action: 'failed', reason: message })
         exitCode = exitCodes.failed

@@ -17,7 +17,7 @@ import {
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import { probeThisHost } from '../machines/computer.ts'
+import { probeThisHost } from '../machines/host-probe.ts'
 import { readTls } from '../open-fleet.ts'
 import { printFailure } from '../print/failure.ts'
 
@@ -65,8 +65,8 @@ async function run(context: Context, { args, flags }: Invocation<typeof doctorFl
       readCertificate(one),
     )
     const findings = [
-      ...(server === undefined ? [] : judge('server', server, intermediates, tls, hostOf(url))),
-      ...(await judgeOwn(tls)),
+      ...(server === undefined ? [] : checkCertificate('server', server, intermediates, tls, hostOf(url))),
+      ...(await checkClientCertificate(tls)),
       ...(await dial(url, tls)),
     ]
     const isWell = findings.every(({ severity }) => severity === 'warning')
@@ -120,7 +120,7 @@ function urlOf(host: string): URL | undefined {
   return text !== '' && URL.canParse(url) ? new URL(url) : undefined
 }
 
-function judge(
+function checkCertificate(
   about: Purpose,
   certificate: Certificate,
   intermediates: readonly Certificate[],
@@ -142,9 +142,9 @@ function judge(
   )
 }
 
-async function judgeOwn(tls: ClientTls): Promise<readonly Finding[]> {
+async function checkClientCertificate(tls: ClientTls): Promise<readonly Finding[]> {
   const [own, ...intermediates] = tls.cert === undefined ? [] : readCertificates(tls.cert)
-  return own === undefined ? [] : judge('client', own, intermediates, tls)
+  return own === undefined ? [] : checkCertificate('client', own, intermediates, tls)
 }
 
 /** Sends one request. Any HTTP response counts as a working connection. */

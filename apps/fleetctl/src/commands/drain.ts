@@ -26,13 +26,13 @@ import {
   runOperation,
   shortMachineId,
 } from '@cluster/fleet-ops'
-import { unsupported } from '../change/cordons.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, showAllFlag, yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
+import { printUnsupported } from '../shared/cordons.ts'
 
 type Options = {
   readonly form: OutputForm
@@ -99,7 +99,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof dra
       readSnapshot(fleet, signal),
       orUnsupported(fleet.listCordons(signal)),
     ])
-    if (cordons === 'unsupported') return unsupported(context, 'drain')
+    if (cordons === 'unsupported') return printUnsupported(context, 'drain')
     const found = findMachines(args, snapshot.machines)
     if (!found.ok) {
       io.stderr.write(`Nothing done: ${found.error}\n`)
@@ -111,12 +111,12 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof dra
   } catch (error) {
     return printFailure(context, 'Error reading the cluster: ', error)
   }
-  if (options.form === 'table') io.stdout.write(`Draining ${drain.named}\n\n${foretold(drain)}\n`)
-  if (!flags.yes && !(await agrees(drain))) return exitCodes.failed
+  if (options.form === 'table') io.stdout.write(`Draining ${drain.named}\n\n${renderPreview(drain)}\n`)
+  if (!flags.yes && !(await confirm(drain))) return exitCodes.failed
   return await carryOut(drain)
 }
 
-const foretold = ({ context: { io, settings }, snapshot, expected, options }: Drain): string =>
+const renderPreview = ({ context: { io, settings }, snapshot, expected, options }: Drain): string =>
   renderConsequences(expected, {
     machines: snapshot.machines,
     paint: paintFor(io.stdout, io.env, { noColor: settings.noColor }),
@@ -126,7 +126,7 @@ const foretold = ({ context: { io, settings }, snapshot, expected, options }: Dr
     isDrain: true,
   })
 
-async function agrees({ context: { io, ask }, named, expected }: Drain): Promise<boolean> {
+async function confirm({ context: { io, ask }, named, expected }: Drain): Promise<boolean> {
   if (!io.stderr.isTerminal) {
     io.stderr.write('Nothing done: there is no terminal to confirm on\nAdd --yes to go ahead\n')
     return false

@@ -2,11 +2,11 @@
 import { exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
 import { orUnsupported } from '@cluster/fleet-api'
 import { machineLabel, machinesById } from '@cluster/fleet-ops'
-import { unsupported } from '../change/cordons.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
+import { printUnsupported } from '../shared/cordons.ts'
 
 const engineFlags = { full: fullFlag, output: outputFlag }
 
@@ -22,7 +22,7 @@ async function run(context: FleetContext, { flags }: Invocation<typeof engineFla
   const { io, fleet, signal } = context
   try {
     const [engine, machines] = await Promise.all([orUnsupported(fleet.engine(signal)), fleet.listMachines(signal)])
-    if (engine === 'unsupported') return unsupported(context, 'show the engine')
+    if (engine === 'unsupported') return printUnsupported(context, 'show the engine')
     const { machineId } = engine
     if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined)

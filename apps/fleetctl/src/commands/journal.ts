@@ -1,6 +1,6 @@
 /** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
-import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
+import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
 import {
   didYouMean,
   findMachine,
@@ -78,7 +78,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof journalF
     if (asked !== '') return await printFrom(context, names, asked, request, invocation)
     const places = await Promise.all(
       units.map(
-        async (unit): Promise<readonly LogPlace[]> =>
+        async (unit): Promise<readonly LogLocation[]> =>
           (await machinesOf(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId })),
       ),
     )
@@ -89,7 +89,8 @@ async function run(context: FleetContext, invocation: Invocation<typeof journalF
     }
     const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
     const machines = all.length === 1 && !hasMoved ? new Map() : machinesById(await fleet.listMachines(signal))
-    for (const { name, cameFrom } of units) if (cameFrom !== undefined) tellOlder(context, name, cameFrom, machines)
+    for (const { name, cameFrom } of units)
+      if (cameFrom !== undefined) printPreviousMachine(context, name, cameFrom, machines)
     if (request.follow) return await followLogs(context, names, request, invocation)
     let exitCode: number = exitCodes.done
     for (const place of all) {
@@ -105,7 +106,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof journalF
 }
 
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
-function tellOlder({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
+function printPreviousMachine({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)

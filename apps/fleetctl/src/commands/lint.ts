@@ -24,7 +24,7 @@ import {
 import type { Context } from '../context.ts'
 import type { FoundFiles, LintFiles } from '../files/lint-files.ts'
 import { unitFileBytesMax } from '../files/local-files.ts'
-import { failureOf } from '../print/failure.ts'
+import { describeFailure } from '../print/failure.ts'
 import {
   findingJson,
   linesOf,
@@ -151,7 +151,7 @@ async function write(
     // Only stdin has no mode. Its text always goes to stdout, even if nothing was fixed.
     if (file.mode === undefined) io.stdout.write(textOf(file))
     if (file === before[index]) continue
-    const failure = file.mode === undefined ? undefined : await disk.write(file).then(() => undefined, failureOf)
+    const failure = file.mode === undefined ? undefined : await disk.write(file).then(() => undefined, describeFailure)
     if (failure !== undefined) {
       isWhole = false
       const more = failure.more.map((line) => `${line}\n`).join('')

@@ -6,8 +6,8 @@ import { filterMachines, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, noLegendFlag, watchFlag } from '../flags.ts'
 import { listCommand } from '../fleet-command.ts'
-import { failureOf } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut, metadataCell, refuseFields } from '../print/fields.ts'
+import { describeFailure } from '../print/failure.ts'
+import { type Column, chooseColumns, metadataCell, printFieldsError, tableOf } from '../print/fields.ts'
 
 const columnsFor = (full: boolean): readonly Column<FleetMachine>[] => [
   { name: 'machine', cell: ({ id }) => shortMachineId(id, { full }) },
@@ -49,7 +49,7 @@ async function run(
 ): Promise<number> {
   const known = columnsFor(flags.full)
   const columns = chooseColumns(flags.fields, known)
-  if (!columns.ok) return refuseFields(io, flags, columns.error)
+  if (!columns.ok) return printFieldsError(io, flags, columns.error)
   try {
     const all = await fleet.listMachines(signal)
     const { machines, complaints } = filterMachines(all, args, flags.metadata)
@@ -61,7 +61,7 @@ async function run(
           return name !== 'cordon' || machines.some(({ cordon }) => cordon !== undefined)
         })
     printTable(io, flags.output, {
-      ...layOut(shown, machines),
+      ...tableOf(shown, machines),
       withoutHeading: flags.noLegend,
       json: machines.map(({ id, primaryIp, hostName, metadata, cordon }) => ({
         machine: id,
@@ -74,7 +74,7 @@ async function run(
     for (const complaint of complaints) io.stderr.write(`${complaint}\n`)
     return complaints.length > 0 ? exitCodes.failed : exitCodes.done
   } catch (error) {
-    const { message, more } = failureOf(error)
+    const { message, more } = describeFailure(error)
     const lines = [`Error retrieving list of active machines from fleet API (${message})`, ...more]
     io.stderr.write(lines.map((line) => `${line}\n`).join(''))
     return 1

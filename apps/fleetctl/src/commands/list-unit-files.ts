@@ -10,7 +10,7 @@ import type { FleetContext } from '../context.ts'
 import { fullFlag, machineFilterFlag, noLegendFlag, unitCompletions, watchFlag } from '../flags.ts'
 import { listCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
+import { type Column, chooseColumns, printFieldsError, tableOf } from '../print/fields.ts'
 
 type Row = {
   readonly unit: FleetUnit
@@ -72,7 +72,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof listUnit
   const full = flags.full
   const fields = flags.fields
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
-  if (!checked.ok) return refuseFields(io, flags, checked.error)
+  if (!checked.ok) return printFieldsError(io, flags, checked.error)
   if (checked.value.some(({ name }) => name === 'tmachine')) {
     io.stderr.write('WARNING: The "tmachine" field is deprecated. Use "target" instead\n')
   }
@@ -96,7 +96,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof listUnit
     if (!filtered.ok) return filtered.error
     const { rows, exitCode } = filtered.value
     printTable(io, flags.output, {
-      ...layOut(chosen.value, rows),
+      ...tableOf(chosen.value, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((row) => ({
         unit: row.unit.name,

@@ -8,7 +8,7 @@ import type { FleetContext } from '../context.ts'
 import { fullFlag, machineFilterFlag, noLegendFlag, unitCompletions, watchFlag } from '../flags.ts'
 import { listCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
-import { type Column, chooseColumns, layOut, refuseFields } from '../print/fields.ts'
+import { type Column, chooseColumns, printFieldsError, tableOf } from '../print/fields.ts'
 
 const columnsFor = (machines: MachinesById, full: boolean): readonly Column<FleetUnitState>[] => [
   { name: 'unit', cell: ({ name }) => name },
@@ -55,7 +55,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof listUnit
   const full = flags.full
   const fields = flags.fields
   const checked = chooseColumns(fields, columnsFor(new Map(), full))
-  if (!checked.ok) return refuseFields(io, flags, checked.error)
+  if (!checked.ok) return printFieldsError(io, flags, checked.error)
   try {
     const [all, listed] = await Promise.all([fleet.listStates({}, signal), fleet.listMachines(signal)])
     const machines = machinesById(listed)
@@ -78,7 +78,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof listUnit
     const form = flags.output
     const withoutHeading = flags.noLegend
     printTable(io, form, {
-      ...layOut(chosen.value, states),
+      ...tableOf(chosen.value, states),
       withoutHeading,
       json: states.map((state) => ({
         unit: state.name,

@@ -9,7 +9,7 @@ import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import { clusterFileFlags } from '../flags.ts'
-import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files.ts'
+import { foldersOf, openLocalAuthority, withRootHint } from '../machines/cluster-files.ts'
 import { removeFromStore } from '../machines/store-members.ts'
 import { printFailure } from '../print/failure.ts'
 
@@ -51,7 +51,7 @@ async function revoke(context: Context, { args, flags }: Invocation<typeof clust
   }
   try {
     const folders = foldersOf(flags)
-    const authority = await openAuthorityHere(folders)
+    const authority = await openLocalAuthority(folders)
     const [one, ...more] = (await authority.machines()).filter((each) => isMeant(each, wanted))
     if (one === undefined) return refuse(`no machine with a certificate has the ID or address ${wanted}`)
     if (more.length > 0)
@@ -74,7 +74,7 @@ async function revoke(context: Context, { args, flags }: Invocation<typeof clust
       ? exitCodes.done
       : printFailure(context, 'It may still be a member of the store: ', trouble)
   } catch (error) {
-    return printFailure(context, 'Error revoking a machine: ', forRoot(error))
+    return printFailure(context, 'Error revoking a machine: ', withRootHint(error))
   }
 }
 

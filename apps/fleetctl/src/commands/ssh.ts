@@ -10,9 +10,9 @@ import type { Result } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { machineCompletions, sshPortFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { isReachable, runSsh, sshFailed } from '../machines/on-machine.ts'
+import { isReachable, runSsh, sshFailedExitCode } from '../machines/on-machine.ts'
 import { processFolderOf } from '../machines/process-machine.ts'
-import { knownHostsFile, sshCall } from '../machines/ssh.ts'
+import { knownHostsFile, sshCommandLine } from '../machines/ssh.ts'
 import { printFailure } from '../print/failure.ts'
 import { hint } from '../print/log.ts'
 
@@ -63,7 +63,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   }
   if (!isReachable(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
-  const [program, ...call] = sshCall(context, machine.primaryIp, {
+  const [program, ...call] = sshCommandLine(context, machine.primaryIp, {
     port: flags.sshPort,
     mayAsk: true,
     forwardsAgent: flags.forwardAgent,
@@ -73,5 +73,5 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   // The arguments are not quoted: as with plain ssh, the remote shell parses them.
   const exitCode = await runSsh(context, [program, terminal, ...call, ...words], machine)
   // An interactive shell exits with the code of its last command, which is not a failure of `fleetctl ssh`.
-  return words.length === 0 && exitCode !== sshFailed ? exitCodes.done : exitCode
+  return words.length === 0 && exitCode !== sshFailedExitCode ? exitCodes.done : exitCode
 }

@@ -1,8 +1,8 @@
 /** `fleetctl start`: submits, schedules and starts units. */
 
-import { runActivation } from '../change/activation.ts'
 import { activationFlags, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
+import { runActivation } from '../shared/activation.ts'
 
 export const command = fleetCommand({
   usage: '[--replace] [--no-block | --block-attempts N] UNIT...',

@@ -1,8 +1,8 @@
 /** `fleetctl stop`: stops units and keeps them loaded on their machines. */
 
-import { runDeactivation } from '../change/deactivation.ts'
 import { deactivationFlags, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
+import { runDeactivation } from '../shared/deactivation.ts'
 
 export const command = fleetCommand({
   usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',

@@ -13,12 +13,12 @@ import {
   shortMachineId,
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import { unsupported } from '../change/cordons.ts'
 import type { Context, FleetContext } from '../context.ts'
 import { machineCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { failureOf, printFailure } from '../print/failure.ts'
-import { layOut } from '../print/fields.ts'
+import { describeFailure, printFailure } from '../print/failure.ts'
+import { tableOf } from '../print/fields.ts'
+import { printUnsupported } from '../shared/cordons.ts'
 
 const changeCommand = (name: string, change: typeof add, description: string) =>
   fleetCommand({
@@ -84,11 +84,11 @@ async function withStore(
   const { io, fleet, signal } = context
   try {
     const store = await orUnsupported(fleet.store(signal))
-    if (store === 'unsupported') return unsupported(context, 'show the store')
+    if (store === 'unsupported') return printUnsupported(context, 'show the store')
     return await use(store)
   } catch (error) {
     if (isFleetApiError(error) && error.code === 'fleet-api/refused') {
-      io.stderr.write(`Nothing done: ${error.answer?.message || failureOf(error).message}\n`)
+      io.stderr.write(`Nothing done: ${error.answer?.message || describeFailure(error).message}\n`)
       return exitCodes.failed
     }
     return printFailure(context, `Error with "store ${name}": `, error)
@@ -101,8 +101,8 @@ function printStore({ io }: FleetContext, store: FleetStore, form: OutputForm): 
     { name: 'address', cell: ({ peerUrls }: FleetStoreMember) => peerUrls[0] ?? '-' },
     { name: 'state', cell: stateOf },
   ]
-  printTable(io, form, { ...layOut(columns, store.members), json: store })
-  if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${safetyOf(store)}`)
+  printTable(io, form, { ...tableOf(columns, store.members), json: store })
+  if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
   return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
 }
 
@@ -121,7 +121,7 @@ function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
 }
 
 /** Describes how many failures the store tolerates, and how to improve that. */
-function safetyOf({ mayFail, members }: FleetStore): string {
+function faultToleranceText({ mayFail, members }: FleetStore): string {
   const voters = members.filter(({ votes }) => votes).length
   const lines = members.flatMap((member) => {
     if (member.behind !== undefined) return []
@@ -218,7 +218,7 @@ async function untilStore(
   try {
     for await (const store of pollStore(context, { retries: ifGone === undefined })) {
       if (!isWanted(store)) continue
-      io.stdout.write(safetyOf(store))
+      io.stdout.write(faultToleranceText(store))
       break
     }
     return exitCodes.done

@@ -14,7 +14,7 @@ import {
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import { clusterFileFlags } from '../flags.ts'
-import { foldersOf, forRoot, openAuthorityHere } from '../machines/cluster-files.ts'
+import { foldersOf, openLocalAuthority, withRootHint } from '../machines/cluster-files.ts'
 import { printFailure, SettingsError } from '../print/failure.ts'
 
 const createFlags = {
@@ -54,7 +54,7 @@ async function create(context: Context, { flags }: Invocation<typeof createFlags
     return exitCodes.usage
   }
   try {
-    const authority = await openAuthorityHere(foldersOf(flags))
+    const authority = await openLocalAuthority(foldersOf(flags))
     const url = (await openFleetConf(flags.config)).get('join_listen')
     if (url === undefined)
       throw new SettingsError('fleetctl/invalid-settings', `${flags.config} does not set join_listen`, {
@@ -72,6 +72,6 @@ async function create(context: Context, { flags }: Invocation<typeof createFlags
     io.stdout.write(`echo '${token}' | fleetctl cluster join${store} && systemctl enable --now fleetd\n`)
     return exitCodes.done
   } catch (error) {
-    return printFailure(context, 'Error creating a token: ', forRoot(error))
+    return printFailure(context, 'Error creating a token: ', withRootHint(error))
   }
 }

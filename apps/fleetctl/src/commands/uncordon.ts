@@ -1,8 +1,8 @@
 /** `fleetctl uncordon`: lets the engine assign units to machines again. Not in the original. */
 import { outputFlag } from '@cluster/cli'
-import { changeCordons } from '../change/cordons.ts'
 import { machineCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
+import { changeCordons } from '../shared/cordons.ts'
 
 export const command = fleetCommand({
   usage: 'MACHINE...',

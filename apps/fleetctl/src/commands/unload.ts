@@ -1,8 +1,8 @@
 /** `fleetctl unload`: unschedules units and keeps them stored. */
 
-import { runDeactivation } from '../change/deactivation.ts'
 import { deactivationFlags, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
+import { runDeactivation } from '../shared/deactivation.ts'
 
 export const command = fleetCommand({
   usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',

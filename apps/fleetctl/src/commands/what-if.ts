@@ -35,7 +35,7 @@ import {
 } from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
 import { createPlanner, type Planner, type SetOutcome, type SetsProgress, whatIfLost } from '@cluster/scheduler'
-import { type NamedQuestion, parseQuestion, questionFlags } from '../arguments/what-if-question.ts'
+import { parseQuestion, questionFlags, type UnresolvedQuestion } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
@@ -43,7 +43,7 @@ import { printFailure } from '../print/failure.ts'
 import { hint, log } from '../print/log.ts'
 import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
 
-type Asking = {
+type WhatIfRun = {
   readonly context: FleetContext
   readonly planner: Planner
   readonly snapshot: FleetSnapshot
@@ -124,7 +124,7 @@ async function run(context: FleetContext, invocation: Invocation<typeof whatIfFl
 }
 
 /** Reads the files of the units that the question names. */
-async function withUnits(context: FleetContext, question: NamedQuestion): Promise<WhatIfQuestion> {
+async function withUnits(context: FleetContext, question: UnresolvedQuestion): Promise<WhatIfQuestion> {
   const { files } = context
   switch (question.kind) {
     case 'remove':
@@ -147,7 +147,7 @@ function withMachines(question: WhatIfQuestion, { machines }: FleetSnapshot): Re
 }
 
 /** For `--by KEY`, returns a function that names a set `KEY=VALUE`. Other sets are shown as lists of machines. */
-function setNames({ question, snapshot }: Asking): ((machines: readonly string[]) => string) | undefined {
+function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly string[]) => string) | undefined {
   if (question.kind !== 'lose-sets' || question.which.kind !== 'metadata') return undefined
   const { key } = question.which
   return ([first = '']) => `${key}=${snapshot.machines.get(first)?.metadata[key] ?? ''}`
@@ -159,7 +159,7 @@ async function inCluster(context: FleetContext, names: readonly string[]): Promi
   return [...units, ...parseUnitArguments(unmatched)]
 }
 
-function answerChanges(asking: Asking, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
+function answerChanges(asking: WhatIfRun, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
   const { context, planner, snapshot, question, title, options } = asking
   const { io } = context
   for (const notice of plan.notices) log(context, 'WARN', noticeText(notice))
@@ -172,7 +172,7 @@ function answerChanges(asking: Asking, plan: Extract<WhatIfPlan, { kind: 'change
   return options.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
 }
 
-const rendered = ({ context, snapshot, question, options }: Asking, consequences: Consequences): string => {
+const rendered = ({ context, snapshot, question, options }: WhatIfRun, consequences: Consequences): string => {
   const { io, settings } = context
   return renderConsequences(consequences, {
     machines: snapshot.machines,
@@ -184,17 +184,20 @@ const rendered = ({ context, snapshot, question, options }: Asking, consequences
   })
 }
 
-async function answerSets(asking: Asking, { sets }: Extract<WhatIfPlan, { kind: 'sets' }>): Promise<number> {
+async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kind: 'sets' }>): Promise<number> {
   const { context, planner, snapshot, options } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
   const each: SetOutcome[] = []
   const steps = whatIfLost(planner, sets)
-  const { last, isComplete } = await runYielding(setNames(asking) === undefined ? steps : keeping(steps, each), {
-    clock,
-    signal,
-    onSlice: (so) => progress.show(progressText(so)),
-  })
+  const { last, isComplete } = await runYielding(
+    setNames(asking) === undefined ? steps : collectOutcomes(steps, each),
+    {
+      clock,
+      signal,
+      onSlice: (so) => progress.show(progressText(so)),
+    },
+  )
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
@@ -212,7 +215,7 @@ async function answerSets(asking: Asking, { sets }: Extract<WhatIfPlan, { kind: 
 }
 
 /** Collects the outcome of every set into `each`. Used only with `--by`, which yields few sets. */
-function* keeping(steps: Iterable<SetsProgress>, each: SetOutcome[]): Generator<SetsProgress, void, undefined> {
+function* collectOutcomes(steps: Iterable<SetsProgress>, each: SetOutcome[]): Generator<SetsProgress, void, undefined> {
   for (const step of steps) {
     if (step.latest !== undefined) each.push(step.latest)
     yield step
@@ -235,7 +238,7 @@ type SetsAnswer = {
   readonly consequences: Consequences | undefined
 }
 
-function setsText(asking: Asking, { last, isComplete, each, consequences }: SetsAnswer): string {
+function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): string {
   const { snapshot, options } = asking
   const { failing, worst, done, total } = last
   const count = isComplete ? pluralize(total, 'set') : `${done} of ${pluralize(total, 'set')} looked at`
@@ -282,7 +285,7 @@ const plainSets = (each: readonly SetOutcome[], worst: SetOutcome | undefined): 
     .map((line) => `${line}\n`)
     .join('')
 
-function setsJson(asking: Asking, { last, isComplete, each, consequences }: SetsAnswer): unknown {
+function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): unknown {
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last

@@ -23,7 +23,7 @@ import { fullFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
-import { renderWhy, withCells } from '../print/why-report.ts'
+import { labelMachines, renderWhy } from '../print/why-report.ts'
 
 const whyFlags = {
   all: booleanFlag({ help: 'Name every machine, not only the first few' }),
@@ -75,7 +75,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof why
     if (form === 'json') printJson(io, jsonOf(shown, snapshot))
     else {
       const full = flags.full
-      if (form === 'plain') printPlain(context, withCells(shown, snapshot.machines, full), snapshot, full)
+      if (form === 'plain') printPlain(context, labelMachines(shown, snapshot.machines, full), snapshot, full)
       else print(context, shown, snapshot, { full, all: flags.all })
     }
     return exitCodes.done

@@ -1,2 +1,2 @@
 /** Imported lazily: most folders have no drop-ins. */
-export { dropInsAmong } from '@cluster/fleet-ops'
+export { selectDropIns } from '@cluster/fleet-ops'

@@ -13,7 +13,7 @@ export type FleetConf = {
 }
 
 /** Parses the text into a lookup by key. As in fleetd, the last occurrence of a key wins. */
-export function settingsIn(text: string): FleetConf['get'] {
+export function parseFleetConf(text: string): FleetConf['get'] {
   const { entries } = parseConfigFile(text)
   return (key) => entries.findLast((entry) => entry.key === key)?.value
 }
@@ -24,7 +24,7 @@ export async function openFleetConf(path: string): Promise<FleetConf> {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
     throw error
   })
-  const get = settingsIn(text)
+  const get = parseFleetConf(text)
   return {
     get,
     refuse(keys) {

@@ -11,7 +11,7 @@ export type UnreadableFile = { readonly path: string; readonly why: string; read
 export type FoundFiles = { readonly files: readonly LintFile[]; readonly unreadable: readonly UnreadableFile[] }
 
 /** Lets lint check references to other units and to programs on this host. */
-export type Surroundings = {
+export type LintEnvironment = {
   /** Whether a folder of the linted files has a unit of this name. */
   readonly isBeside: (unitName: string) => boolean
   /** Whether systemd's search path on this host has a unit of this name. */
@@ -22,7 +22,7 @@ export type Surroundings = {
 export type LintFiles = {
   /** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
   readonly find: (paths: readonly string[]) => Promise<FoundFiles>
-  readonly surroundings: (files: readonly LintFile[]) => Promise<Surroundings>
+  readonly surroundings: (files: readonly LintFile[]) => Promise<LintEnvironment>
   /** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. */
   readonly write: (file: LintFile) => Promise<void>
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expandPatterns } from '@cluster/fleet-ops'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { fileOfError, filesIn, unitFileBytesMax } from './local-files.ts'
+import { createFileReader, fileOfError, unitFileBytesMax } from './local-files.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -16,14 +16,14 @@ const write = (path: string, text: string | Uint8Array = '[Service]\n'): void =>
 it('reads the text of a file, and follows a symlink', async () => {
   write('a.service', 'ä')
   symlinkSync('a.service', join(folder, 'b.service'))
-  expect(await filesIn(folder).read('a.service')).toEqual({ kind: 'text', text: 'ä' })
-  expect(await filesIn('/').read(join(folder, 'b.service'))).toEqual({ kind: 'text', text: 'ä' })
+  expect(await createFileReader(folder).read('a.service')).toEqual({ kind: 'text', text: 'ä' })
+  expect(await createFileReader('/').read(join(folder, 'b.service'))).toEqual({ kind: 'text', text: 'ä' })
 })
 
 it('a missing path is absent, also if its parent is a file', async () => {
   write('a')
   for (const path of ['b', 'a/b', 'x'.repeat(1000)])
-    expect(await filesIn(folder).read(path)).toEqual({ kind: 'absent' })
+    expect(await createFileReader(folder).read(path)).toEqual({ kind: 'absent' })
 })
 
 it.each([
@@ -40,7 +40,11 @@ it.each([
   ],
 ])('a file that is %s is reported as unreadable', async (_, make, why) => {
   make()
-  expect(await filesIn(folder).read('a')).toMatchObject({ kind: 'unreadable', why, remedy: expect.any(String) })
+  expect(await createFileReader(folder).read('a')).toMatchObject({
+    kind: 'unreadable',
+    why,
+    remedy: expect.any(String),
+  })
 })
 
 it('a file without read permission is reported as unreadable', () => {
@@ -62,12 +66,12 @@ it.each([
 ])('the pattern %j matches %j', async (args, expected) => {
   mkdirSync(join(folder, 'units'))
   for (const name of ['a.service', 'b@.service', 'dev-disk\\x2done.mount', 'README.md']) write(`units/${name}`)
-  expect(await expandPatterns(args, filesIn(folder))).toEqual(expected)
+  expect(await expandPatterns(args, createFileReader(folder))).toEqual(expected)
 })
 
 it('a pattern matches nothing below a path that is not a folder', async () => {
   write('t.target')
-  expect(await filesIn(folder).glob('t.target/*')).toEqual([])
+  expect(await createFileReader(folder).glob('t.target/*')).toEqual([])
 })
 
 it('finds the drop-ins of a unit, its template and its type in systemd order, and a masked one adds nothing', async () => {
@@ -84,12 +88,12 @@ it('finds the drop-ins of a unit, its template and its type in systemd order, an
     write(`u/${path}`, text)
   }
   symlinkSync('/dev/null', join(folder, 'u/web@1.service.d/30.conf'))
-  const found = await filesIn(folder).dropIns('u/web@1.service')
+  const found = await createFileReader(folder).dropIns('u/web@1.service')
   expect(found.map(({ path, isOwn, file }) => [path, isOwn, file.kind === 'text' && file.text])).toEqual([
     ['u/web@.service.d/10.conf', false, 'template'],
     ['u/web@1.service.d/20.conf', true, 'own'],
     ['u/web@1.service.d/30.conf', true, ''],
     ['u/service.d/40.conf', false, 'type'],
   ])
-  expect(await filesIn(folder).dropIns('none/web@1.service')).toEqual([])
+  expect(await createFileReader(folder).dropIns('none/web@1.service')).toEqual([])
 })

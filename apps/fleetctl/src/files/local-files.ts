@@ -9,28 +9,28 @@ import type { FoundDropIn, FoundFile, UnitFileReader } from '@cluster/fleet-ops'
 export const unitFileBytesMax = 4 * 1024 * 1024
 
 /** Creates a reader that resolves relative paths against `folder`. */
-export function filesIn(folder: string): UnitFileReader {
+export function createFileReader(folder: string): UnitFileReader {
   const listings = new Map<string, readonly string[]>()
   /**
    * Lists a directory, cached because all units of a folder need the same listing. An unreadable directory counts as
    * empty.
    */
   const list = (path: string): readonly string[] => {
-    const known = listings.get(path) ?? unlessFailed(() => readdirSync(path)) ?? []
+    const known = listings.get(path) ?? tryOrUndefined(() => readdirSync(path)) ?? []
     listings.set(path, known)
     return known
   }
   return {
     read: async (path) => readUnit(resolve(folder, path)),
     dropIns: (path) => readDropIns(resolve(folder, path), path, list),
-    exists: async (path) => unlessFailed(() => statSync(resolve(folder, path))) !== undefined,
-    isFolder: async (path) => unlessFailed(() => statSync(resolve(folder, path)))?.isDirectory() === true,
+    exists: async (path) => tryOrUndefined(() => statSync(resolve(folder, path))) !== undefined,
+    isFolder: async (path) => tryOrUndefined(() => statSync(resolve(folder, path)))?.isDirectory() === true,
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
   }
 }
 
 /** Returns the result of `call`, or `undefined` if it throws. */
-export function unlessFailed<Value>(call: () => Value): Value | undefined {
+export function tryOrUndefined<Value>(call: () => Value): Value | undefined {
   try {
     return call()
   } catch {
@@ -49,8 +49,8 @@ async function readDropIns(
   const folders = list(beside).filter((name) => `.${name}`.endsWith(ofType))
   if (folders.length === 0) return []
   const files = folders.flatMap((name) => list(join(beside, name)).map((file) => `${name}/${file}`))
-  const { dropInsAmong } = await import('./drop-in-files.ts')
-  return dropInsAmong(files, basename(path)).map(({ path: place, isOwn }) => ({
+  const { selectDropIns } = await import('./drop-in-files.ts')
+  return selectDropIns(files, basename(path)).map(({ path: place, isOwn }) => ({
     path: join(dirname(asNamed), place),
     isOwn,
     file: readDropIn(join(beside, place)),
@@ -59,7 +59,7 @@ async function readDropIns(
 
 /** A symlink to /dev/null masks a lower-priority drop-in of the same name, and counts as empty. */
 function readDropIn(path: string): FoundFile {
-  const isMask = unlessFailed(() => realpathSync(path)) === '/dev/null'
+  const isMask = tryOrUndefined(() => realpathSync(path)) === '/dev/null'
   return isMask ? { kind: 'text', text: '' } : readUnit(path)
 }
 

@@ -25,7 +25,7 @@ export function foldersOf(flags: FlagValues<typeof clusterFileFlags>): ClusterFo
 }
 
 /** Opens the cluster's CA. @throws SettingsError if its files are not on this machine */
-export async function openAuthorityHere({ authority }: ClusterFolders): Promise<ClusterAuthority> {
+export async function openLocalAuthority({ authority }: ClusterFolders): Promise<ClusterAuthority> {
   if (!existsSync(authority))
     throw new SettingsError('fleetctl/invalid-settings', `there is no ${authority}`, {
       hint: 'use the machine on which "fleetctl cluster init" was run, as root',
@@ -43,7 +43,7 @@ export async function machineIdOf({ host }: Context, flags: { readonly machineId
 }
 
 /** Adds the hint to run as root to an EACCES error. */
-export function forRoot(error: unknown): unknown {
+export function withRootHint(error: unknown): unknown {
   if (!(error instanceof Error && 'code' in error && error.code === 'EACCES')) return error
   return new SettingsError('fleetctl/invalid-settings', error.message, { hint: 'run this command as root' })
 }

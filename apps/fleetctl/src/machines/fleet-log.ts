@@ -1,6 +1,6 @@
 /** Reads the log of a remote unit through fleetd's API, which needs no SSH access. */
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
-import { type LogPlace, type LogRequest, logForms, namedMachine } from '@cluster/fleet-ops'
+import { journalFormats, type LogLocation, type LogRequest, logHostOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
 const linesMax = 1000
@@ -12,15 +12,15 @@ const lookAgainMs = 1000
  */
 export async function printFleetLog(
   context: FleetContext,
-  { unit, machineId }: LogPlace,
+  { unit, machineId }: LogLocation,
   { lines = linesMax, sinceMs, follow, form }: LogRequest,
 ): Promise<number | 'unsupported'> {
   const { io, fleet, clock, signal } = context
-  const render = logForms.get(form)
+  const render = journalFormats.get(form)
   if (render === undefined) return 'unsupported'
   const first = await readFleetLog(context, unit, { lines, afterMs: sinceMs, machineId })
   if (first === 'unsupported') return first
-  const machine = namedMachine(machineId, await fleet.listMachines(signal))
+  const machine = logHostOf(machineId, await fleet.listMachines(signal))
   const print = (found: readonly FleetLogLine[]): void => {
     for (const line of found) io.stdout.write(`${render({ ...line, unit }, machine)}\n`)
   }

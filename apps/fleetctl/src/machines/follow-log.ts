@@ -1,12 +1,12 @@
 /** `journal --follow`: follows the logs of units, and switches machines when a unit is rescheduled. */
 
 import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
-import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
+import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
 import { locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import type { sshPortFlag } from '../flags.ts'
-import { sshFailed } from './on-machine.ts'
+import { sshFailedExitCode } from './on-machine.ts'
 import { printUnitLog } from './unit-log.ts'
 
 /** How often to check where the units run. */
@@ -19,7 +19,7 @@ const clockSkewMs = 5000
 type End = { readonly kind: 'exit'; readonly code: number } | { readonly kind: 'error'; readonly error: unknown }
 
 type Reader = {
-  readonly place: LogPlace
+  readonly place: LogLocation
   readonly startedMs: number
   /** Stops the reader and waits until it has ended. */
   readonly stop: () => Promise<void>
@@ -73,7 +73,7 @@ export async function followLogs(
       signal.throwIfAborted()
       const ends = [...readers].flatMap(([key, { end, startedMs }]) => {
         if (end?.kind === 'error') throw end.error
-        const isBrokenOff = end?.code === sshFailed && clock.monotonicMs() - startedMs >= connectedMs
+        const isBrokenOff = end?.code === sshFailedExitCode && clock.monotonicMs() - startedMs >= connectedMs
         if (isBrokenOff) readers.delete(key)
         return end === undefined || isBrokenOff ? [] : [end.code]
       })
@@ -84,11 +84,11 @@ export async function followLogs(
   }
 }
 
-const keyOf = ({ unit, machineId }: LogPlace): string => `${unit} ${machineId}`
+const keyOf = ({ unit, machineId }: LogLocation): string => `${unit} ${machineId}`
 
 function read(
   context: FleetContext,
-  place: LogPlace,
+  place: LogLocation,
   request: LogRequest,
   invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Reader {

@@ -7,12 +7,12 @@ import type { FleetMachine } from '@cluster/fleet-api'
 import { machineLabel, machinesById, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { sshPortFlag } from '../flags.ts'
-import { knownHostsFile, shellQuoted, sshCall } from './ssh.ts'
+import { knownHostsFile, shellQuoted, sshCommandLine } from './ssh.ts'
 
 export type Command = readonly [string, ...string[]]
 
 /** The exit code of ssh when the connection fails. */
-export const sshFailed = 255
+export const sshFailedExitCode = 255
 
 /** Runs the command on the machine and returns its exit code. Prints an error if the machine is unreachable. */
 export async function runOnMachine(
@@ -21,7 +21,7 @@ export async function runOnMachine(
   command: Command,
   invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {
-  if ((await context.host.machineId()) === machineId) return await runHere(context, command)
+  if ((await context.host.machineId()) === machineId) return await runLocally(context, command)
   const machine = (await context.fleet.listMachines(context.signal)).find(({ id }) => id === machineId)
   if (machine === undefined) {
     context.io.stderr.write(
@@ -33,7 +33,7 @@ export async function runOnMachine(
   if (!isReachable(context, machine)) return 1
   const mayAsk = await context.host.hasTerminal()
   if (mayAsk) await context.host.makeFolderFor(knownHostsFile(context))
-  const call = sshCall(context, machine.primaryIp, { port: invocation.flags.sshPort, mayAsk })
+  const call = sshCommandLine(context, machine.primaryIp, { port: invocation.flags.sshPort, mayAsk })
   return await runSsh(context, [...call, command.map(shellQuoted).join(' ')], machine)
 }
 
@@ -56,7 +56,7 @@ export function isReachable({ io }: FleetContext, machine: FleetMachine): boolea
 }
 
 /** Runs a command on this computer. */
-export async function runHere({ io, runProgram, signal }: FleetContext, command: Command): Promise<number> {
+export async function runLocally({ io, runProgram, signal }: FleetContext, command: Command): Promise<number> {
   const exitCode = await runProgram(command, signal)
   if (exitCode !== undefined) return exitCode
   io.stderr.write(`There is no ${command[0]} on this computer. Is it a systemd machine?\n`)
@@ -73,9 +73,9 @@ export async function runSsh(
   const target = `${settings.sshUsername}@${machine.primaryIp}`
   if (exitCode === undefined) {
     io.stderr.write('Unable to SSH to remote host: there is no ssh on this computer\nInstall openssh-client.\n')
-    return sshFailed
+    return sshFailedExitCode
   }
-  if (exitCode === sshFailed) {
+  if (exitCode === sshFailedExitCode) {
     io.stderr.write(
       `Unable to SSH to remote host: ssh to ${target} failed, or the command there was killed\n` +
         `Check that "ssh ${target}" works without a prompt, or run this on that machine.\n`,

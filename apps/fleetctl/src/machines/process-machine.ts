@@ -5,14 +5,14 @@
 
 import type { FleetUnit } from '@cluster/fleet-api'
 import {
-  type LoggedLine,
-  logForms,
+  formatShort,
+  journalFormats,
+  logHostOf,
   machineLabel,
   machinesById,
-  namedMachine,
   reasonDetails,
-  shortForm,
   storedSource,
+  type UnitLogLine,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
@@ -38,16 +38,16 @@ export type ProcessLogRequest = UnitPlace & {
 /** Prints the latest entries, and with `follow` new ones until Ctrl-C. Returns the exit code. */
 export async function printProcessLog(context: FleetContext, request: ProcessLogRequest): Promise<number> {
   const { io, host, fleet, signal } = context
-  const render = logForms.get(request.form)
+  const render = journalFormats.get(request.form)
   if (render === undefined) {
     io.stderr.write(
       `The log of ${request.name} cannot be printed as "${request.form}": its fleetd runs units as processes\n` +
-        `Use --output with one of ${[...logForms.keys()].join(', ')}.\n`,
+        `Use --output with one of ${[...journalFormats.keys()].join(', ')}.\n`,
     )
     return 1
   }
   const { folder, name, machineId, form: _, ...query } = request
-  const machine = namedMachine(machineId, await fleet.listMachines(signal))
+  const machine = logHostOf(machineId, await fleet.listMachines(signal))
   for await (const entry of host.readProcessLog({ ...query, directory: folder, unit: name, signal })) {
     io.stdout.write(`${render(entry, machine)}\n`)
   }
@@ -70,7 +70,7 @@ export type PublishedStatus = {
 export async function printPublishedStatus(
   { io, fleet, signal }: FleetContext,
   { unit, machineId, description: filledIn, manager }: PublishedStatus,
-  log: AsyncIterable<LoggedLine> | Iterable<LoggedLine>,
+  log: AsyncIterable<UnitLogLine> | Iterable<UnitLogLine>,
 ): Promise<number> {
   const { name, options } = unit
   const [[state], machines] = await Promise.all([
@@ -94,10 +94,10 @@ export async function printPublishedStatus(
   for (const [label = '', value] of rows) {
     io.stdout.write(`${label.padStart(11)}${label === '' ? ' ' : ':'} ${value}\n`)
   }
-  const machine = namedMachine(machineId, machines)
+  const machine = logHostOf(machineId, machines)
   let isFirst = true
   for await (const entry of log) {
-    io.stdout.write(`${isFirst ? '\n' : ''}${shortForm(entry, machine)}\n`)
+    io.stdout.write(`${isFirst ? '\n' : ''}${formatShort(entry, machine)}\n`)
     isFirst = false
   }
   return isActive ? 0 : notActive

@@ -4,7 +4,7 @@ import { type MachineCertificate, rotateClusterAuthority } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import type { clusterFileFlags } from '../flags.ts'
-import { foldersOf, openAuthorityHere } from './cluster-files.ts'
+import { foldersOf, openLocalAuthority } from './cluster-files.ts'
 
 const steps = { prepare: 'Machines learn the new authority.', sign: 'Machines get new certificates.' } as const
 
@@ -13,7 +13,7 @@ export async function rotateAuthority(
   flags: FlagValues<typeof clusterFileFlags> & { readonly timeout: number },
 ): Promise<number> {
   const folders = foldersOf(flags)
-  const authority = await openAuthorityHere(folders)
+  const authority = await openLocalAuthority(folders)
   const options = { storage: machineStorageOf(folders), timeoutMs: flags.timeout * 1000, clock, signal }
   for await (const event of rotateClusterAuthority(authority, options)) {
     if (event.kind === 'step') io.stderr.write(`${steps[event.step]}\n`)

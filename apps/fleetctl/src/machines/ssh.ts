@@ -16,7 +16,7 @@ export type SshOptions = {
 }
 
 /** The ssh command line up to and including the address. The caller appends the remote command. */
-export function sshCall(
+export function sshCommandLine(
   { settings, host }: Pick<Context, 'settings' | 'host'>,
   address: string,
   { port = 22, user = settings.sshUsername, mayAsk = false, forwardsAgent = false, isDirect = false }: SshOptions = {},
@@ -55,7 +55,7 @@ export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'h
   settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
 /** Parses `--tunnel`: `[USER@]HOST[:PORT]`. */
-export function tunnelPlace(text: string): {
+export function parseTunnel(text: string): {
   readonly user: string | undefined
   readonly address: string
   readonly port: number
@@ -68,8 +68,8 @@ export function tunnelPlace(text: string): {
 
 /** The `ProxyCommand` that connects through the jump host, with the same host key settings. */
 function proxyCommand(context: Pick<Context, 'settings' | 'host'>, tunnel: string, mayAsk: boolean): string {
-  const { user, address, port } = tunnelPlace(tunnel)
-  const [program, ...words] = sshCall(context, address, { user, port, mayAsk, isDirect: true })
+  const { user, address, port } = parseTunnel(tunnel)
+  const [program, ...words] = sshCommandLine(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')
 }
 

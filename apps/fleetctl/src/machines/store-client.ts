@@ -13,7 +13,7 @@ import { type Clock, isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { version } from '../version.ts'
 
-export type StorePlace = {
+export type StoreAddress = {
   readonly endpoints: readonly string[]
   /** The local socket of an SSH tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
@@ -23,7 +23,7 @@ export type StorePlace = {
 /** Creates the client without connecting. @throws KvClientError `kv-client/invalid-endpoint` */
 export function openStore(
   { settings, clock }: Pick<Context, 'settings' | 'clock'>,
-  { endpoints, socketPath, tls }: StorePlace,
+  { endpoints, socketPath, tls }: StoreAddress,
 ): FleetClient & AsyncDisposable {
   const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.requestTimeout * 1000, clock }
   const kv = connectEtcd(options)

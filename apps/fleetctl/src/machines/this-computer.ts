@@ -5,9 +5,9 @@
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { RunProgram } from '../context.ts'
-import { unlessFailed } from '../files/local-files.ts'
+import { tryOrUndefined } from '../files/local-files.ts'
 
-export { filesIn } from '../files/local-files.ts'
+export { createFileReader } from '../files/local-files.ts'
 
 export const runProgram: RunProgram = async ([program, ...args], signal) => {
   const { spawn } = await import('node:child_process')
@@ -31,10 +31,10 @@ export async function hasTerminal(): Promise<boolean> {
 }
 
 export const readMachineId = (folder = '/etc'): string | undefined =>
-  unlessFailed(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
+  tryOrUndefined(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
 /** Errors are ignored; ssh reports them when it needs the folder. */
-export const makeFolderFor = (path: string): void => unlessFailed(() => mkdirSync(dirname(path), { mode: 0o700 }))
+export const makeFolderFor = (path: string): void => tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
 export const findProcessMachines = (folders: readonly string[]): ReadonlyMap<string, string> =>
   new Map(

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import type { FleetEndpoint } from '@cluster/fleet-api'
 import type { Context } from '../context.ts'
 import { SettingsError } from '../print/failure.ts'
-import { knownHostsFile, sshCall, tunnelPlace } from './ssh.ts'
+import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
 
 export type Tunnel = AsyncDisposable & {
   /** The local endpoint that leads to the remote fleetd. */
@@ -25,12 +25,12 @@ export async function openTunnel(
   endpoint: FleetEndpoint,
 ): Promise<Tunnel> {
   const { settings, signal } = context
-  const { user = settings.sshUsername, address, port } = tunnelPlace(settings.tunnel)
+  const { user = settings.sshUsername, address, port } = parseTunnel(settings.tunnel)
   const place = placeOf(endpoint)
   await context.host.makeFolderFor(knownHostsFile(context))
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))
   const socket = join(folder, 'fleet.sock')
-  const [program, ...words] = sshCall(context, address, { user, port, mayAsk: true, isDirect: true })
+  const [program, ...words] = sshCommandLine(context, address, { user, port, mayAsk: true, isDirect: true })
   const forwarding = ['-o', 'ExitOnForwardFailure=yes', '-L', `${socket}:${place}`]
   // `echo` signals that the tunnel is up. `cat` exits when its stdin closes, so ssh cannot outlive this process.
   const ssh = spawn(program, [...forwarding, ...words, 'echo open; exec cat'], { stdio: ['pipe', 'pipe', 'inherit'] })

@@ -3,7 +3,7 @@
  * over SSH.
  */
 import type { Invocation } from '@cluster/cli'
-import type { LogPlace, LogRequest } from '@cluster/fleet-ops'
+import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { sshPortFlag } from '../flags.ts'
 import { printFleetLog } from './fleet-log.ts'
@@ -13,7 +13,7 @@ import { printProcessLog, processFolderOf } from './process-machine.ts'
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
 export async function printUnitLog(
   context: FleetContext,
-  { unit, machineId }: LogPlace,
+  { unit, machineId }: LogLocation,
   request: LogRequest,
   invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {

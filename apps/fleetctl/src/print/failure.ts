@@ -22,7 +22,7 @@ export type Failure = {
  *
  * @throws the error itself if it is an interruption
  */
-export function failureOf(error: unknown): Failure {
+export function describeFailure(error: unknown): Failure {
   if (isInterruption(error)) throw error
   if (isFleetApiError(error) && error.answer !== undefined) {
     const { status, message, reasons = [] } = error.answer
@@ -45,7 +45,7 @@ const isSaid = (line: string, before: string | undefined): boolean =>
 
 /** Prints the error after `prefix`, then its cause and remedy. Returns exit code 1. */
 export function printFailure({ io }: Pick<Context, 'io'>, prefix: string, error: unknown): number {
-  const { message, more } = failureOf(error)
+  const { message, more } = describeFailure(error)
   io.stderr.write([`${prefix}${message}`, ...more].map((line) => `${line}\n`).join(''))
   return exitCodes.failed
 }

@@ -26,13 +26,13 @@ export function chooseColumns<Row>(
  * Prints the error and returns the original's exit code. With `--watch`, returns the usage code, the only one that ends
  * the watch.
  */
-export function refuseFields({ stderr }: Io, flags: { readonly watch: boolean }, why: string): number {
+export function printFieldsError({ stderr }: Io, flags: { readonly watch: boolean }, why: string): number {
   stderr.write(`${why}\n`)
   return flags.watch ? exitCodes.usage : exitCodes.failed
 }
 
 /** Builds the heading and the cells of a table. */
-export const layOut = <Row>(
+export const tableOf = <Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
 ): { readonly heading: readonly string[]; readonly rows: readonly (readonly string[])[] } => ({

@@ -29,8 +29,8 @@ export function renderFinding(
 ): string {
   const { start, end } = range
   const word = severity === 'error' ? paint.bad(severity) : severity === 'info' ? paint.dim(severity) : severity
-  const head = `${paint.bold(`${path}:${start.line}:${start.column}:`)} ${word} ${id}: ${showable(message)}\n`
-  const advice = `${showable(remedy)}${fix === undefined ? '' : ' (--fix does it)'}`
+  const head = `${paint.bold(`${path}:${start.line}:${start.column}:`)} ${word} ${id}: ${printable(message)}\n`
+  const advice = `${printable(remedy)}${fix === undefined ? '' : ' (--fix does it)'}`
   const text = lines[start.line - 1]
   if (text === undefined || text === '') return `${head}    = ${advice}\n`
   const number = String(start.line)
@@ -42,7 +42,7 @@ export function renderFinding(
   const marks = Math.max(1, Math.min(to, from + columnsMax) - (start.column - 1))
   const indent = text.slice(from, start.column - 1).replaceAll(/[^\t]/g, ' ')
   return (
-    `${head}  ${number} | ${showable(shown)}\n` +
+    `${head}  ${number} | ${printable(shown)}\n` +
     `  ${margin} | ${indent}${paint.bad(`^${'~'.repeat(marks - 1)}`)}\n` +
     `  ${margin} = ${advice}\n`
   )
@@ -51,7 +51,7 @@ export function renderFinding(
 /**
  * Replaces control characters and invalid UTF-8 by U+FFFD, so that a file cannot send escape sequences to the terminal.
  */
-const showable = (text: string): string =>
+const printable = (text: string): string =>
   text.replaceAll(/[\0-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufeff]/g, (character, at: number) => {
     const isHalf = /[\ud800-\udfff]/.test(character)
     const isPair = isHalf && /[\ud800-\udbff][\udc00-\udfff]/.test(text.slice(Math.max(0, at - 1), at + 2))

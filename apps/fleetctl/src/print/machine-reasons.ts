@@ -1,6 +1,6 @@
 /** Formats the scheduler's grouped verdicts for a terminal. */
 import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
-import { wrapped } from './wrap.ts'
+import { wrapText } from './wrap.ts'
 
 export type ReasonStyle = {
   /** Returns the label of a machine. */
@@ -35,11 +35,11 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
       ? [...shown.map((reason) => `${cell(reason.machineId)}: ${reason.text}`), ...more]
       : [[shown.map(({ machineId }) => cell(machineId)).join(', '), ...more].join(' ')]
   return (
-    wrapped(head, { width, indent, hanging: inner }) +
+    wrapText(head, { width, indent, hanging: inner }) +
     linesOf(reasons)
-      .map((line) => wrapped(line, { width, indent: inner, hanging: `${inner}  ` }))
+      .map((line) => wrapText(line, { width, indent: inner, hanging: `${inner}  ` }))
       .join('') +
-    words.map((line) => wrapped(line, { width, indent: inner, hanging: `${inner}  ` })).join('')
+    words.map((line) => wrapText(line, { width, indent: inner, hanging: `${inner}  ` })).join('')
   )
 }
 

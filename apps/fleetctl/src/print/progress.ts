@@ -13,7 +13,7 @@ import {
   type WaitingEvent,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { failureOf } from './failure.ts'
+import { describeFailure } from './failure.ts'
 import { printLines } from './log.ts'
 
 /** The length of one attempt of `--block-attempts`. */
@@ -68,7 +68,7 @@ export function printAbortedWait(context: FleetContext, intent: string, error: u
     printLines(context, [`Interrupted. Your request stands: ${intent}.`])
     return exitCodes.interrupted
   }
-  const { message, more } = failureOf(error)
+  const { message, more } = describeFailure(error)
   printLines(context, [`Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`])
   return exitCodes.failed
 }

@@ -12,7 +12,7 @@ import {
   suggestArgument,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { failureOf, printFailure } from './failure.ts'
+import { describeFailure, printFailure } from './failure.ts'
 import { hint, log, printLines } from './log.ts'
 import { printEvents } from './progress.ts'
 import type { Results } from './results.ts'
@@ -87,7 +87,7 @@ async function printSubmitEvent(
       const summary = isOnly ? undefined : `Done before that: ${list(done)}; not done: ${list(remaining)}.`
       if (isInterruption(error))
         return printLines(context, [`Interrupted while ${unit} was sent; it may have arrived.`, summary])
-      const { message, more } = failureOf(error)
+      const { message, more } = describeFailure(error)
       const prefix =
         event.sending === 'text' ? `Error creating units: failed creating unit ${unit}: ` : errorPrefixes[verb]
       printLines(context, [`${prefix}${message}`, ...more, summary])

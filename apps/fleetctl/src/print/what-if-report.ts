@@ -13,7 +13,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { wrapped } from './wrap.ts'
+import { wrapText } from './wrap.ts'
 
 export type ReportStyle = {
   readonly machines: MachinesById
@@ -67,7 +67,7 @@ function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ReportStyle): 
   return [
     `${paint.bad(`${pluralize(unplaced.length, 'unit')} ${fate}:`)}\n`,
     ...shown.flatMap((group) => renderGroup(group, style)),
-    ...(left > 0 ? [wrapped(`and ${pluralize(left, 'unit')} more (--all names them)`, { width, indent: '  ' })] : []),
+    ...(left > 0 ? [wrapText(`and ${pluralize(left, 'unit')} more (--all names them)`, { width, indent: '  ' })] : []),
   ].join('')
 }
 
@@ -86,7 +86,7 @@ function renderGroup(group: readonly UnplacedUnit[], style: ReportStyle): readon
   if (first === undefined) return []
   const named = (all ? group : group.slice(0, namedMax)).map(({ unit }) => unit).join(', ')
   const left = all ? 0 : group.length - namedMax
-  const head = wrapped(`${named}${left > 0 ? ` and ${left} more, which read the same` : ''}`, {
+  const head = wrapText(`${named}${left > 0 ? ` and ${left} more, which read the same` : ''}`, {
     width,
     indent: '  ',
     hanging: '    ',
@@ -94,7 +94,7 @@ function renderGroup(group: readonly UnplacedUnit[], style: ReportStyle): readon
   return [
     `${paint.bold(head.trimEnd())}\n`,
     ...first.lines.map((line) =>
-      wrapped(withMachineLabels(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
+      wrapText(withMachineLabels(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
     ),
     renderReasons(first.reasons, { cell: cellOf(style), all, width, indent: '    ' }),
   ]
@@ -154,7 +154,7 @@ function namesOf(what: string, units: readonly string[], { all, width }: ReportS
   const shown = all ? units : units.slice(0, reasonedMax)
   const left = units.length - shown.length
   const text = `${pluralize(units.length, 'unit')} ${what}: ${shown.join(', ')}${left > 0 ? ` and ${left} more` : ''}`
-  return wrapped(text, { width, hanging: '  ' })
+  return wrapText(text, { width, hanging: '  ' })
 }
 
 /** One tab-separated line for each `move`, `unplaced` unit and `load`. */

@@ -14,7 +14,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { wrapped } from './wrap.ts'
+import { wrapText } from './wrap.ts'
 
 export type WhyStyle = {
   readonly machines: MachinesById
@@ -27,7 +27,7 @@ export type WhyStyle = {
 }
 
 /** Replaces the machine IDs in an answer's texts by labels. */
-export function withCells(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
+export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
   const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
   return {
@@ -44,20 +44,20 @@ export function renderWhy(
   states: readonly FleetUnitState[],
   { machines, paint, full, all, width }: WhyStyle,
 ): string {
-  const { summary, reasons, machineId, remedies, source } = withCells(answer, machines, full)
+  const { summary, reasons, machineId, remedies, source } = labelMachines(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
   const isHere = ({ machineId: id, fits }: MachineReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
   return [
-    `${paint.bold(wrapped(head, { width, hanging: '  ' }).trimEnd())}\n`,
-    ...more.map((line) => wrapped(line, { width, hanging: '  ' })),
+    `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
+    ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
     ...states.flatMap((state) => {
-      const line = wrapped(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
+      const line = wrapText(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
       const details = state.report?.reason === undefined ? [] : reasonDetails(state.report.reason, source)
       return [
         isTrouble(state) ? `${paint.bad(line.trimEnd())}\n` : line,
-        ...details.map((detail) => wrapped(detail, { width, indent: '  ', hanging: '    ' })),
+        ...details.map((detail) => wrapText(detail, { width, indent: '  ', hanging: '    ' })),
       ]
     }),
     ...(elsewhere.length > 0 ? ['\n'] : []),
@@ -76,7 +76,7 @@ function renderRemedies(
     `\n${paint.bold(remedies.length === 0 ? 'No single change would help.' : 'Changes that would help (each one tested):')}\n`,
     ...shown.map((remedy, index) => {
       const number = `  ${index + 1}. `
-      return wrapped(remedyText(remedy), { width, indent: number, hanging: ' '.repeat(number.length) })
+      return wrapText(remedyText(remedy), { width, indent: number, hanging: ' '.repeat(number.length) })
     }),
     ...(left > 0 ? [`  and ${left} more of these kinds (--all names them)\n`] : []),
   ]

@@ -5,7 +5,7 @@
  *
  * @param width terminal width; if absent, nothing is wrapped, so that piped output can be searched by line
  */
-export function wrapped(
+export function wrapText(
   text: string,
   { width, indent = '', hanging = indent }: { width?: number | undefined; indent?: string; hanging?: string },
 ): string {

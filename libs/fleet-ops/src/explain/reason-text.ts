@@ -46,7 +46,7 @@ export function reasonDetails(
   source: UnitSource | undefined,
 ): readonly string[] {
   return [
-    ...(line === undefined ? [] : [placed(line, source)]),
+    ...(line === undefined ? [] : [locateLine(line, source)]),
     ...(hint === undefined || text.includes(hint) ? [] : [hint]),
     ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((words) => `  ${words}`)]),
   ]
@@ -56,7 +56,7 @@ export function reasonDetails(
  * Translates `line 4: ExecStart=…` to the local file. Agents number the lines of the stored text, which has no
  * comments.
  */
-function placed(line: string, source: UnitSource | undefined): string {
+function locateLine(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line
   const here = source.text.split('\n').findIndex((each) => each.trim().replace(/\s*=\s*/, '=') === text)

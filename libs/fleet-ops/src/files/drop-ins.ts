@@ -1,7 +1,7 @@
 /** Selects the drop-ins next to a unit file, such as `web.service.d/10-memory.conf`. */
 import { createUnitTree, findDropIns, systemSearchPath } from '@cluster/unit-file'
 
-export type DropInPlace = {
+export type DropInPath = {
   /** Relative to the unit file's folder. */
   readonly path: string
   /** True for `NAME.d/`; false if the drop-in is shared through a template, a name prefix or the unit type. */
@@ -13,7 +13,7 @@ export type DropInPlace = {
  *
  * @param files the contents of the `*.d` folders, relative to the unit file's folder
  */
-export function dropInsAmong(files: readonly string[], unit: string): readonly DropInPlace[] {
+export function selectDropIns(files: readonly string[], unit: string): readonly DropInPath[] {
   const tree = createUnitTree(files.map((path) => ({ path: `/${path}`, content: path })))
   const places = findDropIns(tree, { ...systemSearchPath, directories: [''] }, { id: unit, names: [unit] })
   return places.map((place) => ({ path: place.slice(1), isOwn: place.startsWith(`/${unit}.d/`) }))

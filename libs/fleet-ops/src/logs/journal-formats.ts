@@ -2,7 +2,7 @@
 import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
 import { visibleControls } from '@cluster/prelude'
 
-export type LogPlace = { readonly unit: string; readonly machineId: string }
+export type LogLocation = { readonly unit: string; readonly machineId: string }
 
 export type LogRequest = {
   /** The number of latest lines; absent: all lines since `sinceMs`. */
@@ -15,7 +15,7 @@ export type LogRequest = {
 }
 
 /** A log line with its unit's name. */
-export type LoggedLine = FleetLogLine & { readonly unit: string }
+export type UnitLogLine = FleetLogLine & { readonly unit: string }
 
 /** Escapes control characters, so that a unit cannot send escape sequences to the reader's terminal. */
 const shown = (message: string): string => message.split('\n').map(visibleControls).join('\n')
@@ -23,15 +23,15 @@ const shown = (message: string): string => message.split('\n').map(visibleContro
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
 /** A machine whose log is printed. */
-export type NamedMachine = { readonly id: string; readonly host: string }
+export type LogHost = { readonly id: string; readonly host: string }
 
-export const namedMachine = (id: string, machines: readonly FleetMachine[]): NamedMachine => ({
+export const logHostOf = (id: string, machines: readonly FleetMachine[]): LogHost => ({
   id,
   host: machines.find((machine) => machine.id === id)?.hostName ?? id.slice(0, 8),
 })
 
 /** journalctl's default format, `short`. */
-export function shortForm({ timeMs, message, program = 'unknown', pid }: LoggedLine, { host }: NamedMachine): string {
+export function formatShort({ timeMs, message, program = 'unknown', pid }: UnitLogLine, { host }: LogHost): string {
   const time = new Date(timeMs)
   const two = (value: number): string => String(value).padStart(2, '0')
   const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')
@@ -40,7 +40,7 @@ export function shortForm({ timeMs, message, program = 'unknown', pid }: LoggedL
 }
 
 /** journalctl's `json` format, with the field names of systemd.journal-fields(7). */
-const jsonForm = ({ timeMs, message, unit, pid, priority, program }: LoggedLine, { id }: NamedMachine): string =>
+const formatJson = ({ timeMs, message, unit, pid, priority, program }: UnitLogLine, { id }: LogHost): string =>
   JSON.stringify({
     __REALTIME_TIMESTAMP: String(Math.round(timeMs * 1000)),
     _MACHINE_ID: id,
@@ -52,8 +52,8 @@ const jsonForm = ({ timeMs, message, unit, pid, priority, program }: LoggedLine,
   })
 
 /** The supported formats, by their name in `journalctl --output`. */
-export const logForms: ReadonlyMap<string, (entry: LoggedLine, machine: NamedMachine) => string> = new Map([
-  ['short', shortForm],
-  ['cat', ({ message }: LoggedLine) => shown(message)],
-  ['json', jsonForm],
+export const journalFormats: ReadonlyMap<string, (entry: UnitLogLine, machine: LogHost) => string> = new Map([
+  ['short', formatShort],
+  ['cat', ({ message }: UnitLogLine) => shown(message)],
+  ['json', formatJson],
 ])

@@ -3,10 +3,10 @@ import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import type { OpsContext } from '../context.ts'
 import { findUnits, machinesOf } from '../units/lookup.ts'
-import type { LogPlace } from './journal-formats.ts'
+import type { LogLocation } from './journal-formats.ts'
 
 export type LogLocations = {
-  readonly places: readonly LogPlace[]
+  readonly places: readonly LogLocation[]
   readonly machines: MachinesById
   /** Whether all the units have been destroyed. */
   readonly areGone: boolean
@@ -20,7 +20,7 @@ export type LogLocations = {
 export async function locateLogs(
   { fleet, signal }: OpsContext,
   names: readonly string[],
-  before: readonly LogPlace[],
+  before: readonly LogLocation[],
 ): Promise<LogLocations> {
   const [units, listed] = await Promise.all([findUnits(fleet, names, signal), fleet.listMachines(signal)])
   const machines = machinesById(listed)

@@ -7,7 +7,7 @@ import { hostname } from 'node:os'
 import type { HostProbe } from '@cluster/fleet-ops'
 import { createHttpClient, headerOf } from '@cluster/http'
 import { machineFilesIn } from '@cluster/trust/files'
-import { settingsIn } from '../files/fleet-conf.ts'
+import { parseFleetConf } from '../files/fleet-conf.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 
@@ -41,7 +41,7 @@ export const probeThisHost = (fleetd: Pick<HostProbe, 'askFleetd' | 'peerUrls'>)
       return error instanceof Error ? error : new Error(String(error))
     }
   },
-  parseConfig: settingsIn,
+  parseConfig: parseFleetConf,
   trustFilesIn: machineFilesIn,
   ...fleetd,
 })

@@ -12,7 +12,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import type { deactivationFlags } from '../flags.ts'
-import { failureOf, printFailure } from '../print/failure.ts'
+import { describeFailure, printFailure } from '../print/failure.ts'
 import { printLines } from '../print/log.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound, printReached, type Results } from '../print/results.ts'
@@ -86,7 +86,7 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
         return fail(event.unit, [`Unable to stop unit ${event.unit}${why}`])
       }
       case 'request-failed': {
-        const { message, more } = failureOf(event.error)
+        const { message, more } = describeFailure(event.error)
         return fail(event.unit, [`Unable to ${verb} unit ${event.unit}: ${message}`, ...more])
       }
       case 'stop-failed': {

@@ -8,7 +8,7 @@ import { SettingsError } from '../print/failure.ts'
  * @param given an IP address or host name; by default, the source address of the default route
  * @throws SettingsError if the address does not belong to this machine
  */
-export async function ownAddress(given: string | undefined): Promise<string> {
+export async function chooseHostAddress(given: string | undefined): Promise<string> {
   const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
   const outer = own.flatMap(({ internal, scopeid, address }) => (internal || scopeid ? [] : [address]))
   const refusal = (message: string): SettingsError =>

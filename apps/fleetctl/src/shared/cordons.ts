@@ -39,7 +39,7 @@ export async function changeCordons(
       fleet.listMachines(signal),
       orUnsupported(fleet.listCordons(signal)),
     ])
-    if (cordons === 'unsupported') return unsupported(context, verb)
+    if (cordons === 'unsupported') return printUnsupported(context, verb)
     const known = withAway(machinesById(machines), cordons)
     const found = findMachines(args, known)
     if (!found.ok) {
@@ -63,7 +63,7 @@ export async function changeCordons(
 }
 
 /** Reports that fleetd lacks the route for a command, and returns exit code 1. */
-export function unsupported({ io }: FleetContext, verb: string): number {
+export function printUnsupported({ io }: FleetContext, verb: string): number {
   io.stderr.write(`Cannot ${verb}: this fleetd is the original one, or older than this fleetctl\n`)
   return exitCodes.failed
 }
