@@ -37,7 +37,7 @@ export async function runFlanneld(
 ): Promise<void> {
   const { networks, store } = config
   await refuseSecondDaemon(networks)
-  const metrics = createProcessMetrics()
+  const metrics = await createProcessMetrics()
   const kv = await connectStore(store, log, apiMemoryOf(networks))
   onClose('store', async () => kv[Symbol.asyncDispose]())
   const kernels = await Promise.all(

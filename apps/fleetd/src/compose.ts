@@ -48,7 +48,7 @@ export async function composeFleetd(
   const config = trustModule?.withTrustFiles(given) ?? given
   const listeners = chooseListeners(config, process)
   const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
-  const metrics = createProcessMetrics()
+  const metrics = await createProcessMetrics()
   const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   const wiring = { ...context, log, audit }
   // Before the store opens: it may wait for members that need the join endpoint to get new certificates.

@@ -118,7 +118,7 @@ async function serve(
   host: EndingHost,
   { signal, onClose }: Parameters<Parameters<typeof runDaemon>[0]['main']>[0],
 ): Promise<void> {
-  const metrics = createProcessMetrics()
+  const metrics = await createProcessMetrics()
   const notifier = createNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })
   let fail: (error: Error) => void = () => undefined
   const failed = new Promise<never>((_, reject) => {

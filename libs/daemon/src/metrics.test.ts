@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { createMetrics, createProcessMetrics } from './metrics.ts'
 
 it('counts, sets and observes, and prints it', async () => {
-  const { meter, text } = createMetrics()
+  const { meter, text } = await createMetrics()
   meter.counter('tasks_total', 'Tasks done.', ['kind']).add({ kind: 'start' })
   meter.counter('tasks_total', 'Tasks done.', ['kind']).add({ kind: 'start' }, 2)
   meter.gauge('units', 'Units here.').set(7)
@@ -16,7 +16,7 @@ it('counts, sets and observes, and prints it', async () => {
 })
 
 it('reads as Prometheus wants it', async () => {
-  const { meter, text } = createMetrics()
+  const { meter, text } = await createMetrics()
   meter.counter('odd_total', 'With \\ and\nmore.', ['a', 'b']).add({ b: '"x"\n\\' })
   meter.gauge('high', 'Infinite.').set(Number.POSITIVE_INFINITY)
   const sizes = meter.histogram('size_bytes', 'Sizes.', ['kind'])
@@ -41,15 +41,16 @@ it('reads as Prometheus wants it', async () => {
   `)
 })
 
-it('knows its labels', () => {
-  const tasks = createMetrics().meter.counter('tasks_total', 'Tasks done.', ['kind'])
-  expect(() => tasks.add({ unit: 'a' })).toThrow(InvariantError)
-  expect(() => tasks.add({ kind: 'a' }, -1)).toThrow(InvariantError)
+it('knows its labels', async () => {
+  const tasks = (await createMetrics()).meter.counter('tasks_total', 'Tasks done.', ['kind'])
+  expect(() => tasks.add({ unit: 'a' })).toThrow('not included in initial labelset')
+  expect(() => tasks.add({ kind: 'a' }, -1)).toThrow('not possible to decrease a counter')
 })
 
-it('meters do not share figures', async () => {
-  createMetrics().meter.gauge('units', 'Units here.').set(7)
-  expect(await createMetrics().text()).not.toContain('units')
+it('meters do not share metrics', async () => {
+  const [one, other] = [await createMetrics(), await createMetrics()]
+  one.meter.gauge('units', 'Units here.').set(7)
+  expect(await other.text()).not.toContain('units')
 })
 
 it.each([
@@ -57,14 +58,14 @@ it.each([
   ['a counter without _total', 'counter', 'tasks'],
   ['a gauge with _total', 'gauge', 'tasks_total'],
   ['a capital letter', 'gauge', 'Units'],
-] as const)('refuses %s', (_, kind, name) => {
-  const { meter } = createMetrics()
+] as const)('refuses %s', async (_, kind, name) => {
+  const { meter } = await createMetrics()
   meter.histogram('things', 'Things.')
   expect(() => meter[kind](name, 'help')).toThrow(InvariantError)
 })
 
-it('adds figures of the process', async () => {
-  const { meter, text } = createProcessMetrics()
+it('adds the metrics of the process', async () => {
+  const { meter, text } = await createProcessMetrics()
   meter.gauge('units', 'Units here.').set(1)
   const printed = await text()
   expect(printed).toContain('units 1')

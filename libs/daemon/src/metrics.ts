@@ -1,40 +1,82 @@
-/** The Meter port and its text for a scraper. */
-import type { Meter } from '@cluster/prelude'
-import { createFigures } from './figures.ts'
+/** Implements the Meter port with prom-client, which is loaded only by programs that collect metrics. */
+import { assert, type Counter, type Gauge, type Histogram, type Meter } from '@cluster/prelude'
 
+/** A meter, and the means to answer a Prometheus scrape. */
 export type Metrics = {
   readonly meter: Meter
-  /** Everything measured, in Prometheus' text format. */
+  /** Renders all metrics in Prometheus' text format. */
   readonly text: () => Promise<string>
-  /** Content-Type that belongs to the text. */
+  /** The Content-Type of `text`. */
   readonly contentType: string
 }
 
+const secondsBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120]
+const bytesBuckets = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304, 16_777_216]
+
 /**
- * An empty meter. Asking twice for one name gives the same figure; asking for another kind under a known name is a bug
- * (InvariantError). Counters end in `_total`, and nothing else does.
+ * Creates an empty meter. Asking twice for one name returns the same metric. Asking for another type or other labels under
+ * a known name is a bug (InvariantError), and so is a name that breaks the rule: only counters end in `_total`.
  */
-export function createMetrics(): Metrics {
-  const { meter, text } = createFigures()
-  return { meter, text: async () => text(), contentType: 'text/plain; version=0.0.4; charset=utf-8' }
+export async function createMetrics(): Promise<Metrics> {
+  const client = await import('prom-client')
+  const registry = new client.Registry()
+  const signatures = new Map<string, string>()
+
+  /** Adds validation and reuse by name to the constructor of one type of metric. */
+  function declaring<Metric>(
+    type: keyof Meter,
+    create: (config: {
+      name: string
+      help: string
+      labelNames: readonly string[]
+      registers: [typeof registry]
+    }) => Metric,
+  ): (name: string, help: string, labelNames?: readonly string[]) => Metric {
+    const metrics = new Map<string, Metric>()
+    return (name, help, labelNames = []) => {
+      const signature = `${type} ${labelNames.join()}`
+      const known = signatures.get(name) ?? signature
+      assert(known === signature, `metric ${name} is already declared as ${known}`)
+      assert(/^[a-z_][a-z0-9_]*$/.test(name), `a metric's name has only lower-case letters, digits and _: ${name}`)
+      assert((type === 'counter') === name.endsWith('_total'), `counters end in _total, other metrics do not: ${name}`)
+      const metric = metrics.get(name) ?? create({ name, help, labelNames, registers: [registry] })
+      signatures.set(name, signature)
+      metrics.set(name, metric)
+      return metric
+    }
+  }
+
+  const meter: Meter = {
+    counter: declaring<Counter>('counter', (config) => {
+      const counter = new client.Counter(config)
+      return { add: (labels = {}, by = 1) => counter.inc(labels, by) }
+    }),
+    gauge: declaring<Gauge>('gauge', (config) => {
+      const gauge = new client.Gauge(config)
+      return { set: (value, labels = {}) => gauge.set(labels, value) }
+    }),
+    histogram: declaring<Histogram>('histogram', (config) => {
+      const buckets = config.name.endsWith('_bytes') ? bytesBuckets : secondsBuckets
+      const histogram = new client.Histogram({ ...config, buckets })
+      return { observe: (value, labels = {}) => histogram.observe(labels, value) }
+    }),
+  }
+  return { meter, text: () => registry.metrics(), contentType: registry.contentType }
 }
 
 /**
- * As `createMetrics`, and figures of the process itself: memory, processor time, event loop, file descriptors. Those are
- * collected from the first `text` on: prom-client, which does that, costs a start 20 ms and more.
+ * Like `createMetrics`, plus the process's own metrics: memory, CPU time, event loop and file descriptors. Their
+ * collection starts at the first scrape, so a daemon that is never scraped does not sample its event loop.
  */
-export function createProcessMetrics(): Metrics {
-  const metrics = createMetrics()
-  let own: Promise<{ readonly metrics: () => Promise<string> }> | undefined
-  const collect = async (): Promise<{ readonly metrics: () => Promise<string> }> => {
-    const { collectDefaultMetrics, Registry } = await import('prom-client')
-    const registry = new Registry()
-    collectDefaultMetrics({ register: registry })
-    return registry
-  }
+export async function createProcessMetrics(): Promise<Metrics> {
+  const metrics = await createMetrics()
+  const { collectDefaultMetrics, Registry } = await import('prom-client')
+  const processRegistry = new Registry()
+  let isCollecting = false
   const text = async (): Promise<string> => {
-    own ??= collect()
-    return `${await metrics.text()}\n${await (await own).metrics()}`
+    if (!isCollecting) collectDefaultMetrics({ register: processRegistry })
+    isCollecting = true
+    return `${await metrics.text()}\n${await processRegistry.metrics()}`
   }
   return { ...metrics, text }
 }
