@@ -6,6 +6,7 @@
 import { booleanFlag, defineFlag, type Flag, integerFlag, repeatedFlag, stringFlag } from '@cluster/cli'
 import { secretFlag } from '@cluster/daemon/flags'
 import { err, ok } from '@cluster/prelude'
+import { defaultNetworkPrefix, defaultSubnetFile } from '@cluster/subnet'
 
 const text = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
@@ -29,7 +30,7 @@ const storeFlags = {
     ['http://127.0.0.1:4001', 'http://127.0.0.1:2379'],
     'addresses of the store, comma separated, tried in turn',
   ),
-  etcdPrefix: text('/coreos.com/network', 'prefix of the keys of the network in the store'),
+  etcdPrefix: text(defaultNetworkPrefix, 'prefix of the keys of the network in the store'),
   etcdKeyfile: text('', 'key of the client certificate'),
   etcdCertfile: text('', 'client certificate'),
   etcdCafile: text('', 'certificate of the authority that signed the certificate of the store'),
@@ -51,7 +52,7 @@ const externalInterface = {
 }
 
 const thisMachine = {
-  subnetFile: text('/run/flannel/subnet.env', 'file that tells docker and others the subnet'),
+  subnetFile: text(defaultSubnetFile, 'file that tells docker and others the subnet'),
   subnetDir: text('/run/flannel/networks', 'directory for these files (NAME.env) with --networks'),
   networks: list([], 'run several networks: their names below the prefix, comma separated'),
   ipMasq: toggle(false, 'masquerade packets that leave the overlay'),

@@ -1,5 +1,7 @@
 /** Where a flanneld and the commands that ask it meet. */
+
 import { dirname } from 'node:path'
+import { defaultSubnetFile } from '@cluster/subnet'
 import type { NetworkFile } from './config.ts'
 
 /**
@@ -8,6 +10,6 @@ import type { NetworkFile } from './config.ts'
  */
 export function socketPathOf(networks: readonly NetworkFile[]): string {
   const [first] = networks
-  const file = first?.subnetFile ?? '/run/flannel/subnet.env'
+  const file = first?.subnetFile ?? defaultSubnetFile
   return first?.name === undefined ? `${file.replace(/\.env$/, '')}.sock` : `${dirname(file)}/flanneld.sock`
 }

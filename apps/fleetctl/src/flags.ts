@@ -1,5 +1,7 @@
 /** The flags that several commands share. */
+
 import { booleanFlag, integerFlag, listFlag, outputFlag, stringFlag } from '@cluster/cli'
+import { defaultConfigFile } from '@cluster/fleet-api'
 
 export const blockAttemptsFlag = integerFlag({ help: 'Wait for at most N times 2 seconds (0 = no limit)' })
 export const noBlockFlag = booleanFlag({ help: 'Do not wait' })
@@ -36,7 +38,7 @@ export const deactivationFlags = {
 
 /** Where a machine keeps its configuration, its certificates and its store. */
 export const clusterFileFlags = {
-  config: stringFlag({ placeholder: 'FILE', default: '/etc/fleet/fleet.conf', help: 'Configuration of fleetd' }),
+  config: stringFlag({ placeholder: 'FILE', default: defaultConfigFile, help: 'Configuration of fleetd' }),
   dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
 }
 

@@ -1,5 +1,8 @@
 /** The flags that every command of fleetctl accepts. */
+
 import { booleanFlag, type FlagValues, numberFlag, stringFlag } from '@cluster/cli'
+import { defaultPrefix } from '@cluster/fleet'
+import { defaultEndpoint, defaultProcessDirectory } from '@cluster/fleet-api'
 
 export const globalFlags = {
   caFile: stringFlag({ placeholder: 'FILE', help: 'Trust a server certified by this authority' }),
@@ -13,14 +16,14 @@ export const globalFlags = {
   }),
   endpoint: stringFlag({
     placeholder: 'URL',
-    default: 'unix:///var/run/fleet.sock',
+    default: defaultEndpoint,
     help: 'Address of fleetd; or set FLEETCTL_ENDPOINT',
   }),
   etcdCafile: stringFlag({ placeholder: 'FILE', help: 'The same as --ca-file', hidden: true }),
   etcdCertfile: stringFlag({ placeholder: 'FILE', help: 'The same as --cert-file', hidden: true }),
   etcdKeyPrefix: stringFlag({
     placeholder: 'PREFIX',
-    default: '/_coreos.com/fleet/',
+    default: `${defaultPrefix}/`,
     help: 'With --driver=etcd: where the store has the cluster',
   }),
   etcdKeyfile: stringFlag({ placeholder: 'FILE', help: 'The same as --key-file', hidden: true }),
@@ -38,7 +41,7 @@ export const globalFlags = {
   }),
   processDir: stringFlag({
     placeholder: 'DIR,...',
-    default: '/run/fleet/process',
+    default: defaultProcessDirectory,
     help: 'Read logs here if fleetd runs units without systemd',
   }),
   requestTimeout: numberFlag({

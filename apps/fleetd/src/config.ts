@@ -1,4 +1,5 @@
 /** The options of fleetd: all keys of the original fleet.conf, and our additions. Source: docs/rules/fleet.md §9. */
+
 import {
   booleanFlag,
   choiceFlag,
@@ -20,8 +21,10 @@ import {
   secretFlag,
 } from '@cluster/daemon'
 import { defaultPrefix } from '@cluster/fleet'
+import { defaultConfigFile, defaultProcessDirectory } from '@cluster/fleet-api'
 import { type BrakePolicy, defaultBrakePolicy, metadataRemarks } from '@cluster/scheduler'
 import { parseNet4 } from '@cluster/subnet'
+import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
 
 const unitManagers = ['systemd', 'process'] as const
@@ -128,14 +131,14 @@ const options = {
   }),
   processDir: pathFlag({
     help: 'directory for unit files, state and logs with unit_manager = process; only this user may write to it',
-    default: '/run/fleet/process',
+    default: defaultProcessDirectory,
     validate: (path) => (path.startsWith('/') ? undefined : 'expected an absolute path'),
   }),
   processEnvironment: mapFlag({
     help: 'environment variables for all units with unit_manager = process',
     default: new Map(),
   }),
-  unitsDirectory: pathFlag({ help: 'directory for unit files', default: '/run/fleet/units/' }),
+  unitsDirectory: pathFlag({ help: 'directory for unit files', default: `${defaultUnitsDirectory}/` }),
   systemdUser: booleanFlag({ help: "use the user's systemd instead of the system's", default: false }),
   verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
   authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work', default: '' }),
@@ -218,7 +221,7 @@ export const declaration: ConfigDeclaration<typeof options> = {
   version,
   summary: 'Places units on the machines of a cluster and runs them, through systemd or as processes.',
   environmentPrefix: 'FLEET_',
-  defaultFile: '/etc/fleet/fleet.conf',
+  defaultFile: defaultConfigFile,
   options,
   argumentHint: 'Did you mean to invoke fleetctl instead?',
 }
@@ -308,6 +311,3 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
   ]
   return given.filter((text) => text !== false)
 }
-
-/** flannel's default key prefix, so that machines that run flanneld join the same overlay network. */
-export const overlayPrefix = '/coreos.com/network'

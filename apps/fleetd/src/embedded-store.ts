@@ -8,8 +8,9 @@ import { createHttpClient } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { openStore } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
+import { defaultNetworkPrefix } from '@cluster/subnet'
 import { createAgentGate } from '@cluster/trust'
-import { type FleetdConfig, overlayPrefix } from './config.ts'
+import type { FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   browserAccessOf,
@@ -73,7 +74,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     serve: listen,
     tls,
     access: browserAccessOf(config),
-    gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix, clock: systemClock, audit }),
+    gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix: defaultNetworkPrefix, clock: systemClock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,

@@ -1,4 +1,5 @@
 /** Runs flannel's overlay network inside fleetd, on fleetd's store. This file is loaded only if `overlay` is set. */
+
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createFlannel, type FindExternal, type SubnetFile } from '@cluster/flannel'
@@ -7,7 +8,8 @@ import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openKernel, openUdpTunnel } from '@cluster/linux-net'
 import { backoffMs, describeError, excerpt, isClusterError, type Logger, type Meter } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { type FleetdConfig, overlayPrefix as prefix } from './config.ts'
+import { defaultSubnetFile, defaultNetworkPrefix as prefix } from '@cluster/subnet'
+import type { FleetdConfig } from './config.ts'
 
 export type OverlayOptions = {
   readonly kv: Kv
@@ -22,9 +24,6 @@ export type OverlayOptions = {
 }
 
 type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'publicIp'>
-
-/** The file in which flanneld publishes the subnet, and where Docker and other tools expect it. */
-const subnetPath = '/run/flannel/subnet.env'
 
 /** Retries start fast, because at boot the store is often only a moment late, and then back off. */
 const retry = { initialMs: 500, maxMs: 10_000 }
@@ -124,13 +123,13 @@ function findExternalFor({ overlayIface, publicIp }: OverlayConfig): FindExterna
 
 const subnetFile: SubnetFile = {
   read: () =>
-    readFile(subnetPath, 'utf8').catch((error: unknown) => {
+    readFile(defaultSubnetFile, 'utf8').catch((error: unknown) => {
       if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
       throw error
     }),
   write: async (text) => {
-    ensureDirectory(dirname(subnetPath), 0o755)
-    await writeFileAtomic(subnetPath, text, { mode: 0o644 })
+    ensureDirectory(dirname(defaultSubnetFile), 0o755)
+    await writeFileAtomic(defaultSubnetFile, text, { mode: 0o644 })
   },
-  remove: () => rm(subnetPath, { force: true }),
+  remove: () => rm(defaultSubnetFile, { force: true }),
 }

@@ -2,8 +2,9 @@
  * flanneld as a library. In this order: configuration and link, device, lease, filter rules and subnet file, then the
  * leases of all machines into the kernel, until it stops. Only a lost lease leads back to an earlier step.
  */
+
 import type { NetworkState } from '@cluster/linux-net/state'
-import type { Subnet } from '@cluster/subnet'
+import { defaultNetworkPrefix, type Subnet } from '@cluster/subnet'
 import { readConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
 import { createEvents } from './events.ts'
@@ -18,7 +19,7 @@ import { acquireLease } from './leases/acquire-lease.ts'
 import { createKeyspace } from './leases/keyspace.ts'
 import { createNetworkView } from './leases/network-view.ts'
 import { attributesOf, type Membership } from './membership.ts'
-import { defaultPrefix, type Flannel, type FlannelEnd, type FlannelOptions, withPorts } from './options.ts'
+import { type Flannel, type FlannelEnd, type FlannelOptions, withPorts } from './options.ts'
 import { createService, type Service } from './serve-lease.ts'
 import { withDefaults } from './settings.ts'
 
@@ -30,7 +31,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
   const options = withPorts(given)
   const { kv, kernel, clock, random, log, meter, name } = options
   const settings = withDefaults(options.config)
-  const keyspace = createKeyspace(options.prefix ?? defaultPrefix, name)
+  const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, name)
   const events = createEvents(log, meter, name ?? '', clock, options.storeApi)
   const view = createNetworkView({ kv, keyspace, clock, random, log, events })
   const waiting = new Set<() => void>()

@@ -100,6 +100,3 @@ export type Flannel = {
    */
   readonly check: (peer: string, signal?: AbortSignal) => Promise<CheckReport>
 }
-
-/** The original's default for `prefix`. */
-export const defaultPrefix: Key = '/coreos.com/network'

@@ -1,15 +1,13 @@
 /**
  * Parses the endpoint of a fleet daemon. Error messages are those of the original fleetctl (docs/rules/fleet.md §10.1).
  */
+import { defaultEndpoint } from './defaults.ts'
 import { FleetApiError } from './errors.ts'
 
 export type FleetEndpoint =
   | { readonly kind: 'unix'; readonly socketPath: string; readonly text: string }
   /** `baseUrl` has no trailing slash. */
   | { readonly kind: 'http' | 'https'; readonly baseUrl: string; readonly text: string }
-
-/** The default socket of fleetd. */
-export const defaultEndpoint = 'unix:///var/run/fleet.sock'
 
 /**
  * Parses `unix:///PATH`, `file:///PATH`, `http://HOST[:PORT]` or `https://HOST[:PORT]`.

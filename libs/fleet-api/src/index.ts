@@ -3,8 +3,10 @@
  * `@cluster/fleet-api/browser` has the same client for a web page.
  * @packageDocumentation
  */
+
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
+export { defaultConfigFile, defaultEndpoint, defaultProcessDirectory } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
 export type { UnitChange } from './put-unit.ts'

@@ -4,6 +4,7 @@
  * and container options. Pure functions.
  * @packageDocumentation
  */
+
 export {
   type Allocation,
   type AllocationAnswer,
@@ -20,6 +21,7 @@ export {
   renderNspawnFiles,
   renderPodmanDefault,
 } from './container-options.ts'
+export { defaultNetworkPrefix, defaultSubnetFile } from './defaults.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
 export {
   contains4,

@@ -11,6 +11,7 @@ import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
   createChangeHub,
+  defaultUnitsDirectory,
   type JobKind,
   type JournalEntry,
   logTailOf,
@@ -52,7 +53,7 @@ export type DbusUnitManagerOptions = {
  */
 export async function openDbusUnitManager({
   busAddress = 'unix:path=/run/dbus/system_bus_socket',
-  unitsDirectory = '/run/fleet/units',
+  unitsDirectory = defaultUnitsDirectory,
   log = silentLogger,
   clock = systemClock,
   stopTimeoutMs = 100_000,

@@ -7,6 +7,7 @@
  * as it should be.
  * @packageDocumentation
  */
+export { defaultUnitsDirectory } from './defaults.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
 export type { UnitReason, UnitReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'

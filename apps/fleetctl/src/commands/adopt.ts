@@ -3,6 +3,7 @@
  * cluster already, shows how the local files differ.
  */
 
+import { type HostUnit, defaultUnitsDirectory } from '@cluster/unit-manager'
 import { booleanFlag, exitCodes, type Invocation, isInterruption, stringFlag } from '@cluster/cli'
 import {
   type AdoptionCandidate,
@@ -13,7 +14,6 @@ import {
   pollUnits,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
-import type { HostUnit } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
@@ -24,7 +24,7 @@ const adoptFlags = {
   all: booleanFlag({ help: 'Take over all services whose files are in /etc/systemd/system' }),
   unitsDirectory: stringFlag({
     placeholder: 'DIR',
-    default: '/run/fleet/units',
+    default: defaultUnitsDirectory,
     help: 'Where fleetd of this machine keeps its unit files',
   }),
   yes: yesFlag,

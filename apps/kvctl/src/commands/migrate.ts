@@ -13,6 +13,7 @@ import {
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
+import { defaultNetworkPrefix } from '@cluster/subnet'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { parseLenientEndpoint } from '../endpoints.ts'
@@ -31,7 +32,7 @@ const migrateFlags = {
   fleetPrefix: stringFlag({ placeholder: 'KEY', default: defaultPrefix, help: 'Where fleet keeps its keys' }),
   flannelPrefix: stringFlag({
     placeholder: 'KEY',
-    default: '/coreos.com/network',
+    default: defaultNetworkPrefix,
     help: 'Where flannel keeps its keys',
   }),
   prefix: repeatedFlag({ placeholder: 'KEY', help: 'Also copy everything below this key (repeatable)' }),

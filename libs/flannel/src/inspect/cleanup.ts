@@ -2,6 +2,7 @@
  * Removes the overlay from a machine that leaves the network. Stopping the service removes nothing, so that packets
  * still flow.
  */
+
 import { isKvError } from '@cluster/kv'
 import {
   commandText,
@@ -11,13 +12,21 @@ import {
   removal,
   routeProtocol,
 } from '@cluster/linux-net/state'
-import { contains4, formatNet4, type Net4, parseIp4, parseNet4, parseVariables } from '@cluster/subnet'
+import {
+  contains4,
+  defaultNetworkPrefix,
+  formatNet4,
+  type Net4,
+  parseIp4,
+  parseNet4,
+  parseVariables,
+} from '@cluster/subnet'
 import { readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace, deviceAliasOf, type Keyspace } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
-import { defaultPrefix, type FlannelPorts } from '../options.ts'
+import type { FlannelPorts } from '../options.ts'
 
 /** One line for each object that was removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
@@ -37,7 +46,7 @@ export type CleanupOptions = Pick<FlannelPorts, 'kv' | 'prefix' | 'name' | 'kern
  */
 export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Promise<CleanupReport> {
   const { kernel, subnetFile } = options
-  const keyspace = createKeyspace(options.prefix ?? defaultPrefix, options.name)
+  const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const networks = [
     ...new Set([await networkInFile(options, signal), await networkInStore(options, keyspace, signal)]),
   ].filter((network) => network !== undefined)

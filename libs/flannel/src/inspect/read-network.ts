@@ -1,13 +1,13 @@
 /** Reads one network for a command: from the store, and from the subnet file of the last run. */
+
 import type { KvEntry } from '@cluster/kv'
 import { systemClock } from '@cluster/prelude/system'
-import type { NetworkConfig } from '@cluster/subnet'
-import { parseIp4 } from '@cluster/subnet'
+import { defaultNetworkPrefix, type NetworkConfig, parseIp4 } from '@cluster/subnet'
 import { type ConfigResult, readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace, type Keyspace } from '../leases/keyspace.ts'
 import { createLeaseCache, type KnownLease, type LeaseCache } from '../leases/known-lease.ts'
-import { defaultPrefix, type FlannelOptions } from '../options.ts'
+import type { FlannelOptions } from '../options.ts'
 import { type PreviousRun, readPreviousRun } from '../previous-run.ts'
 
 /**
@@ -31,7 +31,7 @@ export type NetworkReading = {
 
 /** @throws KvError when the store does not answer; FlannelError `flannel/subnet-file` */
 export async function readNetwork(options: ReadOverlayOptions, signal: AbortSignal): Promise<NetworkReading> {
-  const keyspace = createKeyspace(options.prefix ?? defaultPrefix, options.name)
+  const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const { subnetFile } = options
   const [{ entries }, previous] = await Promise.all([
     options.kv.range(keyspace.root, signal),

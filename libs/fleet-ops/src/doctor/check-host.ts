@@ -1,4 +1,5 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
+import { defaultConfigFile } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
 import { pluralize } from '../explain/machine-reasons.ts'
 import { checkNetwork } from './check-network.ts'
@@ -87,7 +88,7 @@ const freeMin = 256 * mebibyte
 
 async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheck[]> {
   // Check the store's directory separately, because it is often on its own file system.
-  const store = parseConfig((await read('/etc/fleet/fleet.conf')) ?? '')('store_dir') || '/var/lib/kvd'
+  const store = parseConfig((await read(defaultConfigFile)) ?? '')('store_dir') || '/var/lib/kvd'
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
   const full = places.flatMap(({ path, free }): readonly HostCheck[] => {

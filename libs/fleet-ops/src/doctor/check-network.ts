@@ -1,11 +1,12 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
+import { defaultConfigFile } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
 import type { HostCheck, HostProbe, ProbeTls } from './host-probe.ts'
 
 type Setting = (key: string) => string
 
 export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck[]> {
-  const text = await probe.read('/etc/fleet/fleet.conf')
+  const text = await probe.read(defaultConfigFile)
   if (text === undefined && !probe.isRoot) {
     const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
     return [{ about: 'store', state: 'warning', message, hint: 'run this command as root' }]
