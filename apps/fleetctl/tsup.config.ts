@@ -15,6 +15,7 @@ const rarelyNeeded = [
   'machines/store-client',
   'machines/this-computer',
   'machines/tunnel',
+  'prompt',
   'watched-list',
 ].map((name) => `src/${name}.ts`)
 /** TLS with all that reads certificates. */

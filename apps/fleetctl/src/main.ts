@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
-import { ioOf, readPassword, runCommandLine } from '@cluster/cli'
+import { ioOf, runCommandLine } from '@cluster/cli'
 import type { UnitFileReader } from '@cluster/fleet-ops'
 import { systemClock } from '@cluster/prelude/system'
 import type { Context } from './context.ts'
@@ -21,22 +21,6 @@ let files: UnitFileReader | undefined
 const localFiles = async (): Promise<UnitFileReader> => {
   files ??= (await computer()).createFileReader(process.cwd())
   return files
-}
-
-async function ask(question: string): Promise<string> {
-  const { createInterface } = await import('node:readline')
-  // `terminal: false` keeps readline from intercepting Ctrl-C.
-  const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
-  try {
-    io.stderr.write(question)
-    return await new Promise((resolve, reject) => {
-      lines.once('line', resolve)
-      lines.once('close', () => resolve(''))
-      interruption.signal.addEventListener('abort', () => reject(interruption.signal.reason))
-    })
-  } finally {
-    lines.close()
-  }
 }
 
 // The first signal aborts waits and requests. A second one kills the process, because the handler runs only once.
@@ -71,8 +55,8 @@ const surroundings = (settings: Settings): Context => ({
     },
   },
   runProgram: async (argv, signal) => (await computer()).runProgram(argv, signal),
-  ask,
-  askPassword: (question) => (process.stdin.isTTY ? readPassword(question, io.stderr, process.stdin) : ask('')),
+  ask: async (question) => (await import('./prompt.ts')).ask(io, question, interruption.signal),
+  askPassword: async (question) => (await import('./prompt.ts')).askPassword(io, question, interruption.signal),
   signal: interruption.signal,
   openFleet,
 })
