@@ -1,5 +1,5 @@
 import { defineConfig } from 'tsup'
 import { appFiles } from '../../tools/config/tsup.program.config.ts'
 
-/** By the second name it does the same, for boot units that know it. */
+/** `coreos-cloudinit` is the same program under the name that existing boot units use. */
 export default defineConfig(appFiles({ cloudinit: 'src/main.ts', 'coreos-cloudinit': 'src/main.ts' }))

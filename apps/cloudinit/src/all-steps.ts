@@ -1,4 +1,6 @@
-/** The steps of a document with what it leaves to the machine: the user core, and what the platform knows. */
+/**
+ * Completes a document's steps with the implicit ones: creating the user `core`, and applying the platform's metadata.
+ */
 import type { CloudConfig, Step } from '@cluster/cloud-config'
 import type { UserData } from './sources.ts'
 
@@ -15,14 +17,14 @@ export function allSteps({ steps, config, metadata, users, keyLabel }: StepsInpu
   const withKeys = joinKeysOfCore(steps, keyLabel, keys)
   const isHostnameFromPlatform = config.hostname === undefined && hostname !== undefined
   const named: readonly Step[] = isHostnameFromPlatform ? [{ kind: 'set-hostname', hostname }, ...withKeys] : withKeys
-  // Every machine of CoreOS has this user, and documents count on it.
+  // Every CoreOS machine has the user `core`, and documents rely on it.
   const isCoreMissing = !users.has('core') && !named.some((step) => step.kind === 'add-user' && step.user === 'core')
   return isCoreMissing && named.some(needsCore) ? [addCore, ...named] : named
 }
 
 /**
- * All keys that core has under the label, in one step: it replaces those that are there, so a second one would undo it in
- * every run. It comes when the user is there.
+ * Merges all of core's keys under one label into a single step, placed after the user is created. A step replaces the
+ * keys under its label, so two steps would undo each other on every run.
  */
 function joinKeysOfCore(steps: readonly Step[], label: string, fromPlatform: readonly string[]): readonly Step[] {
   const others: Step[] = []

@@ -1,10 +1,7 @@
-/** The keys of a document among those that a user has already. */
+/** Merges a document's SSH keys into a user's existing `authorized_keys`. */
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 
-/**
- * The text of `authorized_keys` with these keys in the place of those that were written under the same label.
- * Everything else stays.
- */
+/** Returns `authorized_keys` with the keys under this label replaced. All other lines are kept. */
 export function withKeys(before: string, label: string, keys: readonly string[]): string {
   const [begin, end] = [`# Written by cloudinit, and replaced at its next run: ${label}`, `# End of ${label}`]
   const lines = before === '' ? [] : before.replace(/\n$/, '').split('\n')
@@ -16,7 +13,7 @@ export function withKeys(before: string, label: string, keys: readonly string[])
   return `${lines.join('\n')}\n`
 }
 
-/** The keys of an answer of GitHub's kind: a JSON list of `{"key": "ssh-ed25519 …"}`. @throws for any other */
+/** Parses a GitHub-style key listing: a JSON array of `{"key": "ssh-ed25519 …"}`. @throws Error for any other text */
 export function keysOf(answer: string): readonly string[] {
   const list: JsonValue = JSON.parse(answer)
   const entries = (Array.isArray(list) ? list : []).filter(isJsonObject)

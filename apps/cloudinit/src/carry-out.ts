@@ -1,4 +1,4 @@
-/** Carries out the steps of a document, one after the other. A step that fails does not keep the others from being done. */
+/** Applies a document's steps in order. A failed step does not stop the remaining ones. */
 import { rm } from 'node:fs/promises'
 import { describeStep, type Step } from '@cluster/cloud-config'
 import { type Change, changeOf, type Surroundings } from './change.ts'
@@ -6,7 +6,7 @@ import { type Change, changeOf, type Surroundings } from './change.ts'
 export type CarryOutOptions = Omit<Surroundings, 'hasChanged'> & {
   /** Files of an earlier document, to be removed first. */
   readonly obsolete: readonly string[]
-  /** Only says what would be done. */
+  /** Print the changes without making them. */
   readonly isDryRun: boolean
   readonly say: (line: string) => void
   readonly complain: (line: string) => void
@@ -19,7 +19,7 @@ export async function carryOut(
   { obsolete, isDryRun, say, complain, ...surroundings }: CarryOutOptions,
 ): Promise<Outcome> {
   let [changes, failures, isUnread] = [0, 0, false]
-  // By the first command on. That a unit was started is no reason to restart another.
+  // Whether anything had changed before the first unit command. Starting one unit is no reason to restart another.
   let hasChanged: boolean | undefined
   const attempt = async (what: string, find: () => Promise<Change | undefined>): Promise<void> => {
     try {

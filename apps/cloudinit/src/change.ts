@@ -1,6 +1,6 @@
 /**
- * What a step changes on this machine: nothing, where it is as the step wants it. So a document can be applied at every boot,
- * and a dry run tells what the next one would do.
+ * Compares a step with the machine and returns the change that is needed, if any. This makes a document idempotent, so
+ * it can be applied at every boot, and lets a dry run show what the next run would do.
  */
 import { createHash } from 'node:crypto'
 import { lstatSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs'
@@ -14,26 +14,26 @@ import { differingLines } from './differing-lines.ts'
 import type { RunProgram } from './host.ts'
 
 export type Change = {
-  /** Lines for people who want to know what differs. */
+  /** The diff that is shown to the user. */
   readonly details?: readonly string[]
-  /** Whether systemd has to read its files anew. */
+  /** Whether the change needs a `systemctl daemon-reload`. */
   readonly isForSystemd?: boolean
   readonly make: () => Promise<unknown>
 }
 
 export type Surroundings = {
-  /** Where the machine's files are: nothing for this machine's own root. */
+  /** Prefix of all file paths; empty for the real root. */
   readonly root: string
   readonly run: RunProgram
-  /** The text at an address. @throws when there is none */
+  /** Downloads a URL as text. @throws if the download fails */
   readonly get: (url: string) => Promise<string>
   /** Where scripts are kept. */
   readonly workspace: string
-  /** Whether anything was changed in this run: only then does a service have to start anew. */
+  /** Whether this run has changed anything. A service is restarted only if it has. */
   readonly hasChanged: boolean
 }
 
-/** The change that a step makes; undefined for none. @throws what keeps it from being made */
+/** Returns the change that a step needs, or `undefined` if there is none. @throws if the step cannot be applied */
 export async function changeOf(
   step: Step,
   { root, run, get, workspace, hasChanged }: Surroundings,
@@ -90,10 +90,11 @@ export async function changeOf(
     case 'command-unit': {
       const { command, unit } = step
       const state = (await run(['systemctl', 'show', '--property=ActiveState,Job', '--', unit])).stdout
-      // A start that waits for another unit is on its way.
+      // A queued start job, waiting for another unit, counts as active.
       const isActive = /^ActiveState=(?:active|activating|reloading)$|^Job=[1-9]/m.test(state)
       const isAsWanted = command === 'start' ? isActive : command === 'stop' ? !isActive : isActive && !hasChanged
-      // A unit may be ordered behind the end of the boot, which waits for this program.
+      // `--no-block` avoids a deadlock: the unit may be ordered after the end of the boot, which waits for this
+      // program.
       return isAsWanted ? undefined : { make: () => must(['systemctl', '--no-block', command, unit]) }
     }
     case 'run-script':
@@ -107,7 +108,7 @@ export async function changeOf(
           await must(['systemd-run', '--collect', `--unit=${name}.service`, '/bin/bash', file])
         },
       }
-    // Done when it is needed: see carry-out.ts.
+    // The caller reloads systemd when a change requires it.
     case 'reload-systemd':
       return undefined
     default:
@@ -117,7 +118,7 @@ export async function changeOf(
 
 type Must = (argv: readonly [string, ...string[]], input?: string) => Promise<string>
 
-/** The user's own rights are enough, and all that a link in the user's home can reach. */
+/** Writes `authorized_keys` as the user, not as root, so that a symlink in the home directory gains no privileges. */
 async function authorize(
   user: string,
   label: string,
@@ -129,7 +130,7 @@ async function authorize(
     const home = (await must(['getent', 'passwd', user])).split(':')[5] ?? ''
     return await must(['runuser', '-u', user, '--', '/bin/sh', '-ec', script, 'sh', `${home}/.ssh`], input)
   }
-  // In a dry run a user whom the document adds is not there yet.
+  // In a dry run, a user that the document adds does not exist yet.
   const isThere = (await run(['getent', 'passwd', user])).code === 0
   const before = isThere ? await as('if [ -e "$1/authorized_keys" ]; then cat "$1/authorized_keys"; fi') : ''
   const text = withKeys(before, label, keys)
@@ -172,7 +173,7 @@ async function write(
 
 const octal = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0')
 
-/** `core`, `core:core`, `:core` or numbers; without any it is root's. */
+/** `owner` is `core`, `core:core`, `:core` or numeric IDs. The default is root. */
 async function isOwnedBy(path: string, owner = 'root:root', run: RunProgram): Promise<boolean> {
   const { stdout } = await run(['stat', '--format', '%U:%u:%G:%g', path])
   const [userName, userId, groupName, groupId] = stdout.trim().split(':')
@@ -181,9 +182,9 @@ async function isOwnedBy(path: string, owner = 'root:root', run: RunProgram): Pr
 }
 
 /**
- * Whoever owns a folder can lay a link into it, such as from ~/.config to /etc. root must not write there for them.
+ * Guards against symlink attacks: the owner of a directory could link ~/.config to /etc and make root write there.
  *
- * @throws for a link on the way that belongs to somebody else
+ * @throws if the path contains a symlink that belongs to another user
  */
 function refuseLinksOfOthers(folder: string): void {
   for (let path = folder; path !== dirname(path); path = dirname(path)) {

@@ -1,4 +1,4 @@
-/** From flags to a machine that is set up: fetch the document, plan, carry out. docs/rules/cloud-config.md §1. */
+/** The main flow: parse the flags, fetch the document, plan the steps, apply them. docs/rules/cloud-config.md §1. */
 import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
@@ -18,7 +18,7 @@ export type CloudinitInput = {
   readonly clock: Clock
   readonly signal: AbortSignal
   readonly run: RunProgram
-  /** Where the machine's files are: nothing for this machine's own root. */
+  /** Prefix of all file paths; empty for the real root. */
   readonly root: string
 }
 
@@ -87,7 +87,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     keyLabel,
     gunzip: (bytes) => gunzipSync(bytes),
   })
-  // Without one of its values, the document would be half-applied.
+  // A finding that drops a value becomes an error, because the document would be only partly applied.
   const findings = plan.findings.map(
     (found): CloudConfigFinding => (found.losesValue ? { ...found, severity: 'error' } : found),
   )
@@ -100,11 +100,11 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     complain('nothing was changed: correct the document first')
     return wrongDocument
   }
-  // Another program applies the whole of it.
+  // An Ignition config is applied by Ignition, not by this program.
   if (plan.kind === 'ignition') return 0
   const { config } = plan
   const workspace = `${root}${input.workspace}`
-  // No document is not an empty one: a platform that has lost it takes nothing away.
+  // A missing document is not an empty one: if the platform has lost it, no files are removed.
   const isThere = plan.kind !== 'empty'
   const steps = allSteps({ steps: plan.steps, config, metadata: userData, users, keyLabel })
   const { changes, failures } = await carryOut(steps, {
@@ -122,11 +122,14 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
   return failures === 0 ? 0 : 1
 }
 
-/** In the form of coreos-cloudinit, with what to do below it. */
+/** Formats a finding as coreos-cloudinit does, with the remedy on a second line. */
 const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): string =>
   `line ${line}: ${severity}: ${message}\n  ${remedy}`
 
-/** A platform may answer only a while after the machine has booted; a file that is not there will not come. */
+/**
+ * Returns the first available source. Remote sources are retried, because a metadata service may come up after the
+ * machine; a missing local file is final.
+ */
 async function firstThere(
   sources: readonly Source[],
   get: Get,
@@ -158,7 +161,7 @@ async function firstThere(
 
 const names: readonly AddressName[] = ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6']
 
-/** The platform knows best, then the environment of the program, then that of the machine. */
+/** Precedence of addresses: the platform's metadata, then the process environment, then /etc/environment. */
 function addressesOf(platform: Addresses = {}, env: Io['env'], environment: string): Addresses {
   return Object.fromEntries(
     names.flatMap((name) => {

@@ -1,4 +1,4 @@
-/** What differs between two texts, as `- ` and `+ ` lines: all between the first and the last line that are not the same. */
+/** A simple diff: everything from the first to the last differing line, as `- ` and `+ ` lines. */
 export function differingLines(before: string, after: string): readonly string[] {
   const [old, next] = [linesOf(before), linesOf(after)]
   let from = 0

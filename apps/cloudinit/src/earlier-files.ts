@@ -1,6 +1,6 @@
 /**
- * Files for systemd that an earlier run wrote, and that the document no longer asks for: a section that was taken out would
- * go on configuring its service. What somebody changed since then is left alone.
+ * Tracks the systemd files that earlier runs wrote, so that they can be removed when the document no longer has them.
+ * Otherwise a deleted section would keep configuring its service. Files that were edited since are kept.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
@@ -12,14 +12,14 @@ import { encodeText } from '@cluster/unit-file'
 
 export type Place = { readonly root: string; readonly workspace: string }
 
-/** By path, the hash of what was written. */
+/** The hash of each written file, by path. */
 type Written = Readonly<Record<string, string>>
 
 const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/flannel\//.test(path)
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
-/** Paths of the files to remove: of an earlier run with the same source. */
+/** Returns the files that an earlier run with the same source wrote and that are no longer wanted. */
 export function obsoleteFiles({ root, workspace }: Place, source: string, steps: readonly Step[]): readonly string[] {
   const wanted = new Set(steps.flatMap((step) => (step.kind === 'write-file' ? [step.path] : [])))
   return Object.entries(readNotes(workspace)[source] ?? {})
@@ -29,7 +29,9 @@ export function obsoleteFiles({ root, workspace }: Place, source: string, steps:
     .map(([path]) => path)
 }
 
-/** Notes what the steps write. Only for root to read: the source may be an address with a password in it. */
+/**
+ * Records the files that the steps write. Only root can read the record, because the source URL may contain a password.
+ */
 export async function noteFiles(workspace: string, source: string, steps: readonly Step[]): Promise<void> {
   const written = steps.flatMap((step) =>
     step.kind === 'write-file' && isOurs(step.path) ? [[step.path, hashOf(encodeText(step.text))] as const] : [],
@@ -43,7 +45,7 @@ export async function noteFiles(workspace: string, source: string, steps: readon
 
 const notesIn = (workspace: string): string => `${workspace}/written.json`
 
-/** Notes that cannot be read are none: then nothing is removed. */
+/** An unreadable record counts as empty, so nothing is removed. */
 function readNotes(workspace: string): Readonly<Record<string, Written>> {
   if (!existsSync(notesIn(workspace))) return {}
   try {

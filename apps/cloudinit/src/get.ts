@@ -1,9 +1,9 @@
-/** HTTP GET for machines that boot: the network, or the service behind it, may be there only in a moment. */
+/** HTTP GET with retries, because the network or the server may not be ready while the machine boots. */
 import { backoffMs, type Clock } from '@cluster/prelude'
 
 export type GetOptions = {
   readonly headers?: Readonly<Record<string, string>>
-  /** Whether an answer such as 404 is an error; else there is nothing there. */
+  /** Treat a status such as 404 as an error. Otherwise it means that the resource is absent. */
   readonly isRequired?: boolean
 }
 
@@ -12,7 +12,7 @@ export type Get = (url: string, options?: GetOptions) => Promise<Uint8Array | un
 const triesMax = 15
 const sizeBytesMax = 8 * 1024 * 1024
 
-/** Tries again after network errors and answers from 500 on, with pauses of 0.1 to 5 seconds. */
+/** Retries after network errors and 5xx responses, with a back-off from 0.1 to 5 seconds. */
 export const createGet =
   (clock: Clock, signal: AbortSignal): Get =>
   async (url, { headers = {}, isRequired = false } = {}) => {

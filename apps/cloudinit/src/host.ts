@@ -1,9 +1,9 @@
-/** The machine that is set up, as far as steps need it: its programs. Files are reached directly. */
+/** The port for running programs on the machine. Files are accessed directly. */
 import { spawn } from 'node:child_process'
 
 export type Ended = { readonly code: number; readonly stdout: string; readonly stderr: string }
 
-/** Runs a program to its end, with a text as its input. A program that is not there ends with 127. */
+/** Runs a program to completion, with `input` on its stdin. A missing program gives exit code 127. */
 export type RunProgram = (argv: readonly [string, ...string[]], input?: string) => Promise<Ended>
 
 export const runProgram: RunProgram = ([file, ...args], input = '') =>
@@ -14,6 +14,6 @@ export const runProgram: RunProgram = ([file, ...args], input = '') =>
     child.stderr.setEncoding('utf8').on('data', (text: string) => (said.stderr += text))
     child.on('error', (error) => resolve({ code: 127, ...said, stderr: error.message }))
     child.on('close', (code) => resolve({ code: code ?? 128, ...said }))
-    // A program may end without reading it.
+    // Ignore EPIPE: the program may exit without reading its input.
     child.stdin.on('error', () => undefined).end(input)
   })

@@ -1,4 +1,4 @@
-/** cloudinit, also as coreos-cloudinit: the real surroundings, the exit code. */
+/** Entry point of cloudinit and coreos-cloudinit: connects the program to the real process. */
 import { ioOf } from '@cluster/cli'
 import { systemClock } from '@cluster/prelude/system'
 import { runCloudinit } from './cloudinit.ts'
@@ -6,7 +6,7 @@ import { runProgram } from './host.ts'
 
 const interruption = new AbortController()
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
-// Folders that it makes are for all to read, whoever calls it.
+// New directories must be world-readable, whatever the caller's umask is.
 process.umask(0o022)
 
 const input = { io: ioOf(process), clock: systemClock, signal: interruption.signal, run: runProgram, root: '' }

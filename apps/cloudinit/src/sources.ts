@@ -1,4 +1,4 @@
-/** Where a machine gets its document from, and what its platform knows of it. docs/rules/cloud-config.md §10. */
+/** Data sources: where a machine gets its document and its platform's metadata. docs/rules/cloud-config.md §10. */
 import { existsSync, readFileSync } from 'node:fs'
 import type { Addresses } from '@cluster/cloud-config'
 import { isJsonObject, type JsonObject, type JsonValue } from '@cluster/go-text'
@@ -7,15 +7,15 @@ import type { Get } from './get.ts'
 export type UserData = {
   readonly document: Uint8Array
   readonly hostname?: string | undefined
-  /** Of the user core. */
+  /** SSH keys for the user `core`. */
   readonly keys?: readonly string[] | undefined
   readonly addresses?: Addresses | undefined
 }
 
-/** Undefined as long as the source is not there. */
+/** A data source. `fetch` returns `undefined` while the source is unavailable. */
 export type Source = {
   readonly name: string
-  /** It is there from the start, or never. */
+  /** A local source is available at once or never, so it is not retried. */
   readonly isLocal?: true
   readonly fetch: (get: Get) => Promise<UserData | undefined>
 }
@@ -145,7 +145,7 @@ export const fromPacket = (url: string): Source => ({
   },
 })
 
-/** The address that the kernel's command line names. */
+/** The source at the URL in `cloud-config-url=` on the kernel command line. */
 export const fromKernel = (commandLine: string): Source => ({
   name: 'kernel command line',
   isLocal: true,

@@ -1,2 +1,2 @@
-/** Of this program; the same as in package.json (a test holds them together). */
+/** This program's version. A test checks that it matches package.json. */
 export const version = '0.1.0'

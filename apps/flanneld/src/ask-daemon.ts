@@ -1,4 +1,4 @@
-/** Asks the flanneld that runs on this machine, through its socket. */
+/** The client of the control socket of the flanneld on this machine. */
 import { resolve } from 'node:path'
 import { createHttpClient, readJson } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
@@ -6,7 +6,7 @@ import type { NetworkFile } from './config.ts'
 import { FlanneldError } from './errors.ts'
 import { socketPathOf } from './socket-path.ts'
 
-/** Whether somebody answers at the socket. */
+/** Whether a daemon answers on the control socket. */
 export async function isDaemonRunning(networks: readonly NetworkFile[], signal: AbortSignal): Promise<boolean> {
   try {
     await askDaemon(networks, '/v1/status', signal)
@@ -18,7 +18,7 @@ export async function isDaemonRunning(networks: readonly NetworkFile[], signal: 
 }
 
 /**
- * One answer, as JSON holds it.
+ * Sends a GET request to the daemon and returns the parsed JSON.
  *
  * @throws FlanneldError `flanneld/not-running`, `flanneld/no-permission`, `flanneld/bad-answer`
  */
@@ -52,7 +52,7 @@ export async function askDaemon(networks: readonly NetworkFile[], path: string, 
   }
 }
 
-/** Whether a request failed because nobody listens at the socket; one that a killed daemon left counts as nobody. */
+/** Whether a request failed because no daemon listens: the socket is missing, or was left behind by a killed daemon. */
 export const isNobodyThere = (error: unknown): boolean =>
   isClusterError(error, 'http/no-such-socket') || isClusterError(error, 'http/connection-refused')
 

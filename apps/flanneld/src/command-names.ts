@@ -1,4 +1,7 @@
-/** The words that are commands; all else starts the daemon. A list of its own, so that the daemon loads no commands. */
+/**
+ * The names of the commands. Without one, the daemon starts. The list is separate so that the daemon loads no command
+ * code.
+ */
 export const commandNames = [
   'status',
   'check',

@@ -1,4 +1,7 @@
-/** From configuration to a running daemon: adapters are made, handed to the service, and closed in reverse. */
+/**
+ * Builds the running daemon from its configuration: creates the adapters, passes them to the service, and closes them
+ * in reverse order.
+ */
 import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
@@ -16,18 +19,19 @@ import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { socketPathOf } from './socket-path.ts'
 import { apiMemoryOf, fileOf, previousSubnet } from './subnet-file.ts'
 
-/** What the process is given by its parent. */
+/** The process's environment and identity. */
 export type ProcessInput = {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly pid: number
-  /** Where the built files of the program lie. */
+  /** The directory of the program's bundled files. */
   readonly programFolder: string
 }
 
 /**
  * Runs flanneld until the context's signal fires.
  *
- * @throws FlanneldError `flanneld/already-running`, `flanneld/lease-lost`; FlannelError; what the adapters throw when they are opened
+ * @throws FlanneldError `flanneld/already-running`, `flanneld/lease-lost`; FlannelError; errors from opening the
+ *   adapters
  */
 export async function runFlanneld(
   config: FlanneldConfig,
@@ -94,7 +98,7 @@ export async function runFlanneld(
   log.info('Exiting cleanly...')
 }
 
-/** The service's own configuration. */
+/** The part of the configuration that `@cluster/flannel` takes. */
 export const serviceConfig = (config: FlanneldConfig): NonNullable<FlannelOptions['config']> => ({
   masquerade: config.isMasquerading,
   forward: config.isForwarding,
@@ -105,7 +109,7 @@ export const serviceConfig = (config: FlanneldConfig): NonNullable<FlannelOption
   checkSources: !config.trustsUdpSenders,
 })
 
-/** The code of the tunnel, and the native library below it, are loaded only where the network's backend is udp. */
+/** The tunnel and its native library are loaded only if the network's backend is udp. */
 const lazyUdpTunnel =
   (programFolder: string): NonNullable<FlannelOptions['openUdpTunnel']> =>
   async (options) => {
@@ -113,7 +117,7 @@ const lazyUdpTunnel =
     return openUdpTunnel({ ...options, workerFile: join(programFolder, 'flanneld-udp-worker.cjs') })
   }
 
-/** The socket of the commands. Without it the overlay works as well, so that its failure is a warning. */
+/** Opens the control socket for the commands. The overlay works without it, so a failure is only a warning. */
 async function openControl(
   networks: readonly NetworkFile[],
   handled: Parameters<typeof controlHandler>[0],

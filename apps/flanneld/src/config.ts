@@ -1,4 +1,4 @@
-/** From flags and variables to a checked configuration. Bounds: docs/rules/flannel.md §9. Pure. */
+/** Validates flags and variables and builds the configuration. Bounds: docs/rules/flannel.md §9. Pure. */
 import { flagName } from '@cluster/cli'
 import type { Secret } from '@cluster/daemon/flags'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -6,10 +6,10 @@ import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
 import type { flags } from './flag-table.ts'
 import type { Settings } from './flags.ts'
 
-/** Where the store is and how it is asked. */
+/** The store's endpoints and credentials. */
 export type StoreConfig = {
   readonly endpoints: readonly string[]
-  /** Absolute, without a slash at its end; flannel joins paths, so one is harmless there. */
+  /** Absolute, without a trailing slash. A given one is dropped, because flannel ignores it when it joins paths. */
   readonly prefix: string
   readonly tls: {
     readonly keyFile: string | undefined
@@ -22,7 +22,7 @@ export type StoreConfig = {
   readonly passwordFile: string | undefined
 }
 
-/** One network in the store, and its subnet file. Without `name` it is the only one. */
+/** A network in the store, and its subnet file. `name` is absent in single-network mode. */
 export type NetworkFile = { readonly name?: string; readonly subnetFile: string }
 
 export const filterModes = ['auto', 'nft', 'iptables'] as const
@@ -51,18 +51,18 @@ export type FlanneldConfig = {
   readonly renewMarginSeconds: number
   readonly onLeaseLost: LeaseLostReaction
   readonly trustsUdpSenders: boolean
-  /** Where health and figures are served. */
+  /** The listen address for health checks and metrics. */
   readonly health: { readonly host: string; readonly port: number } | undefined
   readonly logForm: LogForm
   readonly verbosity: number
-  /** What is odd but harmless. */
+  /** Warnings about settings that are valid but suspicious. */
   readonly warnings: readonly string[]
 }
 
-/** Why a configuration cannot be, in one line, with what to do. */
+/** A one-line error in the configuration, with its remedy. */
 export type ConfigFault = { readonly message: string; readonly remedy: string }
 
-/** The configuration that was asked for, or the first thing that is wrong with it. */
+/** Builds the configuration, or returns its first error. */
 export function configOf(settings: Settings): Result<FlanneldConfig, ConfigFault> {
   const { values } = settings
   const margin = values.subnetLeaseRenewMargin
@@ -126,7 +126,7 @@ function placeOf({ sources }: Settings, name: keyof typeof flags): string {
   return source.kind === 'environment' ? source.variable : `--${flagName(name)}`
 }
 
-/** `--iface=` is what a unit says whose variable is not set, and names nothing. */
+/** Drops empty names: a unit file passes `--iface=` when its variable is unset. */
 const filled = (texts: readonly string[]): readonly string[] => texts.filter((text) => text !== '')
 
 function inRange(
@@ -154,7 +154,7 @@ function oneOf<Word extends string>(
   })
 }
 
-/** The files of the networks that were asked for. */
+/** Returns the selected networks, each with its subnet file. */
 export function networkFilesOf(settings: Settings): Result<readonly NetworkFile[], ConfigFault> {
   const { values } = settings
   const names = filled(values.networks)
@@ -174,7 +174,7 @@ export function networkFilesOf(settings: Settings): Result<readonly NetworkFile[
   return ok(names.map((name) => ({ name, subnetFile: `${folder}/${name}.env` })))
 }
 
-/** Where the store is. */
+/** Builds the store's part of the configuration. */
 export function storeConfigOf(settings: Settings): Result<StoreConfig, ConfigFault> {
   const { values } = settings
   const prefix = `/${values.etcdPrefix

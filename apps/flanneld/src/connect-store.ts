@@ -1,4 +1,4 @@
-/** From a configuration to the store: TLS files, password, endpoints. */
+/** Creates the store client from the configuration: TLS files, password and endpoints. */
 import { readFile } from 'node:fs/promises'
 import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import { type ApiMemory, connectEtcd, type EtcdStore } from '@cluster/kv-client'
@@ -8,7 +8,8 @@ import type { StoreConfig } from './config.ts'
 import { FlanneldError } from './errors.ts'
 
 /**
- * Nothing is asked yet. The daemon remembers which API it used. Errors: `http/tls-file`, `kv-client/invalid-endpoint`.
+ * Creates the client without sending a request. `memory` records which etcd API was used. Errors: `http/tls-file`,
+ * `kv-client/invalid-endpoint`.
  *
  * @throws FlanneldError `flanneld/password-file`
  */

@@ -1,10 +1,10 @@
-/** What a running flanneld answers: health for everybody who may ask, and its state for people on this machine. */
+/** flanneld's HTTP handlers: health checks for the health port, and its state for the local control socket. */
 import type { Flannel } from '@cluster/flannel'
 import { type Handler, type HttpResponse, jsonResponse, textResponse } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
 import { version } from './version.ts'
 
-/** The services that run, one for each network. */
+/** The running services, one per network. */
 export type Services = readonly Flannel[]
 
 export type ControlOptions = {
@@ -13,8 +13,8 @@ export type ControlOptions = {
 }
 
 /**
- * `/healthz` says that the process lives, from before anything is found, in flannel's exact words and for any method;
- * `/readyz` says whether packets can travel; `/metrics`.
+ * Serves `/healthz` (liveness: answers from the start, with flannel's exact text, for any method), `/readyz` (whether
+ * the overlay can carry packets) and `/metrics`.
  */
 export function healthHandler({ services, metrics }: ControlOptions): Handler {
   return async ({ path }) => {
@@ -33,7 +33,9 @@ export function healthHandler({ services, metrics }: ControlOptions): Handler {
   }
 }
 
-/** The same, and `/v1/status`, `/v1/plan`, `/v1/check?peer=`: for a socket that only this machine's root can reach. */
+/**
+ * Serves the health routes plus `/v1/status`, `/v1/plan` and `/v1/check?peer=`. For a socket that only root can reach.
+ */
 export function controlHandler(options: ControlOptions): Handler {
   const { services } = options
   const health = healthHandler(options)
@@ -55,7 +57,7 @@ export function controlHandler(options: ControlOptions): Handler {
 
 const isReady = (services: Services): boolean => services.every((service) => service.status().ready)
 
-/** flannel's own answers have no line end. */
+/** Like flannel's, these responses have no trailing newline. */
 const plain = (status: number, body: string): HttpResponse => ({
   status,
   headers: [['Content-Type', 'text/plain; charset=utf-8']],
@@ -71,7 +73,7 @@ async function answer(ask: () => Promise<unknown>): Promise<HttpResponse> {
   }
 }
 
-/** Asks each network; the last one's refusal stands when none knows the peer. */
+/** Asks each network in turn. If none knows the peer, throws the last network's error. */
 async function check(services: Services, peer: string, signal: AbortSignal): Promise<unknown> {
   const [first, ...others] = services
   if (first === undefined) return undefined

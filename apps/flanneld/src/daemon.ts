@@ -1,4 +1,4 @@
-/** The daemon's life: configuration, log, signals. */
+/** Runs flanneld as a daemon: configuration, logger and signals. */
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createLogger, runDaemon } from '@cluster/daemon'
@@ -9,7 +9,7 @@ import type { Settings } from './flags.ts'
 import { inFlannelWords } from './flannel-words.ts'
 import { createGlog } from './glog.ts'
 
-/** Runs until a signal, and sets the exit code; gives what is wrong with the flags, if anything is. */
+/** Runs until a signal arrives and sets the exit code. Returns the error instead if the configuration is invalid. */
 export async function runAsDaemon({
   settings,
   warnings,

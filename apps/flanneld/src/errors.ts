@@ -1,22 +1,22 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** Every way in which the program itself, beside its libraries, can fail. */
+/** The error codes of flanneld itself. Its libraries have their own. */
 export type FlanneldErrorCode =
-  /** Another machine holds our subnet; exit code 1, so that the service manager starts us anew. */
+  /** Another machine holds our subnet. flanneld exits with 1, so that the service manager restarts it. */
   | 'flanneld/lease-lost'
   /** Another daemon uses our subnet file. */
   | 'flanneld/already-running'
   /** The file of --etcd-password-file cannot be read, or is empty. */
   | 'flanneld/password-file'
-  /** A command asks a daemon that is not there. */
+  /** A command needs the daemon, but none is running. */
   | 'flanneld/not-running'
-  /** The daemon's socket is not for this user. */
+  /** This user may not open the control socket. */
   | 'flanneld/no-permission'
-  /** The daemon answered something that it does not say, or refused. */
+  /** The daemon's response was an error, or had an unexpected shape. */
   | 'flanneld/bad-answer'
-  /** A command was called with what does not go together. */
+  /** A command's flags are invalid or conflict. */
   | 'flanneld/usage'
-  /** A subnet file that a command reads holds what cannot be. */
+  /** The subnet file that a command reads is missing or invalid. */
   | 'flanneld/subnet-file'
 
 /** A failure of the program. Recognise it by its code. */

@@ -1,4 +1,4 @@
-/** Finds the interface to other machines, and logs it in flannel's words (docs/rules/flannel.md §6). */
+/** Finds the external interface and logs it with flannel's messages (docs/rules/flannel.md §6). */
 
 import type { ExternalInterface, FindExternal } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
@@ -7,7 +7,7 @@ import { systemClock } from '@cluster/prelude/system'
 import { formatIp4 } from '@cluster/subnet'
 import type { FlanneldConfig } from './config.ts'
 
-/** Looks each time it is called; says what it found when that differs from before. */
+/** The returned function looks up the interface on every call, and logs it only when it has changed. */
 export function createFindExternal({ external }: Pick<FlanneldConfig, 'external'>, log: Logger): FindExternal {
   const { names, patterns, canReach, publicIp } = external
   let told = ''

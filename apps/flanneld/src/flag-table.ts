@@ -24,7 +24,7 @@ const render = (items: readonly string[]): string => items.join(',')
 const list = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   defineFlag({ default: initial, help }, { placeholder: 'A,B,…', parse: (given) => ok(given.split(',')), render })
 
-/** Where the store is: the flags that the commands for people share with the daemon. */
+/** The flags that locate the store. The commands share them with the daemon. */
 const storeFlags = {
   etcdEndpoints: list(
     ['http://127.0.0.1:4001', 'http://127.0.0.1:2379'],

@@ -1,4 +1,4 @@
-/** What a command line and an environment ask of flanneld, in the words of flannel. Pure. */
+/** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
 import { type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoConfigReading, type GoConfigRemark, readGoConfig } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
@@ -9,7 +9,7 @@ export type Settings = ParsedFlags<typeof flags>
 
 export type FlagOutcome =
   | { readonly kind: 'run'; readonly settings: Settings; readonly warnings: readonly string[] }
-  /** The first word that is no flag is one of the commands for people. */
+  /** The first operand names a command, so the daemon does not start. */
   | { readonly kind: 'command' }
   | { readonly kind: 'print'; readonly text: string }
   /** To standard error; exit code 2. */
@@ -27,9 +27,9 @@ const declaration = {
 }
 
 /**
- * A flag wins over its variable; an empty variable is none.
+ * Parses the arguments and the environment. A flag wins over its variable; an empty variable counts as unset.
  *
- * @param commands the words that are commands
+ * @param commands the names of the commands
  */
 export function readFlags(
   argv: readonly string[],
@@ -102,7 +102,7 @@ function applyRemarks(settings: Settings, remarks: readonly GoConfigRemark[]): F
   return { kind: 'run', settings, warnings }
 }
 
-/** Kubernetes' flags by their beginning: newer releases have more of them. */
+/** Returns the remedy if a flag is rejected. Every `kube-` flag is, because newer flannel releases add more of them. */
 const refusalOf = (name: string): string | undefined =>
   refusedFlags.get(name) ?? (name.startsWith('kube-') ? refusedFlags.get('kube-subnet-mgr') : undefined)
 

@@ -1,4 +1,7 @@
-/** Our messages in flannel's own words, for the scripts that look for them (docs/rules/flannel.md §9, §3). Pure. */
+/**
+ * Translates our log messages to flannel's wording, for scripts that search for them (docs/rules/flannel.md §9, §3).
+ * Pure.
+ */
 import { renderGoDuration } from '@cluster/go-text'
 import type { LogFields, Logger } from '@cluster/prelude'
 
@@ -14,7 +17,7 @@ const words: ReadonlyMap<string, Words> = new Map<string, Words>([
   ['overlay stopped; routes and devices stay in the kernel', () => 'Waiting for all goroutines to exit'],
 ])
 
-/** The same log, where a message that flannel has, too, is said as flannel says it; its fields follow. */
+/** Wraps a logger so that messages that flannel also logs use flannel's wording, followed by their fields. */
 export function inFlannelWords(log: Logger, subnetFile: string): Logger {
   const at =
     (level: keyof Logger): Logger['info'] =>
@@ -22,7 +25,7 @@ export function inFlannelWords(log: Logger, subnetFile: string): Logger {
       const said = words.get(message)
       log[level](said === undefined ? message : said({ ...fields, file: subnetFile }), fields)
     }
-  // flannel says when it renews at its usual level.
+  // flannel logs a lease renewal at info level, not at debug level.
   const debug: Logger['debug'] = (message, fields) =>
     words.has(message) ? at('info')(message, fields) : log.debug(message, fields)
   return { debug, info: at('info'), warn: at('warn'), error: at('error') }

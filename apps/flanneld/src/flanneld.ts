@@ -76,7 +76,7 @@ export const commandLine: CommandLine<Context, typeof commandFlags> = {
 /** Runs one command and gives its exit code. */
 export async function runFlanneldCommand(argv: readonly string[]): Promise<number> {
   const interruption = new AbortController()
-  // The first signal ends waits and requests; a second one ends the program where it stands.
+  // The first signal aborts waits and requests; a second one kills the process.
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
   const io = ioOf(process)
   return runCommandLine(commandLine, argv, io, (values, sources) =>
@@ -85,7 +85,7 @@ export async function runFlanneldCommand(argv: readonly string[]): Promise<numbe
 }
 
 /**
- * What a command is given: the flags that it shares with the daemon.
+ * Builds a command's context from the global flags.
  *
  * @throws FlanneldError `flanneld/usage`
  */

@@ -1,4 +1,4 @@
-/** The log as flannel writes it: `Lmmdd hh:mm:ss.uuuuuu PID file:line] text`, local time. Pure but for what is given. */
+/** A logger in flannel's glog format: `Lmmdd hh:mm:ss.uuuuuu PID file:line] text`, in local time. */
 import { oneLine, renderLogFields } from '@cluster/daemon'
 import { renderGoLogTime } from '@cluster/go-text'
 import type { Logger } from '@cluster/prelude'
@@ -7,7 +7,7 @@ import type { Logger } from '@cluster/prelude'
 type GlogLevel = 'I' | 'W' | 'E'
 
 export type GlogOptions = {
-  /** `-v`: above 0, debug messages are written, too; as information, since glog has no level for them. */
+  /** `-v`: above 0, debug messages are written too. They get level I, because glog has no debug level. */
   readonly verbosity: number
   readonly pid: number
   readonly nowMs: () => number
@@ -16,7 +16,7 @@ export type GlogOptions = {
 
 /** Messages of the libraries come as `message key=value`. One message is one line. */
 export function createGlog({ verbosity, pid, nowMs, write }: GlogOptions): Logger {
-  // glog pads the process ID to seven characters; the place is that of the program, which is all that it tells apart.
+  // glog pads the process ID to seven characters. `file:line` is constant, because we do not track call sites.
   const source = `${String(pid).padStart(7)} flanneld:1]`
   const say = (level: GlogLevel, text: string): void => write(`${level}${timeOf(nowMs())} ${source} ${oneLine(text)}\n`)
   const at =

@@ -1,4 +1,4 @@
-/** What of the world outside the commands reach that find things out by themselves. Loaded when it is needed. */
+/** The ports through which commands reach the store and the kernel without a daemon. Their adapters load on demand. */
 import type { FindExternal } from '@cluster/flannel'
 import type { EtcdStore } from '@cluster/kv-client'
 import type { Kernel } from '@cluster/linux-net/state'
@@ -11,7 +11,7 @@ export type MachinePorts = {
   readonly findExternal: (config: Pick<FlanneldConfig, 'external'>) => FindExternal
 }
 
-/** The real ones: this machine, and the configured store. */
+/** The real adapters: this machine and the configured store. */
 export const machinePorts: MachinePorts = {
   connectStore: async (config) => (await import('./connect-store.ts')).connectStore(config, silentLogger),
   openKernel: async (config) => (await import('./machine-kernel.ts')).openMachineKernel(config),

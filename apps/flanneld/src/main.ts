@@ -1,4 +1,4 @@
-/** flanneld: flags to the daemon or a command, exit codes. Loads only what is asked for. */
+/** Entry point of flanneld: starts the daemon or runs a command, and loads only the code for that. */
 import { describeError } from '@cluster/prelude'
 import { commandNames } from './command-names.ts'
 import { readFlags } from './flags.ts'

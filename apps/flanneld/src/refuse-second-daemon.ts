@@ -1,4 +1,4 @@
-/** Two daemons with one subnet file would write it, and their lease and kernel, against each other. */
+/** Prevents two daemons from sharing a subnet file: they would overwrite each other's file, lease and kernel state. */
 import { resolve } from 'node:path'
 import { createHttpClient } from '@cluster/http'
 import { isNobodyThere } from './ask-daemon.ts'
@@ -7,8 +7,8 @@ import { FlanneldError } from './errors.ts'
 import { socketPathOf } from './socket-path.ts'
 
 /**
- * Looks whether another daemon serves the socket beside our subnet file. A socket that one left when it was killed
- * counts for nothing.
+ * Checks whether another daemon listens on the socket next to our subnet file. A stale socket of a killed daemon is
+ * ignored.
  *
  * @throws FlanneldError `flanneld/already-running`
  */
@@ -20,7 +20,7 @@ export async function refuseSecondDaemon(networks: readonly NetworkFile[]): Prom
   })
 }
 
-/** Whoever accepts there is a daemon, also one that is too busy to answer. */
+/** An accepted connection means that a daemon is running, even if it is too busy to answer. */
 async function isServed(socketPath: string): Promise<boolean> {
   const client = createHttpClient()
   try {

@@ -1,12 +1,13 @@
-/** Where a flanneld and the commands that ask it meet. */
+/** The path of the control socket, which the daemon and its commands must agree on. */
 
 import { dirname } from 'node:path'
 import { defaultSubnetFile } from '@cluster/subnet'
 import type { NetworkFile } from './config.ts'
 
 /**
- * The socket beside the subnet file, so that two daemons on one machine, which have a file each, have a socket each:
- * `/run/flannel/subnet.env` → `/run/flannel/subnet.sock`. Several networks of one daemon: `flanneld.sock` in the folder.
+ * The socket is next to the subnet file, so that two daemons on one machine get different sockets:
+ * `/run/flannel/subnet.env` → `/run/flannel/subnet.sock`. With several networks, it is `flanneld.sock` in their
+ * directory.
  */
 export function socketPathOf(networks: readonly NetworkFile[]): string {
   const [first] = networks

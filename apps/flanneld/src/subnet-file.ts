@@ -1,4 +1,7 @@
-/** The file that tells docker and others of our subnet, replaced in one step (docs/rules/flannel.md §4). */
+/**
+ * The subnet file, which tells docker and others this machine's subnet. It is replaced atomically
+ * (docs/rules/flannel.md §4).
+ */
 
 import { constants } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
@@ -8,30 +11,33 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { ApiMemory } from '@cluster/kv-client'
 import type { NetworkFile } from './config.ts'
 
-/** The file of a network on disk. */
+/** Implements the `SubnetFile` port for one network. */
 export const fileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
   read: () => readSubnetFile(subnetFile),
   write: (text) => writeSubnetFile(subnetFile, text),
   remove: () => rm(subnetFile, { force: true }),
 })
 
-/** Which API of the store was used, beside the first subnet file: an etcd that has lost it must not look like an empty one. */
+/**
+ * Records the etcd API in use next to the first subnet file, so that an etcd that no longer serves that API is not
+ * mistaken for an empty store.
+ */
 export function apiMemoryOf([first]: readonly NetworkFile[]): ApiMemory | undefined {
   if (first === undefined) return undefined
   const path = join(dirname(first.subnetFile), 'store-api')
   return { path, read: () => readSubnetFile(path), write: (text) => writeSubnetFile(path, text) }
 }
 
-/** The folder gets mode 0755 when it has to be made, the file 0644. */
+/** A new directory gets mode 0755, and the file 0644. */
 async function writeSubnetFile(path: string, text: string): Promise<void> {
   ensureDirectory(dirname(path), 0o755)
   await writeFileAtomic(path, text, { mode: 0o644 })
 }
 
-/** What the file holds; `undefined` when it is not there. */
+/** Returns the file's text, or `undefined` if it does not exist. */
 export async function readSubnetFile(path: string): Promise<string | undefined> {
   try {
-    // In a folder where others may write it could be a pipe, and nobody would ever end the reading.
+    // O_NONBLOCK: in a directory that others can write, the path could be a FIFO, and the read would block for ever.
     return await readFile(path, { encoding: 'utf8', flag: constants.O_RDONLY | constants.O_NONBLOCK })
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined

@@ -1,2 +1,2 @@
-/** The thread of the udp backend, as a file of its own beside the program. */
+/** Entry point of the udp backend's worker thread, bundled next to the program. */
 import '@cluster/linux-net/udp-tunnel-worker'

@@ -1,7 +1,7 @@
 /** The release of this program. */
 export const version = '0.1.0'
 
-/** What `--version` prints. */
+/** The output of `--version`. */
 export const versionText = (runtime: {
   readonly version: string
   readonly platform: string

@@ -1,4 +1,4 @@
-/** What the commands read from the store and the kernel by themselves while no daemon runs. */
+/** The commands' fallback when no daemon is running: they read the store and the kernel directly. */
 import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
 import { assert, isClusterError, type Random } from '@cluster/prelude'
@@ -12,13 +12,13 @@ import type { machineFlags } from './flag-table.ts'
 import { readEnvironment } from './flags.ts'
 import { fileOf } from './subnet-file.ts'
 
-/** One network, to be read. */
+/** The options for reading one network directly. */
 export type NetworkToRead = ReadOverlayOptions & { readonly random: Random }
 
 /**
- * The daemon's answer, or, where none runs, what `read` finds out; that is said on standard error.
+ * Asks the daemon. If none is running, says so on stderr and returns the result of `read` instead.
  *
- * @throws FlanneldError; when the daemon is missing: KvError, FlannelError, and what the kernel port throws
+ * @throws FlanneldError; without a daemon also KvError, FlannelError and the kernel adapter's errors
  */
 export async function askOrRead(
   context: Context,
@@ -62,7 +62,7 @@ export async function askOrRead(
   }
 }
 
-/** Whether the last run masqueraded, as its file tells; else what the environment says. */
+/** Whether the last run masqueraded, according to its subnet file. Without that file, the configuration decides. */
 async function hasMasqueraded(network: NetworkFile, { isMasquerading }: FlanneldConfig): Promise<boolean> {
   const text = await fileOf(network).read()
   const told = text === undefined ? undefined : parseVariables(text).get('FLANNEL_IPMASQ')

@@ -1,15 +1,17 @@
-/** What commands take from the words behind them. */
+/** Reads the KEY and VALUE operands that many commands share. */
 import type { Context } from './command.ts'
 import { badArgument } from './failure.ts'
 
-/** The first word, a key. @throws KvctlError `kvctl/bad-argument` */
+/** Returns the first operand, a key. @throws KvctlError `kvctl/bad-argument` */
 export function keyOf(args: readonly string[]): string {
   const [key] = args
   if (key === undefined) throw badArgument('key required')
   return key
 }
 
-/** The second word, or all of stdin byte for byte. @throws KvctlError `kvctl/bad-argument` when both are missing */
+/**
+ * Returns the second operand, or else all bytes of stdin. @throws KvctlError `kvctl/bad-argument` if both are missing
+ */
 export async function valueFrom({ io }: Context, args: readonly string[]): Promise<string | Uint8Array> {
   const value = args[1]
   if (value !== undefined) return value

@@ -1,6 +1,5 @@
 /**
- * From the words of a command line to an exit code, by the rules of etcdctl 2.3.8: wrong flags and unknown commands
- * print help and count as success.
+ * Dispatches a command line as etcdctl 2.3.8 does: a bad flag or an unknown command prints help and exits with 0.
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
@@ -89,7 +88,7 @@ function show({ io }: Surroundings, text: string): number {
   return exitCode.done
 }
 
-/** etcdctl counts it as success, and programs rely on it: tools/vectors/sets/etcdctl-v2/set-get.json. */
+/** etcdctl exits with 0 after a usage error, and scripts rely on that: tools/vectors/sets/etcdctl-v2/set-get.json. */
 function incorrectUsage({ io }: Surroundings, error: FlagError, page: string): number {
   const first =
     error.kind === 'mixed-aliases'

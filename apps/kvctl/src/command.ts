@@ -3,13 +3,16 @@ import type { Io } from '@cluster/cli'
 import type { Clock, Random } from '@cluster/prelude'
 import type { GlobalFlags } from './flags.ts'
 
-/** By which name the program was called: as `etcdctl` it is exactly that, as `kvctl` it knows more. */
+/**
+ * The name by which the program was called. As `etcdctl` it imitates that program exactly; as `kvctl` it has more
+ * features.
+ */
 export type ProgramName = 'etcdctl' | 'kvctl'
 
-/** What became of a program that was to be started. */
+/** The result of spawning a program. */
 export type Started = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
 
-/** The world around the program. */
+/** The program's ports to the outside world. `main.ts` passes the real ones, and tests pass fakes. */
 export type Surroundings = {
   readonly program: ProgramName
   readonly io: Io
@@ -17,11 +20,11 @@ export type Surroundings = {
   readonly random: Random
   /** Fires at the first interrupt. */
   readonly signal: AbortSignal
-  /** Asks on stdout; what is typed is not shown. Without a terminal: the first line of stdin. */
+  /** Prompts on stdout and reads without echo. Without a terminal, reads the first line of stdin. */
   readonly readPassword: (prompt: string) => Promise<string>
-  /** Starts a program that writes where we write. It is not waited for. */
+  /** Spawns a program that inherits our stdout and stderr, without waiting for it. */
   readonly start: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<Started>
-  /** Hosts and ports of a DNS service, in the order to ask; none when there is no such service. */
+  /** Resolves a DNS SRV name to hosts and ports, in the order to try. Empty if there is no such service. */
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 

@@ -1,7 +1,7 @@
 /**
- * Copies a data directory, in use or not, into a store of its own: the newest whole snapshot and every entry after it,
- * under new identities. What was acknowledged before the copy began is in it: an acknowledged write is flushed, and
- * everything flushed is copied, whether its commit was recorded already or not.
+ * Copies a data directory, even one in use, under new cluster and member IDs: the newest complete snapshot and every
+ * entry after it. The copy has every write that was acknowledged before it began, because such a write is flushed, and
+ * all flushed entries are copied whether or not their commit was recorded.
  */
 import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
@@ -14,20 +14,20 @@ export type CopyOptions = {
   readonly from: string
   /** Must not exist, or be empty. */
   readonly to: string
-  /** For the files of the copy's log. */
+  /** The size of the copy's log segments. */
   readonly segmentSizeBytes?: number | undefined
 }
 
-/** A directory in use forgets old files while they are copied; then it is begun again, so often at most. */
+/** A running store may delete old files during the copy. The copy then starts again, at most this many times. */
 const attemptsMax = 5
 
 /** Entries are written in batches of about this size. */
 const batchBytes = 1024 * 1024
 
 /**
- * Makes the copy. It appears under its name only when it is whole and on the disk.
+ * Makes the copy, which appears under its name only when it is complete and flushed.
  *
- * @throws KvctlError for a directory that is damaged or none, and for a place where no copy can be made
+ * @throws KvctlError if the source is damaged or not a data directory, or if the target cannot be written
  */
 export async function copyDirectory({ from, to, segmentSizeBytes }: CopyOptions): Promise<void> {
   await makeDirectory(to, async (aside) => {
@@ -40,7 +40,7 @@ export async function copyDirectory({ from, to, segmentSizeBytes }: CopyOptions)
   })
 }
 
-/** False when files went away or changed under our hands. */
+/** Returns false if files were deleted or changed during the copy. */
 async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boolean> {
   const inspection = inspectDirectory(from)
   const damage = inspection.findings.find(({ severity }) => severity === 'error')
@@ -80,7 +80,7 @@ async function copySnapshot(from: string, to: string, at: InspectedSnapshot): Pr
     return true
   } catch (error) {
     await writer.abort().catch(() => undefined)
-    // A newer one took its place.
+    // A newer snapshot has replaced this one.
     if (isClusterError(error, 'wal/snapshot-failed')) return false
     throw error
   }
@@ -102,7 +102,7 @@ function copyEntries(
   try {
     for (const entry of entries) {
       if (entry.index <= afterIndex) continue
-      // A file that is used again for new entries gives others than those that were found in it.
+      // The store has recycled this segment, so it now holds other entries than at the inspection.
       if (entry.index !== copied + 1) return false
       copied = entry.index
       batch.push(entry)

@@ -1,4 +1,4 @@
-/** CRC-32C (Castagnoli), with which etcd seals its files; node:zlib has only the other one. Pure. */
+/** CRC-32C (Castagnoli), the checksum of etcd's files. node:zlib has only the IEEE polynomial. Pure. */
 
 const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   let sum = byte
@@ -6,7 +6,7 @@ const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   return sum
 })
 
-/** The checksum of bytes that follow those whose checksum is `before`; 0 for none. */
+/** Extends the running checksum `before` with more bytes. Start with 0. */
 export function crc32c(before: number, bytes: Uint8Array): number {
   let sum = ~before
   for (const byte of bytes) sum = (table[(sum ^ byte) & 255] ?? 0) ^ (sum >>> 8)

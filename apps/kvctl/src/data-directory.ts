@@ -1,7 +1,4 @@
-/**
- * A data directory of a store as a reader finds it who does not open it: log, snapshots, and what they mean. Formats:
- * docs/formats. The directory may be in use.
- */
+/** Reads a store's data directory without opening or locking it, so the store may be running. Formats: docs/formats. */
 
 import { memberCommandsOf } from '@cluster/kv-server/entry'
 import { type Command, createRestore, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
@@ -19,17 +16,17 @@ import {
 import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
-/** What stands in an entry of the log. */
+/** The decoded content of a log entry. */
 export type EntryMeaning =
   | { readonly kind: 'command'; readonly timeMs: number; readonly command: Command }
-  /** The beginning of a leader's term. */
+  /** The empty entry with which a leader starts its term. */
   | { readonly kind: 'empty' }
-  /** Founds the cluster, or changes who belongs to it. */
+  /** Bootstraps the cluster or changes its membership. */
   | { readonly kind: 'members'; readonly change: unknown; readonly commands: readonly Command[] }
-  /** A kind that this program does not know, or bytes that are no command. */
+  /** An unknown type of entry, or bytes that do not decode. */
   | { readonly kind: 'unknown'; readonly what: string }
 
-/** Log and snapshots as they stand. @throws KvctlError for what is no data directory or cannot be read */
+/** Lists the log and the snapshots. @throws KvctlError if the path is not a data directory or cannot be read */
 export function inspectDirectory(directory: string): LogInspection {
   try {
     return inspectLog(createNodeDisk(), directory)
@@ -39,7 +36,7 @@ export function inspectDirectory(directory: string): LogInspection {
   }
 }
 
-/** What an entry says. */
+/** Decodes a log entry. */
 export function readEntry(entry: LogEntry): EntryMeaning {
   try {
     return meaningOf(entry)
@@ -60,12 +57,12 @@ function meaningOf(entry: LogEntry): EntryMeaning {
   return { kind: 'command', timeMs, command: decodeCommand(data.subarray(entryDataHeadBytes)) }
 }
 
-/** The store that a snapshot holds. @throws ClusterError of the log or of the store, saying what is wrong with it */
+/** Restores the store from a snapshot. @throws ClusterError from the log or the store if the snapshot is damaged */
 export async function restoreSnapshot(directory: string, at: InspectedSnapshot): Promise<Store> {
   const restore = createRestore()
   let isHead = true
   for await (const part of openSnapshots({ directory }).read(at)) {
-    // The first part is the head: where it stands and when it was taken.
+    // Skip the first part, a header with the snapshot's position and time.
     if (isHead) isHead = false
     else restore.add(part)
   }
@@ -74,11 +71,13 @@ export async function restoreSnapshot(directory: string, at: InspectedSnapshot):
 
 export type Checked = {
   readonly findings: readonly LogFinding[]
-  /** After the last entry; absent when log and snapshot do not lead there. */
+  /** The store after the last entry. Absent if the snapshot and the log cannot be replayed that far. */
   readonly store?: { readonly index: number; readonly nodeCount: number }
 }
 
-/** Reads everything there is: every entry is understood, the newest snapshot restored, the rest of the log replayed on it. */
+/**
+ * Checks the whole directory: decodes every entry, restores the newest snapshot, and replays the rest of the log on it.
+ */
 export async function checkDirectory(directory: string, inspection: LogInspection): Promise<Checked> {
   const findings: LogFinding[] = [...inspection.findings]
   const found = (path: string, what: string): void => void findings.push({ severity: 'error', path, offset: 0, what })

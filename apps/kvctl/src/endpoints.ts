@@ -1,12 +1,12 @@
 /**
- * Which servers to ask: the first of flag, environment and default that names any. Pure.
+ * Selects and parses the endpoints, from a flag, the environment or the default. Pure.
  *
  * @see docs/rules/etcd-v2.md §7.1
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import { defaultEndpoints, type GlobalFlags } from './flags.ts'
 
-/** Row by row, the flag before its variable: a variable for `--endpoints` beats the flag `--peers`. */
+/** In order of precedence; within a row, the flag wins. So ETCDCTL_ENDPOINTS wins over the flag `--peers`. */
 const rows = [
   ['endpoints', 'ETCDCTL_ENDPOINTS'],
   ['endpoint', 'ETCDCTL_ENDPOINT'],
@@ -15,7 +15,7 @@ const rows = [
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** The words that name the endpoints. */
+/** Returns the configured endpoints, unparsed. */
 export function endpointWords(globals: GlobalFlags, env: Environment): readonly string[] {
   for (const [flag, variable] of rows) {
     const words = globals[flag] || (env[variable] ?? '')
@@ -24,10 +24,10 @@ export function endpointWords(globals: GlobalFlags, env: Environment): readonly 
   return defaultEndpoints.split(',')
 }
 
-/** `message` is a whole line; `exit` is what etcdctl ends with. */
+/** `message` is the complete line to print; `exit` is etcdctl's exit code. */
 export type InvalidEndpoint = { readonly message: string; readonly exit: 1 | 4 }
 
-/** An endpoint as etcdctl takes it: a URL, of which `http:` may be missing before `//`. */
+/** Parses an endpoint as etcdctl does: a URL, in which `http:` may be omitted before `//`. */
 export function parseEndpoint(word: string): Result<string, InvalidEndpoint> {
   const unparsable = (why: string) => err({ message: `parse ${JSON.stringify(word)}: ${why}`, exit: 1 } as const)
   const [, scheme] = /^([A-Za-z][A-Za-z0-9+.-]*):/.exec(word) ?? []
@@ -42,7 +42,7 @@ export function parseEndpoint(word: string): Result<string, InvalidEndpoint> {
   return checked(scheme === undefined ? `http:${word}` : word, unparsable)
 }
 
-/** As `parseEndpoint`, and `HOST:PORT` as well: our addition. */
+/** Like `parseEndpoint`, but also accepts `HOST:PORT`, which etcdctl does not. */
 export function parseLenientEndpoint(word: string): Result<string, InvalidEndpoint> {
   const isHostAndPort = /^(\[[^\]/]+\]|[^:/?#@]+)(:\d+)?$/.test(word)
   return parseEndpoint(isHostAndPort ? `http://${word}` : word)

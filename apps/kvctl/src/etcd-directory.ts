@@ -1,9 +1,9 @@
 /**
- * The v2 tree in the data directory of a real etcd, 2.x or 3.x up to 3.5: its newest whole snapshot and every entry of the log
- * after it. The directory is only read, and may be in use.
+ * Reads the v2 tree from the data directory of a real etcd (2.x to 3.5): the newest intact snapshot, and every log
+ * entry after it. The directory is only read and may be in use.
  *
- * Files: `member/snap/TERM-INDEX.snap` is a message of checksum and content, whose content is the tree as JSON;
- * `member/wal/SEQUENCE-INDEX.wal` holds records, each behind its length (docs/rules/etcd-v2.md §5.6).
+ * `member/snap/TERM-INDEX.snap` is a protobuf message with a checksum and the tree as JSON.
+ * `member/wal/SEQUENCE-INDEX.wal` holds length-prefixed records (docs/rules/etcd-v2.md §5.6).
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,10 +15,10 @@ import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 import { bytesIn, numberIn, readMessage } from './protobuf.ts'
 
-/** The tree with the last entry that is in it. */
+/** The tree, with the index and term of the last applied entry. */
 export type EtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
 
-/** @throws KvctlError for what is no data directory of etcd, and for one that is damaged */
+/** @throws KvctlError if the path is not an etcd data directory, or is damaged */
 export function readEtcdDirectory(directory: string): EtcdStore {
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const entries = readLog(join(directory, 'member/wal'), snapshot.index)
@@ -32,7 +32,7 @@ export function readEtcdDirectory(directory: string): EtcdStore {
     index = entry.index
     term = entry.term
     for (const command of commands) {
-      // One of our own ends no more than a thousand keys; what is over was over for etcd at once.
+      // Our expiry command removes at most a thousand keys, whereas etcd expired all due keys at once, so repeat it.
       do store.apply(command, { index, timeMs: 0 })
       while (command.kind === 'sync' && (store.nextDeadlineMs ?? Number.POSITIVE_INFINITY) <= command.timeMs)
     }
@@ -57,7 +57,7 @@ function filesIn(folder: string, ending: string): readonly string[] {
   }
 }
 
-/** The newest that is whole; without any, an empty tree before the first entry. */
+/** Returns the newest intact snapshot, or an empty tree at index 0 if there is none. */
 function newestSnapshot(folder: string): EtcdStore {
   for (const path of [...filesIn(folder, '.snap')].reverse()) {
     const file = readMessage(readFileSync(path))
@@ -90,7 +90,7 @@ function treeOf(path: string, json: Uint8Array): Store {
   return createStoreFromNodes(written.CurrentIndex, nodesOf(written.Root))
 }
 
-/** Directories before what is in them. No recursion: how deep a tree is was up to etcd's clients. */
+/** Yields each directory before its children. Iterative, because etcd's clients controlled the depth of the tree. */
 function* nodesOf(root: WrittenNode): Generator<ImportedNode> {
   const open = Object.values(root.Children ?? {}).reverse()
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
@@ -101,14 +101,17 @@ function* nodesOf(root: WrittenNode): Generator<ImportedNode> {
       modifiedIndex: node.ModifiedIndex,
       deadlineMs: node.ExpireTime.startsWith('0001-') ? undefined : Date.parse(node.ExpireTime),
     }
-    // Last first, so that they are made in the order of their names.
+    // Pushed in reverse, so that the children are popped in name order.
     if (node.Children !== null) open.push(...Object.values(node.Children).reverse())
   }
 }
 
 const recordType = { entry: 2, checksum: 4 } as const
 
-/** Entries after an index, in order, the last one of each: a new leader writes over what was never committed. */
+/**
+ * Returns the entries after an index, in order. For each index the last record wins, because a new leader overwrites
+ * uncommitted entries.
+ */
 function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
   const entries: EtcdEntry[] = []
   const files = filesIn(folder, '.wal')
@@ -118,7 +121,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
     const bytes = readFileSync(path)
     for (let at = 0; at + 8 <= bytes.length; ) {
       const length = bytes.readUIntLE(at, 6)
-      // Zeros were put there ahead of use.
+      // The rest of the file is preallocated zeros.
       if (length === 0) break
       const end = at + 8 + length
       const record = end > bytes.length ? undefined : readMessage(bytes.subarray(at + 8, end))
@@ -126,16 +129,16 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       const type = record === undefined ? 0 : numberIn(record, 1)
       const expected = type === recordType.checksum ? checksum : crc32c(checksum, data)
       const found = record === undefined ? -1 : numberIn(record, 2)
-      // The first file that is left goes on from the sum of one that is gone.
+      // The oldest remaining file continues the checksum of a file that was purged.
       const isFirst = type === recordType.checksum && checksum === 0
       if (found !== expected && !isFirst) {
-        // A write that was cut off was never acknowledged. Only nothing may follow it.
+        // A torn write was never acknowledged. It is harmless only at the end of the last file.
         if (path === files.at(-1) && bytes.subarray(end).every((byte) => byte === 0)) break
         throw damaged(path, `the record at byte ${at} fails its checksum`)
       }
       checksum = found
       if (type === recordType.entry) put(entries, data, afterIndex)
-      // The top byte says by how much the record is padded; 2.x pads nothing.
+      // The top byte holds the record's padding. etcd 2.x does not pad.
       const top = bytes[at + 7] ?? 0
       at = end + (top >= 0x80 ? top & 7 : 0)
     }
@@ -149,6 +152,6 @@ function put(entries: EtcdEntry[], data: Uint8Array, afterIndex: number): void {
   const index = numberIn(message, 3)
   if (index <= afterIndex) return
   while ((entries.at(-1)?.index ?? 0) >= index) entries.pop()
-  // A copy: the file it is part of has 64 MB.
+  // Copy the bytes, so that the entry does not keep the 64 MB file buffer alive.
   entries.push({ index, term: numberIn(message, 2), type: numberIn(message, 1), data: bytesIn(message, 4).slice() })
 }

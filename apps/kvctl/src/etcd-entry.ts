@@ -1,6 +1,6 @@
 /**
- * What an entry in the log of a real etcd does to its v2 tree, as commands of ours. Pure. Entries of 2.x and of 3.x up to 3.5;
- * what they do to the v3 keys is nothing here.
+ * Translates a log entry of a real etcd (2.x to 3.5) into our commands for the v2 tree. Changes to v3 keys are ignored.
+ * Pure.
  *
  * @see docs/rules/etcd-v2.md §1.5, §1.6, §2.1
  */
@@ -12,23 +12,23 @@ import { bigintIn, bytesIn, type Message, numberIn, readMessage } from './protob
 export type EtcdEntry = {
   readonly index: number
   readonly term: number
-  /** 0: a request, 1: a change of members. */
+  /** Raft's entry type: 0 is a request, 1 a membership change. */
   readonly type: number
   readonly data: Uint8Array
 }
 
-/** The commands of an entry, in their order. Undefined: its bytes are no entry of etcd. */
+/** Returns an entry's commands in order, or `undefined` if its bytes are not an etcd entry. */
 export function commandsOf({ type, data }: EtcdEntry): readonly Command[] | undefined {
   if (data.length === 0) return []
   const message = readMessage(data)
   if (message === undefined) return undefined
   if (type === 1) return memberChange(message)
-  // From 3.0 on a request may stand in another message, beside those of the v3 API.
+  // Since 3.0, a v2 request may be wrapped in the InternalRaftRequest that also carries v3 requests.
   const method = textOf(bytesIn(message, 2))
   if (/^[A-Z]+$/.test(method)) return requestOf(message, method)
   const inner = message.has(2) ? readMessage(bytesIn(message, 2)) : undefined
   if (inner !== undefined) return requestOf(inner, textOf(bytesIn(inner, 2)))
-  // 3.5: the version of the cluster, and what a member says of itself.
+  // etcd 3.5 has its own requests for the cluster version and for a member's attributes.
   if (message.has(1300)) return [set('/0/version', '')]
   return message.has(1301) ? [set('/0/members/attributes', '')] : []
 }
@@ -45,7 +45,7 @@ const set = (path: ByteString, value: ByteString): Command => ({
   isRefresh: false,
 })
 
-/** Members are in the tree, and take indexes there. */
+/** etcd keeps its members in the v2 tree, so a membership change advances the tree's index. */
 function memberChange(change: Message): readonly Command[] {
   const path = `/0/members/${bigintIn(change, 3).toString(16)}`
   const raftAttributes = { path: `${path}/raftAttributes`, value: '{}', deadlineMs: undefined }
@@ -90,12 +90,12 @@ function requestOf(request: Message, method: string): readonly Command[] {
     case 'SYNC':
       return [{ kind: 'sync', timeMs: msOf(BigInt.asIntN(64, bigintIn(request, 15))) }]
     default:
-      // QGET: a read in its place in the log.
+      // QGET is a quorum read, which changes nothing.
       return []
   }
 }
 
-/** As etcd's store takes a path: its own requests for users and roles end in a slash. */
+/** Normalizes a path as etcd's store does. etcd's own requests for users and roles end in a slash. */
 function cleaned(path: ByteString): ByteString {
   const key = canonicalKey(path)
   return key.length > 1 && key.endsWith('/') ? key.slice(0, -1) : key
@@ -111,7 +111,7 @@ function compareOf(request: Message): Compare | undefined {
   }
 }
 
-/** 2000-01-01: a new key that would end before it lives for ever. */
+/** 2000-01-01. etcd treats a new key with an earlier expiry as permanent. */
 const earliestNs = 946_684_800_000_000_000n
 
 const msOf = (ns: bigint): NonNullable<DeadlineMs> => Number(ns / 1_000_000n) + Number(ns % 1_000_000n) / 1e6

@@ -1,6 +1,6 @@
 /**
- * Failures in etcdctl's words and with its exit codes: what went wrong is known to `@cluster/kv-client`, here is only how
- * it is said.
+ * Prints failures with etcdctl's messages and exit codes. `@cluster/kv-client` classifies them; this file only words
+ * them.
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
@@ -12,12 +12,12 @@ import { exitCode, type Surroundings } from './command.ts'
 import { errnoTexts } from './file-failure.ts'
 
 export type KvctlErrorCode =
-  /** Words that a command cannot work with, or a file that it cannot read. */
+  /** A command's arguments are unusable, or it cannot read a file. */
   | 'kvctl/failed'
-  /** What etcdctl reports with `Error:` in front. */
+  /** A mistake that etcdctl prints with the prefix `Error:`. */
   | 'kvctl/bad-argument'
 
-/** A command that ends here: the message is what is printed, `exit` how the program ends. */
+/** An error that ends a command. Its message is printed, and `exit` becomes the exit code. */
 export class KvctlError extends ClusterError<KvctlErrorCode> {
   override readonly name = 'KvctlError'
   readonly exit: number
@@ -35,12 +35,12 @@ export class KvctlError extends ClusterError<KvctlErrorCode> {
 /** An argument that is missing or wrong: `Error:  key required`, exit 1. */
 export const badArgument = (message: string): KvctlError => new KvctlError('kvctl/bad-argument', message)
 
-/** A failure that is printed as it stands, exit 1. */
+/** A failure whose message is printed unchanged, with exit code 1. */
 export const failed = (message: string, hint?: string): KvctlError => new KvctlError('kvctl/failed', message, { hint })
 
 type Told = Pick<Surroundings, 'io' | 'program'>
 
-/** Prints what a command threw and gives its exit code: 4 for everything that the store or the way to it said. */
+/** Prints a command's error and returns the exit code, which is 4 for errors from the store or the connection. */
 export function printFailure(told: Told, error: unknown, storeExit: number = exitCode.serverError): number {
   const { io } = told
   if (error instanceof KvctlError) {
@@ -61,7 +61,7 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
   return storeExit
 }
 
-/** Prints it the way members, users and roles do: the bare message, exit 1. */
+/** Prints an error as the member, user and role commands do: the bare message, with exit code 1. */
 export function printPlainFailure(told: Told, error: unknown): number {
   if (!isV2ApiError(error)) return printFailure(told, error)
   told.io.stderr.write(`${sayFailure(error)}\n`)
@@ -69,7 +69,7 @@ export function printPlainFailure(told: Told, error: unknown): number {
   return exitCode.badArgument
 }
 
-/** What to do, for who calls us `kvctl`: etcdctl has no such line. */
+/** Prints a remedy, but only under the name `kvctl`: etcdctl has no such line. */
 function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): void {
   if (program !== 'kvctl') return
   const remedy = match(failure)
@@ -86,7 +86,7 @@ function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): v
   if (remedy !== undefined) io.stderr.write(`${remedy}\n`)
 }
 
-/** Over https, a connection that ends early is mostly about certificates, and the error says what to do about them. */
+/** An HTTPS connection that closes early usually has a certificate problem, and the error carries the remedy. */
 function tlsRemedy(attempt: V2Attempt): string | undefined {
   if (attempt.kind !== 'unreachable' || !attempt.endpoint.startsWith('https:')) return undefined
   const { error } = attempt
@@ -97,14 +97,14 @@ function tlsRemedy(attempt: V2Attempt): string | undefined {
 const rootRemedy = (message: string): string | undefined =>
   /no root user/i.test(message) ? 'add one: kvctl user add root' : undefined
 
-/** By etcd's error codes. */
+/** Remedies by etcd error code. */
 const remedies: ReadonlyMap<number, string> = new Map([
   [102, 'it is a directory: list it with "kvctl ls", remove it with "kvctl rm --recursive"'],
   [108, 'remove it with everything in it: "kvctl rm --recursive"'],
   [110, 'log in with --username NAME'],
 ])
 
-/** One line, without the reasons of each endpoint. */
+/** Describes a failure in one line, without the details of each endpoint. */
 export const sayFailure = ({ code, failure, message }: V2ApiError): string =>
   match({ code, failure })
     .with(
@@ -128,7 +128,10 @@ export const sayFailure = ({ code, failure, message }: V2ApiError): string =>
 const isAlone = (error: V2ApiError): boolean =>
   error.failure.kind === 'unavailable' && error.failure.attempts.length === 0
 
-/** Whether no endpoint could be connected to, or none answered in time: exit 2 where etcdctl asks for the members. */
+/**
+ * Whether no endpoint accepted a connection or answered in time. etcdctl exits with 2 if that happens while it syncs
+ * the members.
+ */
 export const isConnectionFailure = (error: V2ApiError): boolean =>
   error.failure.kind === 'unavailable' &&
   error.failure.attempts.every(
@@ -147,7 +150,7 @@ const connectionCodes: ReadonlySet<string> = new Set([
 
 const codeOf = (error: unknown): string => (isClusterError(error) ? error.code : '')
 
-/** Why one endpoint gave no answer, in a line. */
+/** Describes in one line why an endpoint did not answer. */
 export const sayAttempt = (attempt: V2Attempt): string =>
   match(attempt)
     .with(
@@ -161,7 +164,7 @@ export const sayAttempt = (attempt: V2Attempt): string =>
     .with({ kind: 'unreachable' }, ({ endpoint, error }) => sayUnreachable(endpoint, error))
     .exhaustive()
 
-/** Why an address could not be asked, in the words of the system. */
+/** Describes a connection failure with the operating system's error text. */
 export function sayUnreachable(endpoint: string, error: unknown): string {
   const { host, hostname } = new URL(endpoint)
   const cause = systemCause(error)
@@ -188,7 +191,7 @@ export function sayUnreachable(endpoint: string, error: unknown): string {
 
 type SystemCause = { readonly code: unknown; readonly address?: string; readonly port?: number }
 
-/** The system's error behind ours; of several (a name with two addresses) the first. */
+/** Finds the system error among the causes. If a name has several addresses, returns the first one's error. */
 function systemCause(error: unknown): SystemCause | undefined {
   if (error instanceof AggregateError && error.errors.length > 0) return systemCause(error.errors[0])
   if (!(error instanceof Error)) return undefined

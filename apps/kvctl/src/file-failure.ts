@@ -1,13 +1,13 @@
-/** Failed file operations, in the words of the system's C library. */
+/** Error messages for file operations, with the C library's errno texts. */
 
-/** What the system says of a failure: `open /x: no such file or directory`. */
+/** Describes a failed file operation as Go does: `open /x: no such file or directory`. */
 export function fileFailure(verb: string, path: string, error: unknown): string {
   const errno = error instanceof Error && 'code' in error ? String(error.code) : ''
   const said = errnoTexts[errno] ?? (error instanceof Error ? error.message : String(error))
   return `${verb} ${path}: ${said}`
 }
 
-/** The system's errors in its C library's words. */
+/** The C library's text for each errno name. */
 export const errnoTexts: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',

@@ -1,19 +1,22 @@
-/** What an import writes into a store, wherever it comes from. */
+/** The keys that `import` writes, in one form for all sources. */
 import type { V2Node } from '@cluster/kv-client'
 import type { Store, StorePath } from '@cluster/kv-store/v2'
 import { textOf } from '@cluster/prelude'
 
 export type ImportedKey = {
   readonly key: string
-  /** Bytes where they are no text. Undefined: a directory, which only stands for itself when nothing is in it or it ends. */
+  /**
+   * Bytes if the value is not valid text. `undefined` marks a directory, which is listed only if it is empty or has a
+   * TTL.
+   */
   readonly value: string | Uint8Array | undefined
-  /** Absent: never. */
+  /** Absent if the key never expires. */
   readonly expiresMs?: number | undefined
 }
 
-/** The keys of a store, hidden ones too, and the directories that would not be there without being named. */
+/** Yields a store's keys, including hidden ones, and the directories that writing those keys would not recreate. */
 export function* keysOfStore(store: Store, directory: StorePath = '/1'): Generator<ImportedKey> {
-  // No recursion: how deep a tree is was up to whoever wrote it.
+  // Iterative, because clients controlled the depth of the tree.
   const open: StorePath[] = [directory]
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
     const names = store.childrenOf(path)
@@ -30,7 +33,7 @@ export function* keysOfStore(store: Store, directory: StorePath = '/1'): Generat
   }
 }
 
-/** The same of a tree as a server shows it. */
+/** Like `keysOfStore`, for a tree that a server returned. */
 export function* keysOfNode(root: V2Node): Generator<ImportedKey> {
   const open = [root]
   for (let node = open.pop(); node !== undefined; node = open.pop()) {

@@ -1,4 +1,4 @@
-/** kvctl, and etcdctl when it is called by that name: the real surroundings, signals, the exit code. */
+/** Entry point of kvctl and etcdctl: the real ports, signals and the exit code. */
 import { basename } from 'node:path'
 import { ioOf, readPassword } from '@cluster/cli'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -10,7 +10,7 @@ const interruption = new AbortController()
 const calledAs = basename(process.argv[1] ?? '').replace(/\.[cm]?js$/, '')
 const program: ProgramName = calledAs === 'etcdctl' ? 'etcdctl' : 'kvctl'
 
-// The first interrupt ends waits and requests; a second one ends the program where it stands.
+// The first interrupt aborts waits and requests; a second one kills the process.
 process.once('SIGINT', () => interruption.abort())
 
 // No top-level await: the program is bundled as CommonJS. The exit code is set, not forced, so that output is flushed.

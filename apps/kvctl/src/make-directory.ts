@@ -1,4 +1,4 @@
-/** Data directories that are made here: a backup, or what was taken over from an etcd. */
+/** Creates new data directories, for `backup` and `import --to`. */
 import { randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
@@ -9,10 +9,10 @@ import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
 /**
- * Makes a directory that appears under its name only when it is whole and on the disk.
+ * Creates a directory atomically: it appears under its name only when it is complete and flushed.
  *
  * @param to must not exist, or be empty
- * @param fill makes and fills the directory that it is given
+ * @param fill creates and fills the temporary directory that it is given
  * @throws KvctlError
  */
 export async function makeDirectory(to: string, fill: (aside: string) => Promise<void>): Promise<void> {
@@ -40,7 +40,7 @@ async function refuseFilled(directory: string): Promise<void> {
   if (names.length > 0) throw failed(`${directory} is not empty`, 'name a directory that does not exist yet')
 }
 
-/** Ids that nobody has: hex in its shortest form, never zero. */
+/** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */
 export const newIdentity = (): Pick<LogIdentity, 'clusterId' | 'memberId'> => ({
   clusterId: newId(),
   memberId: newId(),
@@ -48,7 +48,7 @@ export const newIdentity = (): Pick<LogIdentity, 'clusterId' | 'memberId'> => ({
 
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
-/** Closes a log after the work with it. If both fail, the failure of the work counts. */
+/** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
 export async function closingAfter<T>(log: Log, work: () => Promise<T>): Promise<T> {
   let result: T
   try {
@@ -57,7 +57,7 @@ export async function closingAfter<T>(log: Log, work: () => Promise<T>): Promise
     try {
       log.close()
     } catch {
-      // A log that could not be written cannot be ended in order either.
+      // Closing a log also fails after a write has failed; keep the first error.
     }
     throw error
   }

@@ -1,4 +1,4 @@
-/** From the global flags to a client: endpoints, TLS, credentials, who the members are. */
+/** Creates the API client from the global flags: endpoints, TLS, credentials and the member sync. */
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
 import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
@@ -9,11 +9,11 @@ import { endpointWords, parseEndpoint, parseLenientEndpoint } from './endpoints.
 import { failed, isConnectionFailure, KvctlError, printFailure } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
-/** Ends a request that takes too long altogether (`--total-timeout`), or when the program is interrupted. */
+/** A signal that fires after `--total-timeout`, or on an interrupt. */
 export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
   AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.totalTimeout)))])
 
-/** Does something with a client whose endpoints are the members' published addresses. */
+/** Runs `use` with a client whose endpoints are synced to the members' advertised URLs, unless `--no-sync` is given. */
 export async function withApi(context: Context, use: (api: V2Api) => Promise<number>): Promise<number> {
   return await withUnsyncedApi(context, async (api) => {
     if (!context.globals.noSync) {
@@ -25,7 +25,7 @@ export async function withApi(context: Context, use: (api: V2Api) => Promise<num
   })
 }
 
-/** Does something with a client that asks the endpoints as they were given. */
+/** Runs `use` with a client that keeps the configured endpoints. */
 export async function withUnsyncedApi(context: Context, use: (api: V2Api) => Promise<number>): Promise<number> {
   await using api = await openApi(context)
   return await use(api)
@@ -42,7 +42,7 @@ async function openApi(context: Context): Promise<V2Api> {
     ...credentials,
     requestTimeoutMs: Math.max(1, Math.ceil(globals.timeout)),
     random,
-    // A value may have megabytes: nobody quotes them for nothing.
+    // Only with `--debug`, because quoting a value of several megabytes is expensive.
     ...(globals.debug ? { onRequest: (request) => debug(context, `cURL Command: ${curlLine(request)}`) } : {}),
   })
 }
@@ -79,7 +79,7 @@ async function discover({ resolveService }: Context, domain: string): Promise<re
   return found.flat()
 }
 
-/** The files that the flags name. */
+/** Reads the TLS files that the flags or variables name. */
 export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
   const caFile = globals.caFile || io.env['ETCDCTL_CA_FILE'] || undefined
   const files = {
@@ -88,7 +88,7 @@ export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
     certFile: globals.certFile || io.env['ETCDCTL_CERT_FILE'] || undefined,
     keyFile: globals.keyFile || io.env['ETCDCTL_KEY_FILE'] || undefined,
   }
-  // What cannot be opened is said as etcdctl says it; what is wrong inside as our library does.
+  // Report a file that cannot be opened with etcdctl's message. Invalid contents get our library's message below.
   for (const file of [files.certFile, files.keyFile, files.caFile]) {
     if (file === undefined) continue
     await readFile(file).catch((error: unknown) => {
@@ -103,15 +103,15 @@ export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
 
 export type Credentials = { readonly username?: string; readonly password?: string }
 
-/** Asks for the password where a name alone is given. */
+/** Returns the credentials, and prompts for the password if only a user name is given. */
 export async function credentialsOf({ globals, io, readPassword }: Context): Promise<Credentials> {
-  // A variable, because everybody on the machine may read the words of a command line.
+  // The variable exists because every user of the machine can read a command line.
   const word = globals.username || (io.env['ETCDCTL_USERNAME'] ?? '')
   if (word === '') return {}
   return await splitCredentials(word, () => readPassword('Password: '))
 }
 
-/** `NAME:PASSWORD` at its first colon; without one the password is asked for. */
+/** Splits `NAME:PASSWORD` at its first colon. Without a colon, prompts for the password. */
 export async function splitCredentials(
   word: string,
   ask: () => Promise<string>,
@@ -121,7 +121,7 @@ export async function splitCredentials(
   return { username: word.slice(0, colon), password: word.slice(colon + 1) }
 }
 
-/** Prints and gives the exit code of a failure. */
+/** Syncs the endpoints with the member list. On failure, prints the error and returns the exit code. */
 async function sync(context: Context, api: V2Api): Promise<number | undefined> {
   const { io, signal } = context
   const before = api.endpoints().join(',')

@@ -1,7 +1,7 @@
-/** What a peer URL must look like, in etcdctl's words. Pure. */
+/** Validates a peer URL, with etcdctl's error messages. Pure. */
 import { parseEndpoint } from './endpoints.ts'
 
-/** Why this is no peer URL; `undefined` when it is one. */
+/** Returns the reason why the text is not a valid peer URL, or `undefined`. */
 export function checkPeerUrl(text: string): string | undefined {
   const trimmed = text.trim()
   const [, scheme = '', authority = '', path = ''] =

@@ -1,5 +1,5 @@
 /**
- * The three forms of a key's answer.
+ * Prints the response to a key operation in etcdctl's three output formats.
  *
  * @see docs/rules/etcd-v2.md §7.3
  */
@@ -7,7 +7,10 @@ import { renderGoJson } from '@cluster/go-text'
 import type { V2Event, V2Node } from '@cluster/kv-client'
 import type { Context } from './command.ts'
 
-/** Prints an event in the form that `--output` names. An unknown form is said on stderr, and counts as success. */
+/**
+ * Prints an event in the format of `--output`. As in etcdctl, an unknown format is reported on stderr but is not a
+ * failure.
+ */
 export function printEvent({ io, globals }: Context, event: V2Event): void {
   const form = globals.output
   const render = forms[form]
@@ -34,7 +37,10 @@ const forms: Readonly<Record<string, (event: V2Event) => string>> = {
     `{"action":${renderGoJson(action)},"node":${renderNode(node)},"prevNode":${prevNode === undefined ? 'null' : renderNode(prevNode)}}\n`,
 }
 
-/** The client's own shape, which is not the server's: tools/vectors/sets/etcdctl-v2/output-forms.json. */
+/**
+ * etcdctl prints its client's JSON shape, which differs from the server's:
+ * tools/vectors/sets/etcdctl-v2/output-forms.json.
+ */
 function renderNode({ key, isDirectory, value, nodes, createdIndex, modifiedIndex, ...times }: V2Node): string {
   const members = [
     `"key":${renderGoJson(key)}`,

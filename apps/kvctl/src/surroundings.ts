@@ -1,4 +1,4 @@
-/** The real world around the program, as far as only some commands need it: terminal, processes, name service. */
+/** Adapters that only some commands need, and that load on demand: child processes and DNS. */
 import { spawn } from 'node:child_process'
 import { resolveSrv } from 'node:dns/promises'
 import { accessSync, constants, statSync } from 'node:fs'
@@ -7,9 +7,9 @@ import type { Started } from './command.ts'
 import { errnoTexts } from './file-failure.ts'
 
 /**
- * Starts a program with our environment and more of it. It writes where we write, and outlives us.
+ * Spawns a program with our environment plus `added`. It inherits stdout and stderr and may outlive this process.
  *
- * @returns what went wrong in etcdctl's words: tools/vectors/sets/etcdctl-v2/exec-watch.json
+ * @returns on failure, etcdctl's message: tools/vectors/sets/etcdctl-v2/exec-watch.json
  */
 export function startProgram(argv: readonly string[], added: Readonly<Record<string, string>>): Promise<Started> {
   const [name = '', ...args] = argv
@@ -61,7 +61,7 @@ function whyNotRunnable(path: string): string | undefined {
   }
 }
 
-/** Hosts and ports of a DNS service, by priority and then weight; none when there is no answer. */
+/** Resolves a DNS SRV name to hosts and ports, ordered by priority and then weight. Empty if there is no answer. */
 export async function resolveService(name: string): Promise<readonly { host: string; port: number }[]> {
   const records = await resolveSrv(name).catch(() => [])
   return records

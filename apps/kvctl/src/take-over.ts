@@ -1,6 +1,6 @@
 /**
- * The tree of an etcd as a data directory of ours: keys with their indexes and deadlines, users, roles and the auth flag. Who
- * the members were stays behind: the directory begins a cluster of its own.
+ * Writes an etcd's tree as a kvd data directory: keys with their indexes and TTLs, users, roles and the auth flag. The
+ * membership is not copied, so the directory starts a new cluster.
  */
 import { encodeSnapshotHead } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'

@@ -1,5 +1,5 @@
-/** Of this program; the same as in package.json (a test holds them together). */
+/** This program's version. A test checks that it matches package.json. */
 export const version = '0.1.0'
 
-/** What the program says it is when it is called `etcdctl`: the version whose behaviour it has. */
+/** The version that the program reports as `etcdctl`: the release whose behaviour it imitates. */
 export const etcdctlVersion = '2.3.8'

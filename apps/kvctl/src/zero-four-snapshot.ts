@@ -1,12 +1,12 @@
 /**
- * The store inside a snapshot of etcd 0.4. Pure. A file is the store's JSON, or a JSON object that carries it in `state`
- * as base64, with or without a checksum line ahead of it. Nodes: `Path`, `Value`, `ExpireTime` (RFC 3339, the year 1
- * for never), `Children` by name (null for a file).
+ * Reads the keys from a snapshot of etcd 0.4. Pure. The file is the store's JSON, or a JSON object with that JSON in
+ * `state` as base64; a checksum line may come first. A node has `Path`, `Value`, `ExpireTime` (RFC 3339; year 1 means
+ * never) and `Children` by name (null for a file).
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ImportedKey } from './imported-keys.ts'
 
-/** The keys of a snapshot, in the order of their names, hidden ones left out but for those below `hidden`. */
+/** Returns a snapshot's keys in name order. Hidden keys are omitted unless they are below a path in `hidden`. */
 export function keysOfSnapshot(text: string, hidden: readonly string[]): Result<readonly ImportedKey[], string> {
   const store = storeIn(text)
   if (!store.ok) return store

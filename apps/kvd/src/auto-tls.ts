@@ -1,7 +1,7 @@
 /**
- * `--auto-tls` and `--peer-auto-tls`: a certificate that a member makes for itself, beside its data directory, which
- * holds nothing but data. The connection is encrypted, but only those who were given the certificate know who is at the
- * other end.
+ * `--auto-tls` and `--peer-auto-tls`: a member generates its own certificate and stores it next to the data directory,
+ * which holds only data. Connections are encrypted, but a client can authenticate the member only if it was given that
+ * certificate.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,13 +9,14 @@ import { ensureDirectory } from '@cluster/fs'
 import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
 
 const monthMs = 30 * 86_400_000
-/** It is renewed only at a start, and a member may run for years. */
+/** Ten years, because the certificate is renewed only at start-up and a member may run for years. */
 const lifetimeMs = 120 * monthMs
 
 /**
- * The files of the certificate: `DATA-tls/client/cert.pem`. A new one is made if there is none, or if it expires within a month.
+ * Returns the certificate's files (`DATA-tls/client/cert.pem`). Generates a new certificate if there is none, or if it
+ * expires within a month.
  *
- * @param names by which the member is dialled
+ * @param names the host names and addresses that clients dial
  */
 export async function ownCertificate(
   dataDirectory: string,
@@ -27,7 +28,7 @@ export async function ownCertificate(
   const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
   if (existsSync(certFile) && readCertificate(readFileSync(certFile)).notAfter.getTime() - nowMs > monthMs)
     return { certFile, keyFile }
-  // Its authority signs nothing else: the key is not kept.
+  // A single-use CA: its key is discarded after signing.
   const authority = await createAuthority({ subject: 'kvd, made by itself' })
   const key = await createKey()
   const all = [...new Set([...names, 'localhost', '127.0.0.1'])]
@@ -40,7 +41,7 @@ export async function ownCertificate(
   })
   ensureDirectory(folder, 0o700)
   writeFileSync(keyFile, renderKey(key), { mode: 0o600 })
-  // With its authority, so that the file also serves clients as the one that they trust.
+  // The CA certificate is appended, so that clients can use the same file as their CA file.
   writeFileSync(certFile, `${certificate.pem}${authority.certificate.pem}`)
   return { certFile, keyFile }
 }

@@ -1,4 +1,4 @@
-/** From a configuration to a running server: adapters, listeners, figures. */
+/** Builds a running server from the configuration: adapters, listeners and metrics. */
 import { readFile } from 'node:fs/promises'
 import { DaemonError, type Metrics } from '@cluster/daemon'
 import {
@@ -20,11 +20,11 @@ export type Surroundings = {
   readonly log: Logger
   readonly metrics: Metrics
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-  /** The built file of the store's threads. */
+  /** The bundled script of the store's worker threads. */
   readonly workerFile: string
   readonly processFacts: NonNullable<ServerOptions['processFacts']>
   readonly setDebug: (isOn: boolean) => void
-  /** Gives up the start. */
+  /** Aborts the start-up. */
   readonly signal: AbortSignal
   readonly onFatal: (error: Error) => void
 }
@@ -95,7 +95,7 @@ async function readPassword(file: string): Promise<string> {
   return line
 }
 
-/** The files that were given, or those of a certificate that is made here. */
+/** Returns the configured TLS files, or those of an auto-generated certificate. */
 async function withCertificate(config: KvdConfig, side: 'client' | 'peer', nowMs: number): Promise<KvdConfig['tls']> {
   const [given, urls] =
     side === 'client' ? [config.tls, httpsNames(config)] : [config.peerTls, config.peerUrls.map(hostOf)]
@@ -106,7 +106,7 @@ async function withCertificate(config: KvdConfig, side: 'client' | 'peer', nowMs
 const readTls = ({ certFile, keyFile, crlFile, trustedCaFile, isClientCertRequired }: KvdConfig['tls']) =>
   followTlsFiles({ certFile, keyFile, crlFile, caFile: isClientCertRequired ? trustedCaFile : undefined })
 
-/** Members also connect to each other: they need the authority, whether it is asked for or not. */
+/** Members also dial each other, so they need the CA even if client certificates are not required. */
 const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
   ...(await readTls({ ...files, isClientCertRequired: true })),
   clientAuth: files.isClientCertRequired ? 'required' : 'none',
@@ -114,7 +114,7 @@ const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
   allowedClients: 'peers',
 })
 
-/** By what clients ask over https: what the member list names, and where it listens but for "everywhere". */
+/** The host names that HTTPS clients dial: those of the advertised URLs, and of the listen URLs except wildcards. */
 const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): readonly string[] => {
   const urls = [...advertiseClientUrls, ...listenClientUrls].filter((url) => url.startsWith('https:'))
   return [...new Set(urls.map(hostOf))].filter((name) => name !== '0.0.0.0' && name !== '::')
@@ -123,12 +123,12 @@ const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): reado
 const listenOn = (urls: readonly string[], tls: ServerTls | undefined) =>
   urls.map((url) => ({ address: addressOf(url), tls: url.startsWith('https:') ? tls : undefined }))
 
-/** The address in a URL whose form the configuration has checked. */
+/** Converts a URL that the configuration has already validated to a listen address. */
 function addressOf(url: string): ListenAddress {
   const socket = url.startsWith('unix:') ? parseListenAddress(url) : undefined
   if (socket?.ok === true) return socket.value
   const { port } = new URL(url)
-  // The default port of a scheme is no part of what URL gives back.
+  // `URL` reports the scheme's default port as an empty string.
   const given = port === '' ? (url.startsWith('https:') ? 443 : 80) : Number(port)
   return { kind: 'tcp', host: hostOf(url), port: given }
 }

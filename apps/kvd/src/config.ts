@@ -1,7 +1,4 @@
-/**
- * From the given flags to a configuration that is known to be right. Rules and texts: docs/rules/etcd-v2.md §5.1, §6.
- * Pure.
- */
+/** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
 import { flagName } from '@cluster/cli'
 import type { ClusterSource, ProxySettings, RoleOptions } from '@cluster/kv-server'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -14,7 +11,7 @@ export type KvdConfig = {
   readonly name: string
   readonly dataDirectory: string
   readonly snapshotCount: number
-  /** 0: all are kept. */
+  /** Number of snapshots to keep; 0 keeps all. */
   readonly snapshotsMax: number
   readonly heartbeatMs: number
   readonly electionTimeoutMs: number
@@ -24,22 +21,22 @@ export type KvdConfig = {
   readonly clusterToken: string
   readonly source: ClusterSource
   readonly intent: RoleOptions['intent']
-  /** Also for one that was to be a member, and has found the cluster full. */
+  /** Also used by a would-be member that falls back to a proxy because discovery found the cluster full. */
   readonly proxy: ProxySettings
   /** Where to listen for other members; empty for a member that is alone. */
   readonly listenPeerUrls: readonly string[]
   readonly peerTls: TlsFiles
   readonly isStrictReconfiguration: boolean
   readonly corsOrigins: readonly string[]
-  /** Empty: not given. */
+  /** Empty if the flag was not given. */
   readonly hostWhitelist: readonly string[]
   readonly tls: TlsFiles
   readonly isDebug: boolean
   readonly logFormat: (typeof logFormats)[number]
   readonly isForcedNewCluster: boolean
-  /** Empty: the password of root stays. */
+  /** If empty, root's password is not reset. */
   readonly resetRootPasswordFile: string
-  /** What was given without effect, in words. */
+  /** Warnings to log, such as flags that have no effect. */
   readonly warnings: readonly string[]
 }
 
@@ -49,14 +46,14 @@ type TlsFiles = {
   readonly trustedCaFile: string | undefined
   readonly isClientCertRequired: boolean
   readonly crlFile: string | undefined
-  /** There is no certificate: one is to be made. */
+  /** No certificate was configured, so kvd generates one. */
   readonly isAuto: boolean
 }
 
 /**
- * The reason is for `error verifying flags, REASON. See 'kvd --help'.`
+ * Builds the configuration. An error is the REASON in `error verifying flags, REASON. See 'kvd --help'.`
  *
- * @param hasLog whether a member has run on a data directory; its log knows the cluster better than the flags do
+ * @param hasLog whether a data directory already has a log; the membership in the log overrides the flags
  */
 export function configOf(
   { values, sources }: Settings,
@@ -109,7 +106,7 @@ export function configOf(
   if (intent === 'join' && isAlone) {
     return err('-initial-cluster-state existing needs the other members in -initial-cluster')
   }
-  // A member that is told where to listen for others may get some later.
+  // A single member opens its peer port only if the flag was given, which allows adding members later.
   const listenPeerUrls = intent !== 'proxy' && (!isAlone || isGiven('listenPeerUrls')) ? values.listenPeerUrls : []
   const peerTls = {
     certFile: unlessEmpty(values.peerCertFile),
@@ -193,7 +190,10 @@ export function configOf(
   })
 }
 
-/** etcd listens wherever it is told to. So does kvd, but it warns. */
+/**
+ * Detects a listener that is reachable from the network without client certificates. Like etcd, kvd allows it, but
+ * warns.
+ */
 const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): boolean =>
   urls.some(
     (url) =>
@@ -202,7 +202,7 @@ const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): bo
 
 const onlyWithOthers = /^peer-(cert-file|key-file|client-cert-auth|trusted-ca-file|ca-file|crl-file|auto-tls)$/
 
-/** What is wrong with the flags that say how the cluster is found. */
+/** Checks the bootstrap flags (initial cluster, discovery) and returns the first problem. */
 function choiceProblem(
   {
     initialCluster,
@@ -251,7 +251,7 @@ function sourceOf(
   return { kind: 'list', members: names.map((name) => initial.filter(([one]) => one === name).map(([, url]) => url)) }
 }
 
-/** Members and their URLs. A name given without `-initial-cluster` stands in the default list. */
+/** Parses the initial members and their URLs. Without `-initial-cluster`, the default list uses this member's name. */
 function initialCluster(
   text: string,
   ownName: string | undefined,

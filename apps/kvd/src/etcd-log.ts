@@ -10,9 +10,9 @@ export type EtcdLogOptions = {
 }
 
 export type EtcdLogger = Logger & {
-  /** `false`: from now on only errors and what is above the given level. */
+  /** Turns debug messages on or off. */
   readonly setDebug: (isOn: boolean) => void
-  /** A line in etcd's own words, for the scripts and test rigs that wait for it. */
+  /** Writes a line exactly as etcd words it, for scripts and test rigs that wait for that line. */
   readonly say: (level: EtcdLevel, text: string) => void
 }
 

@@ -1,4 +1,4 @@
-/** Kinds of flags, and etcd's errors for invalid values. */
+/** Flag types whose error messages match etcd's. */
 import { defineFlag, type Flag, stringFlag } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
 import { parseListenAddress } from '@cluster/http'
@@ -17,7 +17,7 @@ export const toggle = (help: string): Flag<boolean> =>
     },
   )
 
-/** A whole number from 0 on. */
+/** A non-negative integer. */
 export const count = (initial: number, help: string): Flag<number> =>
   defineFlag(
     { default: initial, help },
@@ -55,7 +55,7 @@ export const names = (help: string): Flag<readonly string[]> => list([], help, (
 export const urls = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, urlsProblem)
 
-/** URLs, and unix sockets beside them: etcd 2.3 knows none; ours are written as for the other daemons. */
+/** A list of URLs that may include Unix sockets. etcd 2.3 has no sockets; the syntax is that of our other daemons. */
 export const addresses = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, (items) => {
     const isUnix = (url: string): boolean => url.startsWith('unix:')
@@ -70,7 +70,9 @@ function socketsProblem(sockets: readonly string[]): string | undefined {
   return undefined
 }
 
-/** What is wrong with a list of URLs: each needs scheme http or https, host and port, and no path. */
+/**
+ * Validates URLs and returns the first problem. Each needs the scheme http or https, a host and a port, and no path.
+ */
 export function urlsProblem(all: readonly string[]): string | undefined {
   for (const url of all) {
     const [, scheme, rest] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? []

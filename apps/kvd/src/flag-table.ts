@@ -98,7 +98,7 @@ export const flagGroups = { member, clustering, proxy, security, 'logging and pr
 
 export const flags = { ...member, ...clustering, ...proxy, ...security, ...logging, ...unsafe }
 
-/** Flags of etcd 0.4 and of the v3 demonstration: taken without effect, with a warning. */
+/** Flags of etcd 0.4 and of etcd's v3 demo. They are accepted and ignored, with a warning. */
 export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
   ...[
     'cluster-active-size',
@@ -116,7 +116,9 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
   ...['force', 'snapshot', 'v', 'vv', 'experimental-v3demo'].map((name) => [name, toggle('')] as const),
 ])
 
-/** Flags of etcd 0.4 that would change which cluster this is: refused. */
+/**
+ * Flags of etcd 0.4 that are rejected, because ignoring them would change the cluster. Each maps to its replacement.
+ */
 export const refusedFlags: ReadonlyMap<string, string> = new Map([
   ['peers', 'initial-cluster'],
   ['peers-file', 'initial-cluster'],

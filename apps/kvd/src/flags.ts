@@ -1,4 +1,4 @@
-/** What a command line and an environment ask of kvd, in the words of etcd. Pure. */
+/** Reads kvd's flags and environment, with etcd's error messages. Pure. */
 import { flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoConfigRemark, readGoConfig } from '@cluster/daemon'
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
@@ -14,12 +14,12 @@ export type FlagOutcome =
       readonly notes: readonly { readonly level: 'info' | 'warn'; readonly text: string }[]
     }
   | { readonly kind: 'print'; readonly text: string }
-  /** Wrong syntax: to standard error, exit code 2. */
+  /** A syntax error: printed to stderr, exit code 2. */
   | { readonly kind: 'usage'; readonly message: string; readonly remedy: string }
   /** Exit code 1. */
   | { readonly kind: 'refused'; readonly message: string }
 
-/** A flag wins over its variable; an empty variable is none. */
+/** Parses the arguments and the environment. A flag wins over its variable; an empty variable counts as unset. */
 export function readFlags(
   argv: readonly string[],
   environment: ConfigInput['environment'],

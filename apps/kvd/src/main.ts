@@ -1,4 +1,4 @@
-/** kvd: flags to configuration, the server, signals, exit codes. */
+/** Entry point of kvd: flags, configuration, server, signals and exit codes. */
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
@@ -41,8 +41,8 @@ async function logOf({ logFormat, isDebug }: KvdConfig): Promise<KvdLog> {
 type EndingHost = ProcessHost & { readonly askedBy: () => string | undefined }
 
 /**
- * The process that ends as etcd does: by the signal that asked for it, so that whoever waits for it sees why. The first
- * process of a container cannot be ended by its own signal; there the code is 0.
+ * A process host that exits as etcd does, by re-raising the signal that stopped it, so that the parent sees the cause.
+ * PID 1 of a container cannot be killed by its own signal, and exits with 0.
  */
 const endingBySignal = (): EndingHost => {
   let asked: string | undefined
@@ -104,7 +104,10 @@ async function main(): Promise<void> {
   })
 }
 
-/** As etcd: it ends without a failure, so that nobody starts it again and again (docs/rules/etcd-v2.md §5.2). */
+/**
+ * A removed member exits successfully, as in etcd, so that systemd does not restart it in a loop (docs/rules/etcd-v2.md
+ * §5.2).
+ */
 function endIfRemoved(error: unknown, log: KvdLog): void {
   if (!isClusterError(error, 'kv-server/removed')) throw error
   log.say('E', 'etcdserver: the member has been permanently removed from the cluster')
@@ -143,7 +146,7 @@ async function serve(
     signal,
     onFatal: fail,
   })
-  // Open requests are cut soon, as etcd does: clients ask another member, or again.
+  // Like etcd, cut open requests after a short grace period: clients retry, or ask another member.
   onClose('the store', () => server.close(200))
   if ('replica' in server) announce(config, server.replica.status, server.replica.appliedTerm, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
@@ -154,10 +157,10 @@ async function serve(
   await notifier.stopping()
 }
 
-/** As Go calls them. */
+/** Go's names for the signals. */
 const signalTexts: Readonly<Record<string, string>> = { SIGINT: 'interrupt', SIGHUP: 'hangup' }
 
-/** Flags of an etcd that is replaced lead to its data, whose form is another one. */
+/** Refuses a data directory in etcd's format, which is where the flags of a replaced etcd would point. */
 function refuseForeign(dataDirectory: string): void {
   if (!existsSync(join(dataDirectory, 'member/wal'))) return
   throw new ClusterError('kvd/data-directory', `${dataDirectory} is the data directory of an etcd`, {
@@ -165,7 +168,7 @@ function refuseForeign(dataDirectory: string): void {
   })
 }
 
-/** The folders above the data directory, as etcd makes them. */
+/** Creates the parents of the data directory, as etcd does. */
 function makeWayTo(dataDirectory: string): void {
   try {
     ensureDirectory(dirname(dataDirectory), 0o700)
@@ -181,7 +184,7 @@ function makeWayTo(dataDirectory: string): void {
   }
 }
 
-/** The lines that scripts and test rigs wait for (docs/rules/etcd-v2.md §6). */
+/** Logs the start-up lines that scripts and test rigs wait for (docs/rules/etcd-v2.md §6). */
 function announce(
   config: KvdConfig,
   { memberId, clusterId, leaderId = memberId }: Server['replica']['status'],

@@ -1,10 +1,10 @@
-/** The release of this program, and what it tells clients of etcd it is. */
+/** kvd's own version, and the etcd version that it reports to clients. */
 export const release = '0.1.0'
 
-/** The etcd whose v2 API this is: `/version`, and what members publish. */
+/** The etcd version whose v2 API kvd implements. Reported by `/version` and published by members. */
 export const etcdVersion = '2.3.8'
 
-/** What `--version` prints; the first line is what scripts look for. */
+/** The output of `--version`. Scripts parse its first line. */
 export const versionText = (runtime: {
   readonly version: string
   readonly platform: string

@@ -1,2 +1,2 @@
-/** The store's threads, as a file beside the program. */
+/** Entry point of the store's worker threads, bundled next to the program. */
 import '@cluster/kv-server/worker'

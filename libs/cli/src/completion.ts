@@ -1,4 +1,4 @@
-/** Completion scripts for the three usual shells, made from the declaration: commands first, then flags, then files. */
+/** Generates bash, zsh and fish completion scripts from a program's declaration. */
 import { builtInFlags, type CommandLine, type LoadedCommand, loadAllCommands, visibleCommands } from './command.ts'
 import { type Flags, flagName } from './flags.ts'
 

@@ -1,8 +1,8 @@
-/** Durations in configuration: as Go writes them, with a word for a person who left out the unit. */
+/** Durations in Go's syntax, with a helpful error when the unit is missing. */
 import { parseGoDuration, renderGoDuration } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 
-/** Milliseconds; `0` is the only number that needs no unit. The error says what is expected. */
+/** Parses a duration to milliseconds. Only `0` needs no unit. The error says what was expected. */
 export function parseDuration(text: string): Result<number, string> {
   const milliseconds = parseGoDuration(text)
   if (milliseconds === undefined) {
@@ -16,6 +16,6 @@ export function parseDuration(text: string): Result<number, string> {
   return Math.abs(milliseconds) > Number.MAX_SAFE_INTEGER ? err('this duration is too long') : ok(milliseconds)
 }
 
-/** A duration as a person writes it: `1m30s`, `1h`, `0s`. Parses back to the same milliseconds. */
+/** Renders a duration without zero parts: `1m30s`, `1h`, `0s`. `parseDuration` reads it back exactly. */
 export const renderDuration = (milliseconds: number): string =>
   renderGoDuration(milliseconds).replaceAll(/(?<=[hm])0[ms]/g, '')

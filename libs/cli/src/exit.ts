@@ -1,17 +1,17 @@
-/** How a command ends: its exit code, and an error as lines for a person. */
+/** Exit codes, and printing the error that ends a command. */
 import { describeError } from '@cluster/prelude'
 import type { Io } from './io.ts'
 
-/** Exit codes of our own programs; one that re-makes a known program keeps that one's codes. */
+/** Exit codes of our own programs. A program that imitates another one uses that program's codes. */
 export const exitCodes = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const
 
-/** One line what, one line per cause why, one line what to do; on stderr. Returns `exitCodes.failed`. */
+/** Prints an error to stderr: its message, one line per cause, then the hint. Returns `exitCodes.failed`. */
 export function printError(io: Io, error: unknown): number {
   for (const line of describeError(error)) io.stderr.write(`${line}\n`)
   return exitCodes.failed
 }
 
-/** Whether `error` is what an aborted wait or request throws. */
+/** Whether `error` comes from an aborted wait or request. */
 export const isInterruption = (error: unknown): boolean =>
   error instanceof Error &&
   (error.name === 'AbortError' ||

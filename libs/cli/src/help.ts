@@ -1,4 +1,4 @@
-/** Help pages: what it does, then examples, then the rest. Short enough to be read at night. */
+/** Renders help pages: the summary first, then examples, then usage and flags. */
 import {
   builtInFlags,
   type CommandLine,
@@ -10,18 +10,17 @@ import {
 import { type Flag, type Flags, flagName } from './flags.ts'
 
 type HelpPage = {
-  /** What it does, in a sentence. */
+  /** One sentence. */
   readonly summary: string
   readonly examples: readonly Example[]
   /** Paragraphs between the examples and the lists. */
   readonly paragraphs?: readonly string[]
-  /** What stands below a title: a word and what it means. Empty lists are left out. */
+  /** Titled two-column lists, such as commands or flags. Empty lists are omitted. */
   readonly lists: readonly (readonly [title: string, rows: readonly (readonly [word: string, meaning: string])[]])[]
-  /** Where there is more. */
+  /** The closing line, which points to further help. */
   readonly last: string
 }
 
-/** A page as text. */
 const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: HelpPage): string =>
   [
     `${summary}\n`,
@@ -31,7 +30,7 @@ const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: Hel
     `${last}\n`,
   ].join('\n')
 
-/** The page of the whole program. */
+/** Renders the help page of the whole program. */
 export function renderHelp<Context>({ program, summary, examples, commands, flags }: CommandLine<Context>): string {
   const shown = visibleCommands(commands)
   const width = Math.max(...shown.map(({ name }) => name.length))
@@ -78,7 +77,7 @@ function aligned(rows: readonly (readonly [string, string])[]): readonly string[
 
 const exampleWidthMax = 50
 
-/** Command and comment side by side, ready to be pasted; a long command has its comment above it. */
+/** Aligns each example with its shell comment, ready to paste. A long example gets its comment on the line above. */
 function exampleLines(examples: readonly Example[]): readonly string[] {
   const width = Math.max(0, ...examples.map(({ line }) => line.length).filter((length) => length <= exampleWidthMax))
   return examples.flatMap(({ line, about }) =>
@@ -86,7 +85,7 @@ function exampleLines(examples: readonly Example[]): readonly string[] {
   )
 }
 
-/** Each flag as it is typed, and what it means; hidden ones are left out. */
+/** Returns the spelling and the description of each visible flag, sorted by name. */
 export const flagRows = (flags: Flags): readonly (readonly [string, string])[] =>
   Object.entries(flags)
     .filter(([, { hidden }]) => hidden !== true)

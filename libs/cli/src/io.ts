@@ -1,18 +1,20 @@
 /**
- * What a command reads and writes, as a value: the process in `main`, memory in tests.
- * A reader that has gone away (`fleetctl list-units | head -1`) ends the writing, and what would go on for ever; all
- * else goes on to its end.
+ * A command's streams and environment as a value: the real process in `main`, memory in tests. When the reader of
+ * stdout goes away (`fleetctl list-units | head -1`), output is discarded and endless commands stop; other commands run
+ * to completion.
  */
 import { terminalText } from './terminal-text.ts'
 import type { ReaderWatch } from './watch-reader.ts'
 
 export type Sink = {
   /**
-   * Writes at once or not at all; never throws, not even when the reader has gone. A terminal gets no control characters
-   * but line ends, tabs and our own colours; anybody else gets the text as it is.
+   * Writes text and never throws, even after a broken pipe. On a terminal, control characters other than newlines, tabs
+   * and our own colours are escaped. Pipes and files get the text unchanged.
    */
   readonly write: (text: string) => void
-  /** Empties the screen, which no text can do; absent when this is no terminal. */
+  /**
+   * Clears the screen, which `write` cannot do because it escapes control characters. Absent unless this is a terminal.
+   */
   readonly clear?: (() => void) | undefined
   readonly isTerminal: boolean
   /** Width in characters; absent when this is no terminal. */
@@ -21,12 +23,12 @@ export type Sink = {
 
 export type Io = {
   readonly stdin: AsyncIterable<Uint8Array | string>
-  /** The answer. */
+  /** For the command's result. */
   readonly stdout: Sink
-  /** The narration. */
+  /** For progress, warnings and errors. */
   readonly stderr: Sink
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Tells when nobody reads stdout any more, also while nothing is written; see `untilReaderGone`. */
+  /** Detects that the reader of stdout has gone, even while nothing is written. See `untilReaderGone`. */
   readonly watchReader: () => Promise<ReaderWatch>
 }
 
@@ -48,12 +50,12 @@ export type ProcessLike = {
   readonly pid?: number | undefined
 }
 
-/** The streams and environment of `process`. A broken pipe is tolerated; any other write error ends the program. */
+/** Wraps the streams and environment of `process`. A broken pipe is ignored; any other write error ends the program. */
 export function ioOf(process: ProcessLike): Io {
   const gone = new AbortController()
   const { stdout, stderr, env, pid } = process
   return {
-    // Opened by the commands that read it: that costs every other one a few milliseconds.
+    // `process.stdin` is opened lazily, because opening it costs a few milliseconds.
     stdin: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
     stdout: sinkOf(stdout, () => gone.abort()),
     stderr: sinkOf(stderr, () => undefined),
@@ -81,8 +83,8 @@ function sinkOf(stream: OutputStream, onReaderGone: () => void): Sink {
 }
 
 /**
- * Runs what has no end of its own, such as following a log: it is over when the signal fires, which is passed on, or
- * when nobody reads the answer any more, which is a good end: `journal --follow web | grep -m1 ready && echo up`.
+ * Runs an endless command, such as following a log, until `signal` fires or the reader of stdout goes away. The second
+ * case counts as success, so `journal --follow web | grep -m1 ready && echo up` works.
  */
 export async function untilReaderGone(
   io: Pick<Io, 'watchReader'>,
@@ -102,7 +104,7 @@ export async function untilReaderGone(
 
 export type MemoryIo = Io & { readonly written: { readonly stdout: string; readonly stderr: string } }
 
-/** An `Io` that keeps what is written to it; for tests of commands. */
+/** An `Io` that records its output in memory, for tests of commands. */
 export function memoryIo(
   options: {
     readonly stdin?: string | undefined

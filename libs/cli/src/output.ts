@@ -1,10 +1,10 @@
-/** The answer of a command in the form that was asked for. JSON keys are API; tables are for people. */
+/** Prints a command's result in the format that `--output` selects. JSON keys are API; tables are for people. */
 import { choiceFlag } from './flag-types.ts'
 import type { Flag } from './flags.ts'
 import type { Io } from './io.ts'
 import { cellText, renderTable } from './table.ts'
 
-/** The forms that `--output` knows. `plain`: as the table, without heading, cells divided by a single TAB. */
+/** The values of `--output`. `plain` is the table without its heading, with one TAB between cells. */
 const outputForms = ['table', 'plain', 'json'] as const
 
 export type OutputForm = (typeof outputForms)[number]
@@ -20,13 +20,13 @@ export const outputFlag: Flag<OutputForm> = choiceFlag({
 export type Table = {
   readonly heading: readonly string[]
   readonly rows: readonly (readonly string[])[]
-  /** Whether the heading is left out of a table, too. */
+  /** Omit the heading in the `table` format too. */
   readonly withoutHeading?: boolean
-  /** What `json` prints in place of heading and rows. */
+  /** The value that the `json` format prints instead of heading and rows. */
   readonly json: unknown
 }
 
-/** Writes a table, or what it stands for, to stdout. */
+/** Writes a table to stdout in the given format. */
 export const printTable = (io: Io, form: OutputForm, table: Table): void => io.stdout.write(renderOutput(form, table))
 
 function renderOutput(form: OutputForm, { heading, rows, withoutHeading = false, json }: Table): string {

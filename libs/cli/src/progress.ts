@@ -1,12 +1,12 @@
-/** One line on stderr that tells what is being waited for; only on a terminal, and gone when the wait ends. */
+/** A progress line on stderr. It appears only on a terminal and is erased when the wait ends. */
 import type { Clock } from '@cluster/prelude'
 import type { Io } from './io.ts'
 import { lineAnew } from './terminal-text.ts'
 
 export type Progress = {
-  /** Shows this in place of what was shown, followed by the seconds since the start. */
+  /** Replaces the line with this text, followed by the elapsed seconds. */
   readonly show: (text: string) => void
-  /** Takes the line away; called before anything else is printed, and at the end. */
+  /** Erases the line. Call it before printing anything else, and at the end. */
   readonly clear: () => void
 }
 
@@ -19,7 +19,7 @@ export function startProgress(io: Io, clock: Clock, { quietMs = 1000 }: { readon
       const elapsedMs = clock.monotonicMs() - startedMs
       if (!io.stderr.isTerminal || elapsedMs < quietMs) return
       const line = `${text} (${Math.floor(elapsedMs / 1000)} s)`
-      // One character less than the width: a full line would wrap, and could not be taken away.
+      // Stay one column short of the width: a full line would wrap and could not be erased.
       io.stderr.write(`${lineAnew}${line.slice(0, (io.stderr.columns ?? 80) - 1)}`)
       isShown = true
     },

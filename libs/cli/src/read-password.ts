@@ -1,7 +1,7 @@
-/** Passwords: typed without being shown, so that they are neither on the screen nor in a command line. */
+/** Reads a password without echo, so that it appears neither on the screen nor in a command line. */
 import type { Io, Sink } from './io.ts'
 
-/** A terminal, as far as reading a password needs one. */
+/** The part of a TTY stream that reading a password needs. */
 type PasswordTerminal = {
   readonly setRawMode: (isRaw: boolean) => unknown
   readonly on: (event: 'data', listener: (data: Buffer) => void) => unknown
@@ -11,10 +11,10 @@ type PasswordTerminal = {
 }
 
 /**
- * Asks, and reads a line from the terminal without showing it.
+ * Prints a prompt and reads one line without echo.
  *
- * @param to where the question is written; stderr if stdout is for the answer of the command
- * @param from without a terminal: the first line of what it has
+ * @param to receives the prompt; use stderr if stdout carries the command's result
+ * @param from a terminal, or another stream whose first line is the password
  */
 export async function readPassword(prompt: string, to: Sink, from: PasswordTerminal | Io['stdin']): Promise<string> {
   to.write(prompt)
@@ -64,7 +64,7 @@ function typedLine(terminal: PasswordTerminal): Promise<string> {
   })
 }
 
-/** The password was not given: somebody pressed Ctrl-C instead. */
+/** The user pressed Ctrl-C at the password prompt. */
 class Interrupted extends Error {
   override readonly name = 'AbortError'
 }

@@ -23,7 +23,7 @@ export function renderTable(cells: readonly (readonly string[])[]): string {
   return rows.map((row, index) => renderRow(row, widths[index] ?? [])).join('')
 }
 
-/** A cell in one piece, whatever is in it. */
+/** Escapes control characters and replaces tabs, so that a cell cannot start a new row or column. */
 export const cellText = (text: string): string => visibleControls(text).replaceAll('\t', ' ')
 
 function setColumnWidths(rows: readonly (readonly string[])[], widths: readonly number[][], column: number): void {

@@ -1,15 +1,15 @@
-/** What reaches a terminal, whoever prints it: nothing that came from elsewhere and would steer it. */
+/** Prevents escape-sequence injection: all output to a terminal passes through this filter. */
 import { visibleControls } from '@cluster/prelude'
 
-/** Goes back to the start of the line and empties it. */
+/** Moves the cursor to the start of the line and erases the line. */
 export const lineAnew = '\r\u001b[K'
 
-/** Codes of our own colours (`paintFor`), and of their ends. */
+/** The SGR codes that `paintFor` uses, including their resets. */
 const ownColours: ReadonlySet<string> = new Set(['1', '2', '22', '31', '32', '39'])
 
 /**
- * A text as a terminal may have it. Values of a store, unit files and logs are printed in many places, and all reach it
- * through here: line ends and our own colours stay, other colours go, every other control character becomes its number.
+ * Makes text safe for a terminal, since keys, unit files and logs may contain anything. Newlines and our own colours
+ * are kept, other colours are removed, and other control characters are shown as `<U+001B>`.
  */
 export function terminalText(text: string): string {
   const start = text.startsWith(lineAnew) ? lineAnew : ''

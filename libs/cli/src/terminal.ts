@@ -1,4 +1,4 @@
-/** Colour where a person looks, and nowhere else. */
+/** Coloured output, on terminals only. */
 import picocolors from 'picocolors'
 import type { Sink } from './io.ts'
 
@@ -10,8 +10,8 @@ export type Paint = {
 }
 
 /**
- * Colours for a sink: only on a terminal, never with `NO_COLOR` (any text but the empty one) or `noColor`, never on
- * `TERM=dumb`.
+ * Returns the colour functions for a sink. They add no colour unless it is a terminal, nor with a non-empty `NO_COLOR`,
+ * `noColor` or `TERM=dumb`.
  */
 export function paintFor(
   sink: Sink,

@@ -1,28 +1,28 @@
 /**
- * Tells when the other end of a pipe is closed. A program learns that from a write that fails; one that waits for the
- * next line of a quiet log would wait for ever. Node cannot ask the system for it, but tail(1) of GNU does so while it
- * follows a file, and ends by SIGPIPE; another tail ends in another way, or not at all, and nothing is noticed.
+ * Detects that the read end of a pipe was closed. Normally a failing write reveals that, but a command that follows a
+ * quiet log never writes. Node cannot poll for it, so GNU tail(1) does: it exits with SIGPIPE when its stdout is
+ * closed. With another tail, nothing is detected.
  */
 import { spawn } from 'node:child_process'
 import { fstatSync } from 'node:fs'
 
-/** Dispose of it when nothing is written any more. */
+/** Dispose of the watch when the command has finished writing. */
 export type ReaderWatch = Disposable & { readonly gone: AbortSignal }
 
 export type WatchedPipe = {
-  /** Where is written to; absent: nothing is watched. */
+  /** The pipe's file descriptor. If absent, nothing is watched. */
   readonly fd?: number | undefined
-  /** Of this program. */
+  /** This process's ID. */
   readonly pid?: number | undefined
-  /** Aborted when nobody reads. */
+  /** Aborted when the reader has gone. */
   readonly gone: AbortController
 }
 
-/** Does not keep this program alive. */
+/** Starts watching a pipe. The watch does not keep the process alive. */
 export function watchReader({ fd, pid, gone }: WatchedPipe): ReaderWatch {
   const watch = (stop: () => void): ReaderWatch => ({ gone: gone.signal, [Symbol.dispose]: stop })
   if (fd === undefined || pid === undefined || !fstatSync(fd).isFIFO()) return watch(() => undefined)
-  // Follows nothing, and ends with us: it holds our end of the pipe open.
+  // `--pid` makes tail exit with this process; otherwise it would hold the write end of the pipe open.
   const tail = spawn('tail', ['-f', `--pid=${pid}`, '/dev/null'], { stdio: ['ignore', fd, 'ignore'] })
   tail.unref()
   tail.on('error', () => undefined)

@@ -1,4 +1,4 @@
-/** The options of a program, declared once: keys of the file, variables, flags and help come from this. */
+/** The declaration of a daemon's options, from which file keys, variables, flags and help are derived. */
 import { type Flags, flagName } from '@cluster/cli'
 
 /** The arguments and the environment of a daemon. */
@@ -17,10 +17,10 @@ export type ConfigDeclaration<Options extends Flags = Flags> = {
   readonly summary: string
   /** Such as `FLEET_`. */
   readonly environmentPrefix: string
-  /** Read when `--config` names no other, and when it is there. */
+  /** The file that is read, if it exists, when `--config` is not given. */
   readonly defaultFile: string
   readonly options: Options
-  /** What to say to words on the command line that are not flags. */
+  /** The hint in the error for an argument that is not a flag. */
   readonly argumentHint?: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * The INI-like file of fleet.conf as values with their lines. Rules: docs/rules/fleet.md §9. Only lines ahead of the
- * first `[section]` count; `#` and `;` begin a comment line; a trailing `\` joins the next line.
+ * Parses the INI-like format of fleet.conf, keeping line numbers (docs/rules/fleet.md §9). Only lines before the first
+ * `[section]` count; `#` and `;` start a comment line; a trailing `\` joins the next line.
  */
 
 export type FileEntry = {
@@ -16,9 +16,9 @@ export type FileProblem = { readonly line: number; readonly message: string }
 
 export type ConfigFile = {
   readonly entries: readonly FileEntry[]
-  /** Lines that make no sense; the daemon should not start with them. */
+  /** Syntax errors, which should keep the daemon from starting. */
   readonly problems: readonly FileProblem[]
-  /** Lines that are legal and probably not what was meant. */
+  /** Lines that are valid but probably not intended. */
   readonly warnings: readonly FileProblem[]
 }
 
@@ -54,7 +54,7 @@ export function parseConfigFile(text: string): ConfigFile {
   return { entries, problems, warnings }
 }
 
-/** Lines without comments and blank ones, continuations joined, each with the number of its first line. */
+/** Drops comments and blank lines and joins continuations. Each result has the number of its first physical line. */
 function logicalLines(text: string): readonly { line: number; text: string }[] {
   const lines: { line: number; text: string }[] = []
   let open: { line: number; text: string } | undefined

@@ -1,4 +1,4 @@
-/** The text of `--help`, from the declaration alone. */
+/** Renders a daemon's `--help` from its declaration. */
 import { type ConfigDeclaration, flagOf, snakeCase } from './config-declaration.ts'
 
 const indent = ' '.repeat(6)

@@ -1,7 +1,6 @@
 /**
- * Configuration declared once: flags beat the environment, which beats the file, which beats the defaults. Every
- * mistake is reported with its place; none is passed over in silence. Rules of the file and of FLEET_*:
- * docs/rules/fleet.md §9.
+ * Reads a daemon's configuration. Precedence: flags, environment, file, defaults. Every mistake is reported with its
+ * location. Rules for the file and for FLEET_*: docs/rules/fleet.md §9.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -24,13 +23,13 @@ import { DaemonError } from './errors.ts'
 
 export type Configuration<Options extends Flags> = ParsedFlags<Options> & {
   readonly kind: 'run'
-  /** What is odd and does not keep the daemon from starting, with its place. */
+  /** Warnings that do not keep the daemon from starting, each with its location. */
   readonly warnings: readonly string[]
   /** The file that was read, if any. */
   readonly file: string | undefined
 }
 
-/** What the command line asks for: run, or print a text and end well. */
+/** The result of reading the configuration: run the daemon, or print a text (help, version) and exit with 0. */
 export type ConfigOutcome<Options extends Flags> =
   | Configuration<Options>
   | { readonly kind: 'print'; readonly text: string }
@@ -88,7 +87,7 @@ export async function readConfig<Options extends Flags>(
   for (const variable of Object.keys(environment)) {
     if (!variable.startsWith(environmentPrefix)) continue
     const key = variable.slice(environmentPrefix.length).toLowerCase()
-    // other programs share the prefix: only what looks like a slip is worth a word
+    // Other programs share the prefix, so warn only about variables that look like a typo.
     const meant = keys.has(key) ? undefined : nearestWord(key, keys.keys())
     if (meant !== undefined) {
       const known = environmentPrefix + meant.toUpperCase()
@@ -108,7 +107,7 @@ type Arguments = {
   readonly print: 'help' | 'version' | undefined
 }
 
-/** One dash or two, as Go's flags; `_` and `-` alike. */
+/** Scans the arguments in Go's syntax. `_` and `-` in a flag's name are equivalent. */
 function readArguments<Options extends Flags>(
   { name, options, argumentHint }: ConfigDeclaration<Options>,
   argv: readonly string[],
@@ -158,7 +157,7 @@ type Layers = {
   readonly path: string
 }
 
-/** Where an option is given, flags first; the text is absent for a key without a value. */
+/** Finds the layer with the highest precedence that sets an option. `text` is absent for a bare key in the file. */
 function choose(
   key: string,
   layers: Layers,
@@ -166,7 +165,7 @@ function choose(
   const flag = layers.flags.get(key)
   if (flag !== undefined) return { source: { kind: 'flag', flag: flag.flag }, text: flag.text }
   const variable = layers.environmentPrefix + key.toUpperCase()
-  // set but empty counts, as in fleet
+  // As in fleet, an empty variable counts as set.
   const inEnvironment = layers.environment[variable]
   if (inEnvironment !== undefined) return { source: { kind: 'environment', variable }, text: inEnvironment }
   const entry = layers.entries.get(key)

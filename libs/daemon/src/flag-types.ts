@@ -3,7 +3,7 @@ import { defineFlag, type Flag, type FlagOptions } from '@cluster/cli'
 import { err, ok } from '@cluster/prelude'
 import { Secret } from './secret.ts'
 
-/** A path on this machine; the empty text means none. */
+/** A file system path. The empty string means none. */
 export const pathFlag = (options: FlagOptions<string>): Flag<string> =>
   defineFlag(
     { default: '', ...options },
@@ -14,7 +14,7 @@ export const pathFlag = (options: FlagOptions<string>): Flag<string> =>
     },
   )
 
-/** A text that is not shown anywhere. */
+/** A value that logs, errors and help never show. */
 export const secretFlag = (options: Omit<FlagOptions<Secret>, 'default'>): Flag<Secret> =>
   defineFlag(
     { ...options, default: new Secret('') },
@@ -26,7 +26,10 @@ export const secretFlag = (options: Omit<FlagOptions<Secret>, 'default'>): Flag<
     },
   )
 
-/** Items between commas, each without the blanks, brackets and double quotes around it; empty ones are left out. */
+/**
+ * A comma-separated list as fleet.conf writes it: blanks, brackets and double quotes around an item are stripped, and
+ * empty items are dropped.
+ */
 export const quotedListFlag = (options: FlagOptions<readonly string[]>): Flag<readonly string[]> =>
   defineFlag<readonly string[]>(
     { default: [], ...options },
@@ -43,7 +46,7 @@ export const quotedListFlag = (options: FlagOptions<readonly string[]>): Flag<re
     },
   )
 
-/** `key=value` between commas, white space around each cut off; of equal keys the last one counts. */
+/** Comma-separated `key=value` pairs, trimmed. If a key repeats, the last value wins. */
 export const mapFlag = (options: FlagOptions<ReadonlyMap<string, string>>): Flag<ReadonlyMap<string, string>> =>
   defineFlag<ReadonlyMap<string, string>>(
     { default: new Map(), ...options },

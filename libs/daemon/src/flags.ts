@@ -1,6 +1,6 @@
 /**
- * Options, flags, variables and configuration file of a daemon, without the rest: for a program that answers `--help` and
- * commands at once.
+ * Only the configuration readers, for programs that must answer `--help` and commands without loading the rest of a
+ * daemon.
  * @packageDocumentation
  */
 

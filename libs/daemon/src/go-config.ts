@@ -1,6 +1,7 @@
 /**
- * Reads options as daemons do that use Go's flag package: no file, an empty variable counts as unset, and the first mistake
- * ends the reading. Mistakes and remarks are data; each program has its own words for them.
+ * Reads options as etcd and flannel do: flags and variables, no file. An empty variable counts as unset, and the first
+ * error stops the parsing. Errors and notices are returned as data, so that each program can use its original's
+ * wording.
  */
 
 import {
@@ -24,13 +25,13 @@ export type GoConfigDeclaration<Options extends Flags> = {
   readonly options: Options
   /** Such as `ETCD_`. */
   readonly environmentPrefix: string
-  /** Flags of other releases that are taken and do nothing, by name. */
+  /** Flags of other releases that are accepted and ignored, by name. */
   readonly ignored: ReadonlyMap<string, Flag>
-  /** Flags of other releases that would mean something else here. */
+  /** Identifies flags of other releases that must be rejected, because ignoring them would change the behaviour. */
   readonly isRefused: (flag: string) => boolean
 }
 
-/** What is odd about a flag or a variable. The program starts all the same. */
+/** A notice about a flag or a variable that does not keep the program from starting. */
 export type GoConfigRemark =
   | { readonly kind: 'ignored-flag'; readonly flag: string }
   | {
@@ -42,13 +43,13 @@ export type GoConfigRemark =
         | 'unknown-variable'
       readonly variable: string
       readonly text: string
-      /** Its name as a flag. */
+      /** The variable's name as a flag. */
       readonly flag: string
       /** The variable that was probably meant. */
       readonly suggestion?: string | undefined
     }
 
-/** Flags without their dashes. */
+/** The result of `readGoConfig`. Flag names have no dashes. */
 export type GoConfigReading<Options extends Flags> =
   | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigRemark[] })
   | { readonly kind: 'help' | 'version' }
@@ -120,7 +121,7 @@ export function readGoConfig<Options extends Flags>(
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
     const found = known.get(flag)
-    // Remarks are logged. A variable that nobody knows may be the secret of another program, or a mistyped one.
+    // Notices are logged, and an unknown variable may hold a secret: another program's, or one under a mistyped name.
     const shown =
       found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
     const remark = (kind: Exclude<GoConfigRemark['kind'], 'ignored-flag'>, suggestion?: string): void =>

@@ -1,8 +1,8 @@
 /**
- * What every daemon of the cluster needs and no library should have to know: configuration, log, metrics, signals, and
- * readiness for systemd.
+ * The frame of a daemon, which libraries do not need to know: configuration, logs, metrics, signals and systemd
+ * readiness.
  *
- * `main.ts` of a daemon reads its configuration with `readConfig`, makes a logger, and hands the rest to `runDaemon`.
+ * A daemon's `main.ts` reads its configuration with `readConfig`, creates a logger, and calls `runDaemon`.
  * @packageDocumentation
  */
 export { type Configuration, readConfig } from './config.ts'
@@ -15,7 +15,7 @@ export { createNotifier } from './notify.ts'
 export { type DaemonContext, runDaemon } from './run.ts'
 export { Secret } from './secret.ts'
 
-// For daemons that take the place of one written in Go, with its flags and its log.
+// For daemons that replace a Go program and keep its flags and log format.
 
 export { type GoConfigRemark, readGoConfig } from './go-config.ts'
 export { oneLine, renderLogFields } from './log-line.ts'

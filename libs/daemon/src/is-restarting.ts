@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 
-/** Whether systemd is restarting the service that this process belongs to. False where nobody says so in time. */
+/** Whether systemd is restarting this process's service. False if systemctl fails or does not answer in time. */
 export async function isRestarting(): Promise<boolean> {
   try {
     const [, unit] = /\/([^/\n]+\.service)$/m.exec(await readFile('/proc/self/cgroup', 'utf8')) ?? []

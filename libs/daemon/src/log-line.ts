@@ -1,8 +1,11 @@
-/** What a line of a log is made of, whatever its form: one line, fields as `key=value`. */
+/** Building blocks shared by all text log formats: a one-line message, and fields as `key=value`. */
 import { type LogFields, visibleControls } from '@cluster/prelude'
 import { readableNumber } from './printable.ts'
 
-/** Fields as ` key=value` each, so that a line can be taken apart again: words as they are, all else as JSON. */
+/**
+ * Renders each field as ` key=value`. Simple words stay bare and other values become JSON, so that the line can be
+ * parsed.
+ */
 export const renderLogFields = (fields: LogFields): string =>
   Object.entries(fields)
     .filter(([, value]) => value !== undefined)
@@ -15,5 +18,5 @@ function renderValue(value: unknown): string {
   return visibleControls(JSON.stringify(typeof value === 'number' ? readableNumber(value) : value) ?? String(value))
 }
 
-/** A message without line ends and other control characters: nobody can write a second line with it. */
+/** Replaces newlines and other control characters with a space, so that a message cannot forge a second log line. */
 export const oneLine = (message: string): string => message.replaceAll(/[\p{Cc}\u2028\u2029]+/gu, ' ')

@@ -1,4 +1,4 @@
-/** The Logger port: JSON through pino, or lines for a person or for the journal. To standard error. */
+/** Implements the Logger port on stderr: JSON through pino, or text lines for a terminal or the journal. */
 import type { Logger } from '@cluster/prelude'
 import { oneLine, renderLogFields } from './log-line.ts'
 import { printableFields } from './printable.ts'
@@ -7,14 +7,14 @@ export const logLevels = ['debug', 'info', 'warn', 'error'] as const
 export type LogLevel = (typeof logLevels)[number]
 
 /**
- * `json`: one object a line, with `level`, `time` (milliseconds), `name`, `msg`. `text`: `INFO  message key=value`.
- * `journal`: as `text`, with the priority in front that systemd takes off again (sd-daemon(3)).
+ * `json`: one object per line, with `level`, `time` (milliseconds), `name` and `msg`. `text`: `INFO  message
+ * key=value`. `journal`: like `text`, with a priority prefix that systemd strips (sd-daemon(3)).
  */
 export const logFormats = ['json', 'text', 'journal'] as const
 export type LogFormat = (typeof logFormats)[number]
 
 export type LeveledLogger = Logger & {
-  /** From now on nothing below this level is written. */
+  /** Changes the minimum level that is written. */
   readonly setLevel: (level: LogLevel) => void
 }
 
@@ -23,7 +23,7 @@ export type LoggerOptions = {
   readonly name: string
   readonly level: LogLevel
   readonly format: LogFormat
-  /** Takes whole lines; default is standard error. */
+  /** Receives complete lines. Default: stderr. */
   readonly write?: (line: string) => void
 }
 
@@ -31,7 +31,7 @@ const toStandardError = (line: string): void => {
   process.stderr.write(line)
 }
 
-/** Loads pino, which costs a start 10 ms and more, for JSON only. */
+/** Creates a logger. pino adds at least 10 ms to start-up, so it is loaded only for JSON. */
 export async function createLogger({
   name,
   level,

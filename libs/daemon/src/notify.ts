@@ -1,27 +1,27 @@
 /**
- * Tells systemd how the daemon is: ready, stopping, status, alive (sd_notify(3)).
+ * Reports the daemon's state to systemd: ready, stopping, status and watchdog (sd_notify(3)).
  *
- * Node cannot send datagrams to a unix socket, so each word is sent by the program `systemd-notify`, started as our own
- * child. As root it speaks in our name, and any NotifyAccess= works; as another user the unit needs NotifyAccess=all
- * (or exec), since the message then comes from a helper process. Abstract sockets are fine.
+ * Node cannot send datagrams to a Unix socket, so each message is sent by a `systemd-notify` child process. As root, it
+ * sends with our PID and any NotifyAccess= works. As another user, the message comes from the child, so the unit needs
+ * NotifyAccess=all (or exec). Abstract sockets work too.
  */
 import { spawn } from 'node:child_process'
 import type { Clock, Logger } from '@cluster/prelude'
 
 export type Notifier = {
-  /** Everything that must be there is there; units ordered after this one may start. */
+  /** Sends READY=1: start-up is complete, and units ordered after this one may start. */
   readonly ready: (status?: string) => Promise<void>
   /** One line for `systemctl status`. */
   readonly status: (status: string) => Promise<void>
   readonly stopping: () => Promise<void>
-  /** Says "alive" at half of WatchdogSec=, until the signal fires; returns at once when systemd asked for none. */
+  /** Sends WATCHDOG=1 every half WatchdogSec= until the signal fires. Returns at once if the watchdog is off. */
   readonly keepAlive: (signal: AbortSignal) => Promise<void>
 }
 
 export type NotifierOptions = {
   /** Where NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID are read. */
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** Our process ID: a watchdog meant for another process is not ours. */
+  /** This process's ID, compared with WATCHDOG_PID. */
   readonly pid: number
   readonly clock: Clock
   readonly log: Logger
@@ -29,7 +29,7 @@ export type NotifierOptions = {
   readonly send?: (assignments: readonly string[]) => Promise<void>
 }
 
-/** Without NOTIFY_SOCKET nothing is sent. A message that cannot be sent is a warning, once: the daemon goes on. */
+/** Creates a notifier, which does nothing without NOTIFY_SOCKET. A failure to send is logged once and is not fatal. */
 export function createNotifier({ environment, pid, clock, log, send = systemdNotify }: NotifierOptions): Notifier {
   const isAsked = (environment['NOTIFY_SOCKET'] ?? '') !== ''
   const watchdogMs = isAsked ? watchdogOf(environment, pid) : undefined
@@ -60,7 +60,7 @@ export function createNotifier({ environment, pid, clock, log, send = systemdNot
   }
 }
 
-/** One line: a line end would begin another assignment. */
+/** Control characters are replaced, because a newline would start another assignment. */
 const statusOf = (status: string): string => `STATUS=${status.replaceAll(/\p{Cc}+/gu, ' ')}`
 
 function watchdogOf(environment: NotifierOptions['environment'], pid: number): number | undefined {

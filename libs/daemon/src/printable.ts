@@ -10,7 +10,9 @@ const textLengthMax = 8192
 /** Names of fields whose values are hidden, whatever they are. */
 const sensitiveName = /(?:password|passphrase|passwd|secret|token|authorization|cookie|private_?key|credential)/i
 
-/** The fields as JSON can show them. Never throws: what cannot be shown says so. */
+/**
+ * Converts log fields to JSON-safe values. Never throws: an unprintable value becomes a marker such as `[circular]`.
+ */
 export function printableFields(fields: LogFields): Readonly<Record<string, unknown>> {
   return printableRecord(Object.entries(fields), 0, new Set())
 }
@@ -33,7 +35,7 @@ function printable(value: unknown, depth: number, above: ReadonlySet<object>): u
   }
 }
 
-/** A measured number as a person says it: 30438 for 30437.659287999995, 0.123 for 0.12345. Whole ones stay. */
+/** Rounds a measurement for a log: 30437.659287999995 → 30438, 0.12345 → 0.123. Integers are unchanged. */
 export const readableNumber = (value: number): number =>
   Number.isInteger(value) || !Number.isFinite(value)
     ? value
@@ -83,7 +85,7 @@ function printableError(error: Error, depth: number, above: ReadonlySet<object>)
     message: printableText(error.message),
     ...(code !== undefined && { code }),
     ...(isClusterError(error) && error.hint !== undefined && { hint: printableText(error.hint) }),
-    // our own errors say what happened; of all others one wants to know where
+    // Errors with a code explain themselves; for all others, log the stack.
     ...(!isClusterError(error) &&
       code === undefined &&
       error.stack !== undefined && { stack: printableText(error.stack) }),
@@ -91,7 +93,7 @@ function printableError(error: Error, depth: number, above: ReadonlySet<object>)
   }
 }
 
-/** The text without the user and password of addresses in it. */
+/** Hides the user and password of every URL in the text. */
 export const withoutCredentials = (text: string): string =>
   text.replaceAll(/(\b[a-z][a-z0-9+.-]*:\/\/)[^\s/@]+@/gi, `$1${hidden}@`)
 

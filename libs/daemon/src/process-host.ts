@@ -1,30 +1,30 @@
-/** What a daemon needs of its process, as a port: signals in, text and exit codes out. */
+/** The port to a daemon's process: signals in, error text and exit codes out. */
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
 export type ProcessHost = {
-  /** Listens from this call on, to the end of the process. */
+  /** Installs the handlers for the rest of the process's life. */
   readonly listen: (handlers: {
-    /** SIGTERM or SIGINT, by name; SIGHUP where it means that the terminal was closed, or where nothing can be reloaded. */
+    /** Called for SIGTERM and SIGINT, and for SIGHUP if the terminal was closed or the daemon cannot reload. */
     readonly terminate: (signalName: string) => void
-    /** SIGHUP to a service. False: this daemon takes no other configuration while it runs. */
+    /** Called for SIGHUP to a service. Returns false if this daemon cannot reload its configuration. */
     readonly reload: () => boolean
-    /** An error that nobody caught. */
+    /** Called for an uncaught exception or an unhandled rejection. */
     readonly uncaught: (error: unknown) => void
   }) => void
   readonly printError: (text: string) => void
   /** Ends the process now. */
   readonly exit: (code: number) => void
-  /** Lets the process end by itself with this code; what still keeps it alive after a second is cut off. */
+  /** Sets the exit code and lets the event loop drain. After one second, the process is ended anyway. */
   readonly finish: (code: number) => void
 }
 
-/** The process we are. */
+/** The host for the real Node process. */
 export const nodeHost: ProcessHost = {
   listen: ({ terminate, reload, uncaught }) => {
-    // One stop signal serves everything that is under way, hundreds of requests when a store is slow. Node warns of a
-    // leak at eleven listeners; a real one still shows.
+    // Every request in flight listens to the one stop signal, and there are hundreds when the store is slow. Node's
+    // default limit of ten would warn of a leak; a real leak still exceeds this limit.
     setMaxListeners(1000)
     process.on('SIGTERM', terminate)
     process.on('SIGINT', terminate)
@@ -33,7 +33,7 @@ export const nodeHost: ProcessHost = {
       if (meaning !== 'terminal-closed' && reload()) return
       if (meaning !== 'nothing') terminate(name)
     })
-    // A terminal that is gone takes no more lines. That is no reason to end out of order.
+    // Writes fail after the terminal has closed. Ignore that, so that the shutdown stays orderly.
     for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
     process.on('uncaughtException', uncaught)
     process.on('unhandledRejection', uncaught)
@@ -49,15 +49,15 @@ export const nodeHost: ProcessHost = {
 }
 
 /**
- * What SIGHUP says to a process, by how it was started: that its terminal was closed; to take another configuration, where
- * it has no terminal; or nothing, since whoever started it had it ignored (`nohup`). Node gives every signal its default back
- * before we run, so the last is found out from what the shell calls us and from what our parent ignores.
+ * Decides what SIGHUP means for this process: a closed terminal; a reload, if it has no terminal; or nothing, if it was
+ * started with SIGHUP ignored (`nohup`). Node resets signal dispositions at start-up, so the last case is inferred from
+ * `$_` and from the parent's ignored signals.
  */
 export function hangupMeaning(
   environment: Readonly<Record<string, string | undefined>>,
   readProc: (name: string) => string,
 ): 'terminal-closed' | 'reload' | 'nothing' {
-  // proc(5): behind the name in parentheses stand state, parent, group, session and terminal.
+  // proc(5): the fields after the name in parentheses are state, ppid, pgrp, session and tty_nr.
   const stat = readProc('self/stat')
   const [, parent, , , terminal] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const ignoredByParent = /^SigIgn:\s*([0-9a-f]+)$/m.exec(readProc(`${parent}/status`))?.[1] ?? '0'

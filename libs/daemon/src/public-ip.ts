@@ -1,5 +1,6 @@
 /**
- * The address a machine publishes when none is configured: its own on the way out. Source: docs/rules/fleet.md §6.4.
+ * Finds the address that a machine publishes if none is configured: that of its default route's interface. Source:
+ * docs/rules/fleet.md §6.4.
  */
 import { readFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'

@@ -1,6 +1,6 @@
 /**
- * The life of a daemon: signals become an AbortSignal, what was opened is closed in reverse, and nothing holds the end
- * up for longer than a deadline. The only code that knows signals and exit codes.
+ * A daemon's lifecycle: signals become an AbortSignal, resources are closed in reverse order, and the shutdown has a
+ * deadline. No other code handles signals or exit codes.
  */
 import { type Clock, describeError, InvariantError, isClusterError, type Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -9,30 +9,33 @@ import { withoutCredentials } from './printable.ts'
 import { nodeHost, type ProcessHost } from './process-host.ts'
 
 export type DaemonContext = {
-  /** Fires at SIGTERM, SIGINT, and when the terminal is closed: finish what must be finished, and return. */
+  /** Fires on SIGTERM, SIGINT or a closed terminal. `main` should then finish essential work and return. */
   readonly signal: AbortSignal
-  /** Closes this when the daemon ends; what was opened last is closed first. */
+  /** Registers a resource to close at shutdown. Resources are closed in reverse order. */
   readonly onClose: (what: string, close: () => Promise<void> | void) => void
   /**
-   * Called at SIGHUP, one at a time; an error is logged and changes nothing. Only a service reloads: a daemon whose terminal
-   * is closed ends, and so does one that never says what to reload. Say it before anything that takes long.
+   * Registers a handler for SIGHUP. Handlers run one at a time, and an error is only logged. A daemon without a
+   * handler, or whose terminal was closed, stops on SIGHUP instead, so register it before any slow start-up work.
    */
   readonly onReload: (reload: () => Promise<void> | void) => void
 }
 
 export type DaemonOptions = {
   readonly name: string
-  /** The daemon. Returning ends it well, throwing ends it with a message and a code. */
+  /**
+   * The daemon's main loop. If it returns, the exit code is 0; if it throws, the error is printed and the code is not
+   * 0.
+   */
   readonly main: (context: DaemonContext) => Promise<void>
   readonly log: Logger
-  /** From the signal to the hard end. Default 30 s: well before systemd's own patience of 90 s ends. */
+  /** Time from the signal to a forced exit. Default: 30 s, well below systemd's TimeoutStopSec of 90 s. */
   readonly shutdownTimeoutMs?: number
   readonly clock?: Clock
-  /** The process; given only by tests. */
+  /** Replaces the real process in tests. */
   readonly host?: ProcessHost
 }
 
-/** 0 done, 1 failed, 2 wrong usage, 130 interrupted a second time. */
+/** The exit code for an error that ends a daemon: 2 for a usage error, otherwise 1. */
 export function exitCodeOf(error: unknown): number {
   return isClusterError(error, 'daemon/usage') ? 2 : 1
 }
@@ -69,15 +72,15 @@ export async function runDaemon({
   const print = (text: string): void => host.printError(`${withoutCredentials(text)}\n`)
   const report = (error: unknown): void => {
     for (const line of describeError(error).flatMap((one) => one.split('\n'))) print(`${name}: ${line}`)
-    // a bug of ours: where it happened is all that helps
+    // An unexpected error is a bug, so print its stack.
     if (!isClusterError(error) && error instanceof Error && error.stack !== undefined) print(error.stack)
   }
 
   const onSignal = (signalName: string): void => {
-    // all is closed and the process is on its way out: late impatience must not turn that into a failure
+    // The shutdown is complete: a late second signal must not turn it into a failure.
     if (ended.signal.aborted) return
     if (stop.signal.aborted) {
-      // The kernel and the shell each say that the terminal is gone: that is no impatience.
+      // When a terminal closes, both the kernel and the shell send SIGHUP. That is not a request to exit at once.
       if (signalName === 'SIGHUP') return
       print(`${name}: ${signalName} again: ended at once`)
       host.exit(130)
@@ -98,7 +101,7 @@ export async function runDaemon({
       if (reloads.length > 0) reloading = reloading.then(reload)
       return reloads.length > 0
     },
-    // state is unknown from here on: say it and end, the init system starts us again
+    // The state is unknown after an uncaught error: report it and exit, so that the init system restarts the daemon.
     uncaught: (error) => {
       report(error)
       host.exit(1)
@@ -131,6 +134,6 @@ export async function runDaemon({
   host.finish(code)
 }
 
-/** Whether an error only says that we were asked to stop. */
+/** Whether an error merely results from the stop signal. */
 const isAbortBy = (error: unknown, signal: AbortSignal): boolean =>
   signal.aborted && (error === signal.reason || (error instanceof Error && error.name === 'AbortError'))

@@ -10,12 +10,12 @@ export class Secret {
     this.#text = text
   }
 
-  /** The text itself, for the one call that needs it. */
+  /** Returns the plain text. Call it only where the secret is used. */
   reveal(): string {
     return this.#text
   }
 
-  /** Whether there is nothing to hide. */
+  /** Whether the secret is the empty string. */
   get isEmpty(): boolean {
     return this.#text === ''
   }

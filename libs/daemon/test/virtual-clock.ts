@@ -23,7 +23,7 @@ export function createVirtualClock(): Clock & { readonly pass: (ms: number) => P
     pass: async (ms) => {
       now += ms
       for (const sleeper of sleepers) if (sleeper.at <= now) sleeper.wake()
-      // whoever woke up gets to its next wait before time goes on
+      // Let the woken sleeper reach its next wait before time advances.
       await new Promise<void>((resolve) => setImmediate(resolve))
     },
   }

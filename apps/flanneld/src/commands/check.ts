@@ -1,4 +1,4 @@
-/** `flanneld check PEER`: the first broken hop. */
+/** `flanneld check PEER`: finds the first broken hop on the path to a peer. */
 import { type Command, defineCommand, outputFlag, printTable } from '@cluster/cli'
 import type { CheckReport, Hop } from '@cluster/flannel'
 import { isClusterError } from '@cluster/prelude'
@@ -43,7 +43,7 @@ export const check: Command<Context> = defineCommand({
   },
 })
 
-/** In the first network that knows the peer; the last one's refusal stands when none does. */
+/** Runs the check in the first network that knows the peer. If none does, throws the last network's error. */
 async function checkDirectly(
   [network, ...others]: readonly NetworkToRead[],
   peer: string,
@@ -59,7 +59,7 @@ async function checkDirectly(
   }
 }
 
-/** What is broken, and what to do. */
+/** The lines for stderr: the broken hop, and its remedy. */
 export function complaints({ subnet, publicIp, hops, broken }: CheckReport): readonly string[] {
   const hop = hops.find(({ name }) => name === broken)
   if (hop === undefined) return []

@@ -1,4 +1,4 @@
-/** `flanneld cleanup`: takes away all that was made on this machine. */
+/** `flanneld cleanup`: removes everything that flanneld created on this machine. */
 
 import { rm } from 'node:fs/promises'
 import { booleanFlag, type Command, defineCommand, outputFlag, printJson, stringFlag } from '@cluster/cli'

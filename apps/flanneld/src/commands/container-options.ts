@@ -1,4 +1,7 @@
-/** `flanneld docker-opts`, `podman-opts`, `nspawn-opts`: what programs that start containers must be told. */
+/**
+ * `flanneld docker-opts`, `podman-opts`, `nspawn-opts`: print the settings that connect a container engine to the
+ * overlay.
+ */
 
 import { chmod, lstat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -35,7 +38,7 @@ const containerFlags = (consumer: string) => ({
 
 type ContainerInvocation = Invocation<ReturnType<typeof containerFlags>>
 
-/** As mk-docker-opts.sh, which takes what a missing file does not say from the environment. */
+/** Like mk-docker-opts.sh, falls back to the environment if the subnet file is missing. */
 export const dockerOptions: Command<Context> = defineCommand({
   usage: '[-f FILE] [-d FILE] [-i] [-c] [-m] [-k KEY]',
   description:
@@ -131,7 +134,8 @@ export const nspawnOptions: Command<Context> = defineCommand({
     else if (folder === '') for (const { path, text } of files) context.io.stdout.write(`# ${path}\n${text}\n`)
     for (const { path, text } of folder === '' ? [] : files) {
       const file = join(folder, path)
-      // systemd-networkd is not root: whatever the umask is, it has to get there, and nobody else may write.
+      // systemd-networkd does not run as root, so it must be able to read the directory whatever the umask is. Only
+      // root may write.
       if (ensureDirectory(dirname(file), 0o755)) await chmod(dirname(file), 0o755)
       await writeFileAtomic(file, text, { mode: 0o644 })
     }
@@ -151,7 +155,7 @@ async function give(
   else io.stdout.write(text)
 }
 
-/** A file is replaced; what else the name leads to, such as `/dev/stdout`, is written to. */
+/** Replaces a regular file atomically. Any other target, such as `/dev/stdout`, is written in place. */
 async function writeTarget(path: string, text: string): Promise<void> {
   ensureDirectory(dirname(path))
   const there = await lstat(path).catch(() => undefined)
@@ -159,7 +163,10 @@ async function writeTarget(path: string, text: string): Promise<void> {
   else await writeFile(path, text)
 }
 
-/** @throws FlanneldError `flanneld/usage` where there are several: containers of one bridge are in one network */
+/**
+ * Selects the subnet file to read. @throws FlanneldError `flanneld/usage` if there are several networks, because a
+ * bridge belongs to one
+ */
 function fileNamed({ networks }: Context, { flags, given }: ContainerInvocation): string {
   const [first, ...others] = networks
   if (given.f || first === undefined) return flags.f

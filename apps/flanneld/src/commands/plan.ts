@@ -1,4 +1,4 @@
-/** `flanneld plan`: what would change in the kernel. */
+/** `flanneld plan`: shows the kernel changes that the daemon would make. */
 import { type Command, defineCommand, outputFlag, printJson } from '@cluster/cli'
 import type { Plan } from '@cluster/flannel'
 import type { Context } from '../command.ts'

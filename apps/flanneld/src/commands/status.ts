@@ -1,4 +1,4 @@
-/** `flanneld status`: the own lease, the peers and their state. */
+/** `flanneld status`: shows this machine's lease, its peers and their state. */
 import { type Command, defineCommand, outputFlag, printJson, printTable } from '@cluster/cli'
 import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
 import type { Context } from '../command.ts'
@@ -44,7 +44,7 @@ export const status: Command<Context> = defineCommand({
   },
 })
 
-/** Only the daemon answers at its socket, so that the outer form is proof enough. */
+/** Only the daemon can answer on its socket, so a shallow check is enough. */
 const isStatusAnswer = (value: unknown): value is StatusAnswer =>
   typeof value === 'object' &&
   value !== null &&
@@ -52,7 +52,7 @@ const isStatusAnswer = (value: unknown): value is StatusAnswer =>
   Array.isArray(value.networks) &&
   value.networks.every((one: unknown) => typeof one === 'object' && one !== null && 'phase' in one && 'peers' in one)
 
-/** What a person wants to know first, one thing a line. */
+/** The summary above the table of peers, one fact per line. */
 export function statusLines(status: FlannelStatus): readonly string[] {
   const { name, network, backend, lease, external, publicIp, device, mtu, store, kernel, drops, problems } = status
   const overlay = [

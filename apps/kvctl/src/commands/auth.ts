@@ -7,14 +7,12 @@ import { command } from '../define-command.ts'
 import { failed, printPlainFailure } from '../failure.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 
-/** Rights are checked from now on. */
 const authEnable = command({
   description: 'Needs a user named root, who may do everything.',
   run: (context, invocation) =>
     switchAuth(context, invocation, 'Enabled', ({ auth }, signal) => auth.enable({ signal })),
 })
 
-/** No rights are checked any more. */
 const authDisable = command({
   run: (context, invocation) =>
     switchAuth(context, invocation, 'Disabled', ({ auth }, signal) => auth.disable({ signal })),
@@ -34,7 +32,7 @@ async function switchAuth(
   })
 }
 
-/** Does something whose failures are printed bare: the server's own words, exit 1. */
+/** Like `withApi`, but prints a failure as the server's bare message and exits with 1. */
 export const withPlainFailures = (context: Context, use: (api: V2Api) => Promise<number>): Promise<number> =>
   withApi(context, async (api) => {
     try {

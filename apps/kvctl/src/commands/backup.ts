@@ -1,4 +1,4 @@
-/** Copies a data directory for a new cluster. Silent when it worked. */
+/** `backup`: copies a data directory, for starting a new cluster. Prints nothing on success. */
 
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ import { failed } from '../failure.ts'
 import { fileFailure } from '../file-failure.ts'
 
 /**
- * Exit 1 for everything that prevents it; what is missing is said as etcdctl logs it:
+ * Exits with 1 on any failure. A missing directory is reported as etcdctl logs it:
  * tools/vectors/sets/etcdctl-v2/backup.json.
  */
 export const backup = command({

@@ -1,11 +1,11 @@
-/** Reads a data directory from end to end, and says what is wrong with it. */
+/** `check`: reads a whole data directory and reports any damage. */
 import { exitCode } from '../command.ts'
 import { checkDirectory, inspectDirectory } from '../data-directory.ts'
 import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'
 
-/** Exit 1 when something is damaged; a torn tail, which the store itself repairs, is a warning and no damage. */
+/** Exits with 1 if there is damage. A torn tail is only a warning, because the store repairs it at start-up. */
 export const check = command({
   usage: 'DIR',
   description: 'Reads everything and changes nothing. Exits with 1 if there is damage.',
@@ -36,7 +36,7 @@ export const check = command({
   },
 })
 
-/** The only word. @throws KvctlError */
+/** Returns the single operand, a directory. @throws KvctlError */
 export function directoryOf(args: readonly string[]): string {
   const [directory, ...others] = args
   if (directory === undefined || others.length > 0) throw failed('Provide a single data directory')

@@ -1,5 +1,5 @@
 /**
- * Asks every member that is known whether it is well. The cluster is, if one of them is.
+ * `cluster-health`: checks every known member. The cluster counts as healthy if at least one member is.
  *
  * @see docs/rules/etcd-v2.md §7.5
  */
@@ -12,7 +12,10 @@ import { totalDeadline, withUnsyncedApi } from '../open-api.ts'
 
 const pauseMs = 10_000
 
-/** Exit 0 for a healthy cluster, 5 for another; with `--forever` it ends when interrupted or read no more, with 0. */
+/**
+ * Exits with 0 if the cluster is healthy, otherwise with 5. With `--forever`, exits with 0 on an interrupt or a closed
+ * pipe.
+ */
 export const clusterHealth = command({
   flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
   argsMax: 0,
@@ -59,7 +62,7 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
     const checked = await check(api, url, signal)
     if (checked.kind === 'failed') {
       io.stdout.write(`failed to check the health of member ${id} on ${url}: ${checked.reason}\n`)
-      // A member whose disk hangs is too slow for the check, and can say so.
+      // A member with a hung disk times out on the health check, but can still report its problems.
       if (program !== 'etcdctl') printProblems(context, url, (await readStatus(api, url, signal)).problems)
       continue
     }
@@ -67,7 +70,7 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
     // After a restore, a member of a new cluster can answer at the old URL.
     const { kind, reason = '' } =
       memberId === id ? checked : { kind: 'unhealthy', reason: `member ${memberId} answers there, not this one` }
-    // Why it is not is our addition: scripts compare etcdctl's line as a whole.
+    // Only kvctl adds the reason, because scripts compare etcdctl's whole line.
     const because = reason === '' || program === 'etcdctl' ? '' : `: ${reason}`
     io.stdout.write(`member ${id} is ${kind}: got ${kind} result from ${url}${because}\n`)
     if (program !== 'etcdctl') printProblems(context, url, problems)

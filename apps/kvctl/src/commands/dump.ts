@@ -1,4 +1,4 @@
-/** Prints what stands in a data directory: whose it is, files, snapshots, and every entry of the log. */
+/** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
 import type { Command } from '@cluster/kv-store/v2'
 import { type ByteString, textOf } from '@cluster/prelude'
@@ -9,7 +9,7 @@ import { command } from '../define-command.ts'
 import { reportFormatFlag } from '../flags.ts'
 import { directoryOf } from './check.ts'
 
-/** One line for each thing, or one JSON object. Exit 1 when something is damaged; what can be read is printed anyway. */
+/** Prints one line per item, or one JSON object. If there is damage, prints the readable part and exits with 1. */
 export const dump = command({
   usage: 'DIR',
   description: 'Only reads files, so the store may be running. A write in progress looks damaged.',
@@ -64,7 +64,7 @@ function entryLine(entry: LogEntry): string {
   }
 }
 
-/** Written piece by piece: a log may be larger than one string. */
+/** Streams the JSON, because a log may exceed the maximum length of a string. */
 function writeJson({ entries, ...inspection }: LogInspection, write: Write): void {
   const head = JSON.stringify(inspection)
   write(`${head.slice(0, -1)},"entries":[`)
@@ -87,7 +87,7 @@ function writeJson({ entries, ...inspection }: LogInspection, write: Write): voi
 const timeOf = (timeMs: number): string =>
   Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs)
 
-/** A command as text for people: bytes as the characters they stand for, password hashes left out. */
+/** Makes a command readable: decodes byte strings to text and omits password hashes. */
 function shown(command: Command): Readonly<Record<string, unknown>> {
   const hasSecret = 'path' in command && command.path.startsWith('/2/users/')
   const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : textOf(bytes))

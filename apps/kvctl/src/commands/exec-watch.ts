@@ -1,4 +1,4 @@
-/** Starts a program at each change of a key, without waiting for the one before. */
+/** `exec-watch`: spawns a program on each change of a key, without waiting for the previous one. */
 import { type Invocation, untilReaderGone } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
@@ -9,7 +9,7 @@ import { withApi } from '../open-api.ts'
 
 const execWatchFlags = { afterIndex: afterIndexFlag, recursive: recursiveFlag }
 
-/** An interrupt is the usual end: exit 0. A program that cannot be started ends it with 1. */
+/** Exits with 0 on an interrupt, which is the normal end, and with 1 if the program cannot be spawned. */
 export const execWatch = command({
   usage: 'KEY -- PROGRAM [ARGUMENTS]',
   description:
@@ -34,7 +34,8 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
     try {
       const options = {
         isRecursive: flags.recursive,
-        // etcdctl counts it twice, so that it skips one change more than watch does: docs/rules/etcd-v2.md §7.4.
+        // etcdctl increments the index twice, so it skips one more change than `watch` does: docs/rules/etcd-v2.md
+        // §7.4.
         afterIndex: afterIndex === 0n ? 0n : afterIndex + 1n,
         signal: context.signal,
       }
@@ -55,7 +56,7 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
   })
 }
 
-/** With `--` behind the key the program follows it; without, the key is the last word. */
+/** Splits the operands into key and program: `KEY -- PROGRAM...`, or `PROGRAM... KEY` without `--`. */
 export function parseWords(args: readonly string[]): { readonly key: string; readonly program: readonly string[] } {
   const [first] = args
   const last = args.at(-1)

@@ -1,6 +1,6 @@
 /**
- * Brings keys over from an etcd: from the data directory of 2.x or 3.x, from a server that runs, or from a snapshot of 0.4;
- * into a store that runs, or into a data directory of our own.
+ * `import`: copies keys from an etcd (a 2.x or 3.x data directory, a running server, or a 0.4 snapshot) into a running
+ * store or a new data directory.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -28,7 +28,10 @@ const importFlags = {
   c: goIntegerFlag({ default: 10n, help: 'Number of keys to write at the same time' }),
 }
 
-/** Complaints about a snapshot file go to stdout, exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
+/**
+ * As in etcdctl, errors about a snapshot file go to stdout, with exit code 1:
+ * tools/vectors/sets/etcdctl-v2/backup.json.
+ */
 export const importKeys = command({
   usage: '--from URL | --data-dir DIR [--to DIR]',
   description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',
@@ -80,7 +83,7 @@ async function importDirectory(
   return exit
 }
 
-/** Where fleet keeps its keys. A server lists nothing that begins with `_`. */
+/** fleet's keys must be requested by name, because a server does not list keys that start with `_`. */
 const hiddenByFleet = '/_coreos.com'
 
 async function importFrom(context: Context, invocation: Invocation<typeof importFlags>, url: string): Promise<number> {
@@ -137,7 +140,7 @@ async function write(
   const workers = Math.min(1000, Math.max(1, Number(flags.c)))
   return await withApi(context, async (api) => {
     io.stdout.write(`starting to import ${source} with ${workers} clients\n`)
-    // Directories first, one after the other: a key below would make one that never ends.
+    // Create directories first, in order: writing a child first would create its parent implicitly, without a TTL.
     const directories = imported.filter(({ value }) => value === undefined)
     await copy(context, api, directories[Symbol.iterator]())
     const queue = imported.filter(({ value }) => value !== undefined)[Symbol.iterator]()
@@ -160,7 +163,7 @@ async function copy(context: Context, { keys }: V2Api, queue: Iterable<ImportedK
   return count
 }
 
-/** 102: the directory is there already. */
+/** Ignores etcd error 102, which here means that the directory already exists. */
 async function makeThere(made: Promise<unknown>): Promise<void> {
   await made.catch((error: unknown) => {
     const failure = isV2ApiError(error) ? error.failure : undefined

@@ -34,7 +34,7 @@ function describeMember({ id, name, peerUrls, clientUrls }: V2Member, leader: V2
   return `${id}: name=${name} ${peers} clientURLs=${clientUrls.join(',')} isLeader=${id === leader.id}`
 }
 
-/** Lets a member in, and prints the environment that it is to be started with. */
+/** Adds a member and prints the environment variables with which to start it. */
 const memberAdd = command({
   usage: 'NAME PEER-URL',
   run: async (context, { args }) => {
@@ -60,7 +60,7 @@ const memberAdd = command({
   },
 })
 
-/** Takes a member out, by its id and not by its name. */
+/** Removes a member by its ID. A name is not accepted. */
 const memberRemove = command({
   usage: 'ID',
   run: async (context, { args }) => {
@@ -84,13 +84,12 @@ const memberRemove = command({
   },
 })
 
-/** Word for word, with etcdctl's name: tools/vectors/sets/etcdctl-v2/members.json. */
+/** etcdctl's exact text, including its name: tools/vectors/sets/etcdctl-v2/members.json. */
 const nameHint = ({ name, id }: V2Member): string =>
   `Found a member named ${name}; if this is correct, please use its ID, eg:\n\tetcdctl member remove ${id}\n` +
   'For more details, read the documentation at ' +
   'https://github.com/coreos/etcd/blob/master/Documentation/runtime-configuration.md#remove-a-member\n\n'
 
-/** Gives a member other peer URLs. */
 const memberUpdate = command({
   usage: 'ID PEER-URL[,PEER-URL]',
   run: async (context, { args }) => {
@@ -118,9 +117,7 @@ const withMembers = (context: Context, use: (api: V2Api) => Promise<number>): Pr
     }
   })
 
-/**
- * "Not found", "exists" and what the server could not do come with its text; another status is a number, as etcdctl has it.
- */
+/** As in etcdctl, 404, 409, 410 and 5xx show the server's message, and any other status only its number. */
 function saidByServer(error: unknown): unknown {
   if (!isV2ApiError(error) || error.failure.kind !== 'refused') return error
   const { status } = error.failure.refusal

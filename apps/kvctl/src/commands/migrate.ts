@@ -1,4 +1,4 @@
-/** Moves the state of a cluster to another store, whatever API the two speak. */
+/** `migrate`: moves a cluster's state to another store, over the v2 or v3 API on either side. */
 
 import { booleanFlag, type FlagValues, repeatedFlag, stringFlag, variableName } from '@cluster/cli'
 import {
@@ -38,7 +38,7 @@ const migrateFlags = {
   prefix: repeatedFlag({ placeholder: 'KEY', help: 'Also copy everything below this key (repeatable)' }),
 }
 
-/** One run is one step; what to do next is its last line. */
+/** Each run performs one step. Its last line says what to do next. */
 export const migrate = command({
   usage: '[--switch | --finish] FROM TO',
   description:
@@ -74,7 +74,7 @@ export const migrate = command({
       prefixes: [createKeyspace(flags.flannelPrefix).prefix, ...flags.prefix],
       clock,
     }
-    // A line that is printed can be typed as it stands; users and files of theirs stay out of it.
+    // Repeat the prefix flags, so that the printed command can be pasted. Credentials and TLS files are left out.
     const same = [
       ...(given.fleetPrefix ? [`--fleet-prefix ${flags.fleetPrefix} `] : []),
       ...(given.flannelPrefix ? [`--flannel-prefix ${flags.flannelPrefix} `] : []),
@@ -122,7 +122,7 @@ async function finish(
   return exitCode.done
 }
 
-/** For the other store: what is given for it, and else what is given for the first. */
+/** The context for the target store: each `--to-…` flag or variable overrides the source's setting. */
 function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags>): Context {
   const { globals, io, readPassword } = context
   const setting = (flag: `to${'Username' | 'CaFile' | 'CrlFile' | 'CertFile' | 'KeyFile'}`): string | undefined =>
@@ -146,7 +146,7 @@ type Access = Credentials & { readonly tls: ClientTls }
 function connect({ globals, random, clock }: Context, words: string, access: Access): EtcdStore {
   const [, api, list = ''] = /^(?:(v[23])\+)?(.*)$/s.exec(words) ?? []
   const endpoints = list.split(',').map((word) => {
-    // The next command is printed with the same stores.
+    // Refuse credentials in a URL, because the URL is printed as part of the next command.
     if (/^[^/]*\/\/[^/]*@/.test(word)) throw badArgument('no user in the address of a store: set ETCDCTL_USERNAME')
     const endpoint = parseLenientEndpoint(word)
     if (!endpoint.ok) throw badArgument(endpoint.error.message)

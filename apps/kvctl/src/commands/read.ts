@@ -12,7 +12,7 @@ import { printEvent } from '../print-event.ts'
 const sortFlag = booleanFlag({ help: 'Sort by name' })
 const quorumFlag = booleanFlag({ short: 'q', help: 'Ask a majority of the members' })
 
-/** Prints a value; a directory has none. */
+/** Prints a key's value. Fails for a directory. */
 export const get = command({
   usage: 'KEY',
   examples: [{ line: 'kvctl get /greeting', about: 'One value' }],
@@ -33,7 +33,7 @@ export const get = command({
   },
 })
 
-/** Prints the keys in a directory, depth first, or the key of a file. Takes no notice of `--output`. */
+/** Prints a directory's keys depth first, or the name of a single key. Ignores `--output`. */
 export const ls = command({
   usage: '[KEY]',
   examples: [{ line: 'kvctl ls --recursive /', about: 'All keys' }],
@@ -59,7 +59,7 @@ export const ls = command({
     }),
 })
 
-/** Without recursion: how deep a tree is, is up to whoever writes to the store. */
+/** Iterative, because clients control the depth of the tree and could overflow the stack. */
 function depthFirst(nodes: readonly V2Node[]): readonly V2Node[] {
   const listed: V2Node[] = []
   const open = [...nodes].reverse()

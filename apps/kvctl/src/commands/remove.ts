@@ -9,7 +9,7 @@ import { goIntegerFlag } from '../flags.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
-/** Removes a key, under conditions if they are given, or a directory. */
+/** Removes a key or a directory. `--with-value` and `--with-index` make it a compare-and-delete. */
 export const rm = command({
   usage: 'KEY',
   examples: [{ line: 'kvctl rm --recursive /app', about: 'A directory with everything in it' }],
@@ -29,7 +29,10 @@ export const rm = command({
     }),
 })
 
-/** Removes an empty directory; a key as well: tools/vectors/sets/etcdctl-v2/directories.json. */
+/**
+ * Removes an empty directory. As in etcdctl, it also removes a plain key:
+ * tools/vectors/sets/etcdctl-v2/directories.json.
+ */
 export const rmdir = command({
   usage: 'KEY',
   argsMax: 1,

@@ -20,7 +20,7 @@ const permissionFlags = {
   readwrite: booleanFlag({ help: 'The right to read and write' }),
 }
 
-/** Makes a role that may do nothing yet. */
+/** Creates a role without permissions. */
 const roleAdd = command({
   usage: 'NAME',
   run: async (context, { args }) => {
@@ -35,7 +35,7 @@ const roleAdd = command({
   },
 })
 
-/** Prints what a role may read and write. */
+/** Prints a role's read and write permissions. */
 const roleGet = command({
   usage: 'NAME',
   run: async (context, { args }) => {
@@ -52,13 +52,13 @@ const roleGet = command({
 
 const indented = (pattern: string): string => `\t${pattern}`
 
-/** One name a line. */
+/** Prints one name per line. */
 const roleList = command({
   run: async (context, { args }) => {
     if (args.length !== 0) throw failed('No arguments accepted')
     return await withPlainFailures(context, async ({ auth }) => {
       const names = await auth.roles({ signal: totalDeadline(context) }).catch((error: unknown) => {
-        // Alone among its kind, etcdctl shows the status here: docs/rules/etcd-v2.md §7.6.
+        // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
         if (!isV2ApiError(error) || error.failure.kind !== 'refused') throw error
         throw failed(`unexpected status code ${error.failure.refusal.status}`)
       })
@@ -68,7 +68,7 @@ const roleList = command({
   },
 })
 
-/** Removes a role; users who have it keep its name. */
+/** Removes a role. Users who have it still list its name. */
 const roleRemove = command({
   usage: 'NAME',
   run: async (context, { args }) => {
@@ -81,14 +81,12 @@ const roleRemove = command({
   },
 })
 
-/** Lets a role do more. */
 const roleGrant = command({
   usage: 'NAME',
   flags: permissionFlags,
   run: (context, invocation) => changeRights(context, invocation, 'grant'),
 })
 
-/** Lets a role do less. */
 const roleRevoke = command({
   usage: 'NAME',
   flags: permissionFlags,
@@ -103,7 +101,7 @@ async function changeRights(
   const permissions = permissionsOf(flags)
   const name = nameOf(args)
   return await withPlainFailures(context, async ({ auth }) => {
-    // A PUT makes the role that is not there: that there is one is looked up first.
+    // Check that the role exists first, because the PUT would create it.
     await auth.role(name, { signal: totalDeadline(context) })
     await auth[change](name, permissions, { signal: totalDeadline(context) })
     context.io.stdout.write(`Role ${name} updated\n`)

@@ -14,14 +14,14 @@ import { withPlainFailures } from './auth.ts'
 
 const rolesFlag = repeatedFlag({ placeholder: 'ROLE', help: 'Role (repeatable)' })
 
-/** Makes a user; a password that is not given is asked for. */
+/** Creates a user. Prompts for the password if it is not given. */
 const userAdd = command({
   usage: 'NAME[:PASSWORD]',
   run: async (context, { args }) => {
     const word = nameOf(args)
     return await withPlainFailures(context, async ({ auth }) => {
       const [name = ''] = word.split(':', 1)
-      // Looked up before anybody types a password for nothing.
+      // Check first, so that the user is not prompted for a password in vain.
       const exists = await isThere(auth.user(name, { signal: totalDeadline(context) }))
       if (exists) throw failed(`User ${name} already exists`)
       const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
@@ -47,7 +47,7 @@ const userGet = command({
   },
 })
 
-/** One name a line. */
+/** Prints one name per line. */
 const userList = command({
   run: async (context, { args }) => {
     if (args.length !== 0) throw failed('No arguments accepted')
@@ -101,13 +101,13 @@ async function changeRoles(
   })
 }
 
-/** Asks for another password. */
+/** Prompts for a new password. */
 const userPasswd = command({
   usage: 'NAME',
   run: async (context, { args }) => {
     const name = nameOf(args)
     return await withPlainFailures(context, async ({ auth }) => {
-      // A PUT makes the user who is not there: that there is one is looked up first.
+      // Check that the user exists first, because the PUT would create it.
       await auth.user(name, { signal: totalDeadline(context) })
       const password = await context.readPassword('New password: ')
       await auth.setPassword(name, password, { signal: totalDeadline(context) })
@@ -123,7 +123,7 @@ function nameOf(args: readonly string[]): string {
   return name
 }
 
-/** Whether what was asked for exists; what else the server says about it, the request that follows hears, too. */
+/** Whether a lookup succeeds. Other errors count as "no": the request that follows will report them. */
 export const isThere = (asked: Promise<unknown>): Promise<boolean> =>
   asked.then(
     () => true,

@@ -1,4 +1,4 @@
-/** Prints changes as they come: the next one, or all until interrupted, or until nobody reads them. */
+/** `watch`: prints the next change of a key, or with `--forever` all changes until an interrupt or a closed pipe. */
 import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import { keyOf } from '../arguments.ts'
@@ -8,7 +8,7 @@ import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
-/** An interrupt is the usual end: exit 0. Changes of directories are not printed. */
+/** Exits with 0 on an interrupt, which is the normal end. Changes of directories are not printed. */
 export const watch = command({
   usage: 'KEY',
   examples: [{ line: 'kvctl watch --forever --recursive /services', about: 'All changes below a key' }],

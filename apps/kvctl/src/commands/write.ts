@@ -10,7 +10,7 @@ import { printEvent } from '../print-event.ts'
 
 const ttlFlag = goIntegerFlag({ placeholder: 'SECONDS', help: 'Remove the key after this time (0 = never)' })
 
-/** Writes a value, under conditions if they are given. */
+/** Sets a value. `--swap-with-value` and `--swap-with-index` make it a compare-and-swap. */
 export const set = command({
   usage: 'KEY [VALUE]',
   description:
@@ -42,7 +42,7 @@ export const set = command({
   },
 })
 
-/** Writes a key that is not there yet, or the next one of a queue. */
+/** Creates a key that must not exist yet, or with `--in-order` the next key of a queue. */
 export const mk = command({
   usage: 'KEY [VALUE]',
   description:
@@ -64,7 +64,7 @@ export const mk = command({
   },
 })
 
-/** Writes a key that is there. */
+/** Sets a key that must already exist. */
 export const update = command({
   usage: 'KEY [VALUE]',
   description:
@@ -82,7 +82,7 @@ export const update = command({
   },
 })
 
-/** Makes a directory that is not there yet. */
+/** Creates a directory that must not exist yet. */
 export const mkdir = command({
   usage: 'KEY',
   flags: { ttl: ttlFlag },
@@ -90,7 +90,7 @@ export const mkdir = command({
   run: (context, invocation) => writeDirectory(context, invocation, { prevExist: false }),
 })
 
-/** Makes a directory, or gives one another time to live. */
+/** Creates a directory, or changes its TTL. */
 export const setdir = command({
   usage: 'KEY',
   flags: { ttl: ttlFlag },
@@ -98,7 +98,7 @@ export const setdir = command({
   run: (context, invocation) => writeDirectory(context, invocation, {}),
 })
 
-/** Gives a directory another time to live. */
+/** Changes the TTL of an existing directory. */
 export const updatedir = command({
   usage: 'KEY',
   flags: { ttl: ttlFlag },
