@@ -3,7 +3,6 @@
  * cluster already, shows how the local files differ.
  */
 
-import { type HostUnit, defaultUnitsDirectory } from '@cluster/unit-manager'
 import { booleanFlag, exitCodes, type Invocation, isInterruption, stringFlag } from '@cluster/cli'
 import {
   type AdoptionCandidate,
@@ -14,6 +13,7 @@ import {
   pollUnits,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
+import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
