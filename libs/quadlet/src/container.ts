@@ -6,7 +6,7 @@ import {
   add,
   addDefault,
   args,
-  has,
+  hasKey,
   isTrue,
   lastArgs,
   lastValue,
@@ -14,7 +14,7 @@ import {
   podman,
   refuse,
   serviceValue,
-  set,
+  setServiceValue,
   type Unit,
   warn,
   words,
@@ -139,8 +139,8 @@ export function addNotifyType(unit: Unit): void {
   if (type === 'oneshot') return
   if (type !== '' && type !== 'notify')
     refuse(unit, 'bad-value', 'Type', `podman cannot run as Type=${type}`, 'remove the line, or write Type=oneshot')
-  set(unit, 'Type', 'notify')
-  set(unit, 'NotifyAccess', 'all')
+  setServiceValue(unit, 'Type', 'notify')
+  setServiceValue(unit, 'NotifyAccess', 'all')
 }
 
 function addReload(unit: Unit, name: string): void {
@@ -218,4 +218,4 @@ function pod(unit: Unit): readonly string[] {
 }
 
 /** Whether the pod starts the container with it. */
-export const startsWithPod = (unit: Unit): boolean => !has(unit, 'StartWithPod') || isTrue(unit, 'StartWithPod')
+export const startsWithPod = (unit: Unit): boolean => !hasKey(unit, 'StartWithPod') || isTrue(unit, 'StartWithPod')

@@ -1,5 +1,16 @@
 /** Building blocks for the tables that map Quadlet keys to podman arguments. */
-import { args, has, isTrue, lastValue, lines, pairs, refuse, type Unit, type UnitType, words } from './unit.ts'
+import {
+  args,
+  hasKey,
+  isTrue,
+  keyValuePairs,
+  lastValue,
+  lines,
+  refuse,
+  type Unit,
+  type UnitType,
+  words,
+} from './unit.ts'
 
 /** One table row: the keys that it handles, and the podman arguments that it produces. */
 export type Row = { readonly keys: readonly string[]; readonly words: (unit: Unit) => readonly string[] }
@@ -9,12 +20,12 @@ type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' |
 
 const readers: Readonly<Record<ValueKind, (unit: Unit, key: string, flag: string) => readonly string[]>> = {
   one: (unit, key, flag) => (lastValue(unit, key) === '' ? [] : option(flag, lastValue(unit, key))),
-  text: (unit, key, flag) => (has(unit, key) ? option(flag, lastValue(unit, key)) : []),
+  text: (unit, key, flag) => (hasKey(unit, key) ? option(flag, lastValue(unit, key)) : []),
   lines: (unit, key, flag) => lines(unit.own, key).flatMap(({ value }) => option(flag, value)),
   words: (unit, key, flag) => words(unit, key).flatMap((value) => option(flag, value)),
   args: (unit, key, flag) => args(unit, key).flatMap((value) => option(flag, value)),
-  pairs: (unit, key, flag) => pairs(unit, key).flatMap((value) => option(flag, value)),
-  yes: (unit, key, flag) => (has(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []),
+  pairs: (unit, key, flag) => keyValuePairs(unit, key).flatMap((value) => option(flag, value)),
+  yes: (unit, key, flag) => (hasKey(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []),
   'if-yes': (unit, key, flag) => (isTrue(unit, key) ? flag.split(' ') : []),
 }
 
@@ -67,7 +78,7 @@ export const userNamespace: Row = {
   words: (unit) => {
     const given = argumentsOf(unit, mappings)
     if (given.length === 0) return remapped(unit)
-    const old = remapKeys.slice(0, 3).find((key) => has(unit, key))
+    const old = remapKeys.slice(0, 3).find((key) => hasKey(unit, key))
     if (old !== undefined)
       refuse(unit, 'conflicting-keys', old, `${old}= cannot stand beside UserNS= and the maps`, `remove ${old}=`)
     return given

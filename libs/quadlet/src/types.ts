@@ -6,14 +6,14 @@ import { argumentsOf, logOptions, podmanArgs, type Row, row, rows, unitType, use
 import {
   add,
   addDefault,
-  has,
+  hasKey,
   isTrue,
   lastValue,
   podman,
   quoteWord,
   refuse,
   serviceValue,
-  set,
+  setServiceValue,
   type Unit,
   type UnitType,
   warn,
@@ -90,9 +90,9 @@ const pod = unitType({
     ]
     service('ExecStartPre', ['create', '--infra-conmon-pidfile=%t/%N.pid', '--replace', ...options])
     add(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
-    set(unit, 'Type', 'forking')
-    set(unit, 'Restart', 'on-failure')
-    set(unit, 'PIDFile', '%t/%N.pid')
+    setServiceValue(unit, 'Type', 'forking')
+    setServiceValue(unit, 'Restart', 'on-failure')
+    setServiceValue(unit, 'PIDFile', '%t/%N.pid')
   },
 })
 
@@ -123,10 +123,10 @@ function volumeOptions(unit: Unit): readonly string[] {
       if (lastValue(unit, key) !== '') refuse(unit, 'missing-key', key, `${key}= needs Device=`, 'add Device=')
   if (type === 'bind') add(unit, 'Unit', 'RequiresMountsFor', quoteWord(device))
   const owner = (key: string, option: string): readonly string[] =>
-    has(unit, key) ? [`${option}=${idNumber(unit, key)}`] : []
+    hasKey(unit, key) ? [`${option}=${idNumber(unit, key)}`] : []
   const mountOptions = [...owner('User', 'uid'), ...owner('Group', 'gid'), ...(options === '' ? [] : [options])]
   return [
-    ...(has(unit, 'Copy') ? [isTrue(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
+    ...(hasKey(unit, 'Copy') ? [isTrue(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
     ...(device === '' ? [] : [`device=${device}`]),
     ...(type === '' ? [] : [`type=${type}`]),
     ...(mountOptions.length === 0 ? [] : [`o=${mountOptions.join(',')}`]),

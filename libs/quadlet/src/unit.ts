@@ -52,7 +52,7 @@ export type Unit = {
 const assignments = (section: Section | undefined, key: string): readonly Line[] =>
   section?.lines.filter((line) => line.key === key) ?? []
 
-export const has = (unit: Unit, key: string): boolean => assignments(unit.own, key).length > 0
+export const hasKey = (unit: Unit, key: string): boolean => assignments(unit.own, key).length > 0
 
 /** The assignments since the last empty one. */
 export function lines(section: Section | undefined, key: string): readonly Line[] {
@@ -101,7 +101,7 @@ function argsOf(unit: Unit, line: Line): readonly string[] {
 }
 
 /** The `NAME=VALUE` and `NAME` items of a key, sorted by name. The last item of a name wins. */
-export function pairs(unit: Unit, key: string): readonly string[] {
+export function keyValuePairs(unit: Unit, key: string): readonly string[] {
   const byName = new Map(args(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
 }
@@ -139,7 +139,7 @@ export const addDefault = (unit: Unit, key: string, value: string): void => {
 }
 
 /** Sets a value in `[Service]`, replacing the last assignment in place if there is one. */
-export function set(unit: Unit, key: string, value: string): void {
+export function setServiceValue(unit: Unit, key: string, value: string): void {
   const service = ensureSection(unit.sections, 'Service')
   const index = service.lines.findLastIndex((line) => line.key === key)
   const found = service.lines[index]

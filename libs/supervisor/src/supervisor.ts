@@ -1,7 +1,7 @@
 /**
  * All units of one directory. It lives in the supervisor process, so units keep running while the program that loaded
  * them is away. The job queue decides which units start, stop and wait for others; a run (`service-run`, `timer-run`,
- * `plain-run`) does the work for one unit. unit-table.ts connects the two; this file serves the
+ * `target-run`) does the work for one unit. unit-table.ts connects the two; this file serves the
  * requests of managers.
  */
 

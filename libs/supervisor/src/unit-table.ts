@@ -20,10 +20,10 @@ import {
 } from '@cluster/unit-manager'
 import { refusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
-import { createPlainRun } from './plain-run.ts'
 import type { ReadUnit } from './read-units.ts'
 import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { createServiceRun, type ServiceRun } from './service-run.ts'
+import { createTargetRun } from './target-run.ts'
 import { createTimerRun, type TimerRun } from './timer-run.ts'
 import { graphOf } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
@@ -138,7 +138,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
           startUnit: (unit) => pull(unit, name),
         })
       default:
-        return createPlainRun(context)
+        return createTargetRun(context)
     }
   }
 

@@ -12,7 +12,7 @@ import {
   textOf,
   unitProperties,
 } from './unit-properties.ts'
-import { assign, createWatchedUnit, type WatchedUnit } from './watched-unit.ts'
+import { applyProperties, createWatchedUnit, type WatchedUnit } from './watched-unit.ts'
 
 export type UnitReader = {
   /** Adds the units to the cache, references them and reads their state, unless this connection already has. */
@@ -114,7 +114,7 @@ export function createUnitReader({
     const properties = hasForgotten ? { MainPID: 0 } : await readRun(unit)
     // A signal that arrived during the read is newer than the result.
     if (unit.signalCount === listed.signalCount) {
-      assign(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
+      applyProperties(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
     }
     if (unit.job === listed.job) await findJob(unit, job)
   }

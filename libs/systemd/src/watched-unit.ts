@@ -84,13 +84,13 @@ export function applyPropertiesChanged(unit: WatchedUnit, [about, changes]: read
   for (const [key, value] of changed) unit.pendingChanges[key] = normalizeProperty(key, variantValue(value))
   if (about !== unitInterface) return false
   const isNew = Object.entries(unit.pendingChanges).some(([key, value]) => unit.properties[key] !== value)
-  assign(unit, unit.pendingChanges)
+  applyProperties(unit, unit.pendingChanges)
   unit.pendingChanges = {}
   unit.signalCount += 1
   return isNew
 }
 
-export function assign(unit: WatchedUnit, changed: Properties): void {
+export function applyProperties(unit: WatchedUnit, changed: Properties): void {
   Object.assign(unit.properties, changed)
   const invocationId = textOf(unit.properties['InvocationID'])
   if (invocationId === undefined || invocationId === unit.run.invocationId) return

@@ -15,7 +15,7 @@ const { log } = openLog({
     flushMs += durationMs
   },
 })
-while (log.tend());
+while (log.maintain());
 const data = new Uint8Array(entryBytes).fill(7)
 for (const round of ['cold', 'warm', 'last']) {
   flushMs = 0

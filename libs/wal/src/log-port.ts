@@ -54,7 +54,7 @@ export interface Log {
    * Idle-time maintenance: preallocates the spare segment in slices and writes the "synced" mark. Returns true if work
    * remains.
    */
-  tend(): boolean
+  maintain(): boolean
   /** Writes the end mark, syncs, releases the lock. */
   close(): void
 }

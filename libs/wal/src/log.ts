@@ -19,7 +19,7 @@ import type { HardState, Log, LogEntry } from './log-port.ts'
 import type { TermRuns } from './log-state.ts'
 import { encodeSegmentInfo, hexOf, type SegmentInfo, type SnapshotPosition } from './payload.ts'
 import { alignToSector, headerBytes, recordBytes, sectorBytes } from './record.ts'
-import { Spare } from './spare.ts'
+import { SpareSegment } from './spare.ts'
 import { seedOf } from './walk.ts'
 
 /** The space reserved at the end of a segment: one sector for a "synced" record and one for an "end" record. */
@@ -90,7 +90,7 @@ export class DurableLog implements Log {
   readonly #deps: LogDependencies
   readonly #folder: string
   readonly #buffer = new BatchBuffer()
-  readonly #spare: Spare
+  readonly #spare: SpareSegment
   readonly #terms: TermRuns
   readonly #older: SegmentFile[]
   /** The size of a segment's first record. */
@@ -118,7 +118,7 @@ export class DurableLog implements Log {
   constructor(deps: LogDependencies, position: LogPosition) {
     this.#deps = deps
     this.#folder = logDirectory(deps.directory)
-    this.#spare = new Spare(deps.disk, this.#folder, deps.segmentSizeBytes)
+    this.#spare = new SpareSegment(deps.disk, this.#folder, deps.segmentSizeBytes)
     this.#terms = position.terms
     this.#older = position.segments.slice(0, -1)
     this.#current = { path: position.file.path, maxIndex: position.segments.at(-1)?.maxIndex ?? 0 }
@@ -171,7 +171,7 @@ export class DurableLog implements Log {
     this.#ensureUsable()
     if (!this.#isDirty) return
     this.#flush()
-    // Under constant load `tend` never runs, so preallocate the spare in step with the use of the current segment.
+    // Under constant load `maintain` never runs, so preallocate the spare in step with the use of the current segment.
     const used = this.#offset / this.#info.sizeBytes
     const due = this.#older.length === 0 ? used : 2 * used - 1
     if (this.#spare.progress < due && this.#hasRoomForSpare()) this.#fillSpare(due)
@@ -222,9 +222,9 @@ export class DurableLog implements Log {
     return disk.list(snapshotDirectory(directory)).some((name) => (parseSnapshotName(name)?.index ?? 0) > index)
   }
 
-  tend(): boolean {
+  maintain(): boolean {
     this.#ensureUsable()
-    const isMarkWaiting = this.#tendMark()
+    const isMarkWaiting = this.#writeSyncedMark()
     // An older segment will probably be recycled soon, and zero-filling another one would double the writes.
     const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
@@ -357,7 +357,7 @@ export class DurableLog implements Log {
   }
 
   /** True while a mark is due but the log has not been idle for long enough. */
-  #tendMark(): boolean {
+  #writeSyncedMark(): boolean {
     if (!this.#isMarkDue || this.#isDirty) return false
     if (this.#deps.monotonicMs() - this.#lastSyncMs < markAfterIdleMs) return true
     this.#isMarkDue = false

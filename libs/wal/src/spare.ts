@@ -26,7 +26,7 @@ export function fillZeros(file: DiskFile, from: number, to: number): void {
   file.sync()
 }
 
-export class Spare {
+export class SpareSegment {
   readonly #disk: Disk
   readonly #folder: string
   readonly #sizeBytes: number

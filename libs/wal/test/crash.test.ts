@@ -27,16 +27,16 @@ async function history(disk: MemoryDisk, model: Model): Promise<void> {
     log.sync()
     model.acknowledged()
   }
-  const tend = (): void => {
+  const maintain = (): void => {
     nowMs += 200
-    while (log.tend());
+    while (log.maintain());
   }
   append(1, 3, 1, 0)
   sync()
   append(4, 4, 1)
   append(5, 9, 1, 4)
   sync()
-  tend()
+  maintain()
   append(8, 12, 1, 7, 'other')
   sync()
   for (let index = 13; index < 40; index += 5) {
@@ -46,7 +46,7 @@ async function history(disk: MemoryDisk, model: Model): Promise<void> {
   sync()
   await putSnapshot(disk, 20, 1)
   log.release({ index: 20, term: 1 }, 15)
-  tend()
+  maintain()
   for (let index = 43; index < 80; index += 4) {
     append(index, index + 3, 1, index - 1)
     sync()
@@ -59,7 +59,7 @@ async function history(disk: MemoryDisk, model: Model): Promise<void> {
     append(index, index + 5, 1, index - 1)
     sync()
   }
-  tend()
+  maintain()
   // A snapshot from the leader, far ahead: it replaces the log.
   await putSnapshot(disk, 500, 1)
   model.replaced(500)

@@ -55,7 +55,7 @@ async function tell(ending: Ending, isRecycled: boolean): Promise<Story> {
   while (disk.list('/data/log').filter((name) => name.endsWith('.log')).length < before + 1) put(3)
   for (const count of [2, 5, 1, 3]) put(count)
   nowMs += 1000
-  if (ending === 'marked') log.tend()
+  if (ending === 'marked') log.maintain()
   if (ending === 'closed') log.close()
   const names = disk.list('/data/log').filter((name) => name.endsWith('.log'))
   const path = `/data/log/${names.at(-1)}`

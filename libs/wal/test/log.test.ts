@@ -199,7 +199,7 @@ describe('a disk that fails', () => {
 describe('a disk without room', () => {
   it('§9.2 trap 27: refuses before anything is written, keeps what is there, and goes on when room returns', () => {
     const { disk, log } = logOf(1)
-    while (log.tend());
+    while (log.maintain());
     disk.capacityBytes = 3 * segmentSizeBytes - 1
     const refuse = (): void => {
       for (let turn = 0; turn < 500; turn++) {
@@ -287,7 +287,7 @@ describe('segments', () => {
   it('§8.3 are prepared while idle, in slices, and taken over again when a snapshot covers them', async () => {
     const { disk, log } = logOf(0)
     expect(disk.stat('/data/log/spare')).toBeUndefined()
-    while (log.tend());
+    while (log.maintain());
     expect(disk.stat('/data/log/spare')?.sizeBytes).toBe(segmentSizeBytes)
     const grow = (segments: number): void => {
       while (segmentsOf(disk).length < segments) {
@@ -351,7 +351,7 @@ describe('segments', () => {
   })
   it('of another size are used up, new ones have the new size', () => {
     const { disk, log } = logOf(40)
-    while (log.tend());
+    while (log.maintain());
     log.close()
     const larger = open(disk, { segmentSizeBytes: 2 * segmentSizeBytes })
     expect([...larger.recovered.entries]).toHaveLength(40)
@@ -430,18 +430,18 @@ describe('marks', () => {
     const disk = createMemoryDisk()
     let nowMs = 0
     const { log } = open(disk, { monotonicMs: () => nowMs })
-    while (log.tend());
+    while (log.maintain());
     log.append({ entries: entries(1, 1, 1) })
     log.sync()
     const records = (): number => inspectLog(disk, directory).segments[0]?.records ?? 0
     const before = records()
     nowMs += 99
-    expect(log.tend()).toBe(true)
+    expect(log.maintain()).toBe(true)
     expect(records()).toBe(before)
     nowMs += 1
-    expect(log.tend()).toBe(false)
+    expect(log.maintain()).toBe(false)
     expect(records()).toBe(before + 1)
-    log.tend()
+    log.maintain()
     expect(records()).toBe(before + 1)
   })
   it('closing writes one, opening and closing no second', () => {

@@ -98,7 +98,7 @@ it('keeps a log and its snapshots over restarts', async () => {
   expect(recovered.isFresh).toBe(true)
   log.append({ entries: entries(1, 300, 1), hardState: { term: 1, votedFor: 'a', commit: 299 } })
   log.sync()
-  while (log.tend());
+  while (log.maintain());
   const writer = await openSnapshots({ directory }).create({ index: 200, term: 1 })
   await writer.write(Buffer.from('state'))
   await writer.commit()
@@ -217,7 +217,7 @@ describe('what is closed after a failure is closed once', () => {
   it('a spare segment that cannot be renamed is told as that', () => {
     const { log } = openWith(failing('EIO'))
     const spared = (): void => {
-      while (log.tend());
+      while (log.maintain());
     }
     expect(spared).toThrow(
       expect.objectContaining({ code: 'wal/broken', cause: expect.objectContaining({ code: 'EIO' }) }),
@@ -232,7 +232,7 @@ describe('what is closed after a failure is closed once', () => {
 
   it('and for want of room the log goes on without it', () => {
     const { log } = openWith(failing('ENOSPC'))
-    log.tend()
+    log.maintain()
     log.append({ entries: entries(1, 3, 1) })
     log.close()
     expect([...open().recovered.entries].map(textOf)).toEqual(entries(1, 3, 1).map(textOf))

@@ -3,7 +3,7 @@ import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/
 import { KvStoreError } from '../errors.ts'
 import type { StoreNode } from './event.ts'
 import type { Slot } from './slot-table.ts'
-import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, tag } from './snapshot-format.ts'
+import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, recordTag } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import { createState, type StoreOptions, TreeStore } from './store.ts'
 import type { Store } from './store-port.ts'
@@ -84,22 +84,22 @@ class PartReader implements Restore {
   #readRecord(reader: ByteReader): void {
     const kind = reader.byte()
     if (this.#isComplete) throw this.#invalid('there is something after its end')
-    if ((kind === tag.header) === this.#hasHeader) throw this.#invalid('its header is missing or comes twice')
-    if ((kind === tag.more) !== (this.#unfinished !== undefined)) throw this.#invalid('a record is not continued')
+    if ((kind === recordTag.header) === this.#hasHeader) throw this.#invalid('its header is missing or comes twice')
+    if ((kind === recordTag.more) !== (this.#unfinished !== undefined)) throw this.#invalid('a record is not continued')
     switch (kind) {
-      case tag.header:
+      case recordTag.header:
         this.#readHeader(reader)
         return
-      case tag.node:
+      case recordTag.node:
         this.#readNode(reader)
         return
-      case tag.event:
+      case recordTag.event:
         this.#readEvent(reader)
         return
-      case tag.more:
+      case recordTag.more:
         this.#readMore(reader)
         return
-      case tag.end:
+      case recordTag.end:
         this.#isComplete = true
         return
       default:

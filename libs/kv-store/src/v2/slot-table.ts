@@ -44,7 +44,7 @@ export const field = {
 } as const
 
 /** Bits of the flags in `nameLengthAndFlags`. */
-export const flag = {
+export const slotFlag = {
   isDirectory: 1 << 24,
   isRemoved: 1 << 25,
   isVersion: 1 << 26,

@@ -11,7 +11,7 @@ export const writtenVersion = 2
 export const partHeaderBytes = 5
 
 /** First byte of a record. */
-export const tag = { header: 1, node: 2, event: 3, more: 4, end: 5 } as const
+export const recordTag = { header: 1, node: 2, event: 3, more: 4, end: 5 } as const
 export const nodeFlag = { isDirectory: 1, hasDeadline: 2 } as const
 /** An event has two flag bytes: one for the node after the change, one for the node before. */
 export const eventFlag = { isRefresh: 1, hasNode: 2, isDirectory: 4, hasDeadline: 8 } as const

@@ -2,7 +2,7 @@
 import { pureLatin1 } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { field, nameLengthMask, type Slot } from './slot-table.ts'
-import { eventActions, eventFlag, nodeFlag, partHeaderBytes, tag, writtenVersion } from './snapshot-format.ts'
+import { eventActions, eventFlag, nodeFlag, partHeaderBytes, recordTag, writtenVersion } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import type { StoreState } from './store-state.ts'
 import { rootSlot, type Tree } from './tree.ts'
@@ -74,7 +74,7 @@ function* encodeParts(
   events: readonly StoreEvent[],
   writer: PartWriter,
 ): Generator<Uint8Array, void, void> {
-  writer.byte(tag.header)
+  writer.byte(recordTag.header)
   for (const value of header) writer.varint(value)
 
   let depth = 0
@@ -100,7 +100,7 @@ function* encodeParts(
   for (const event of events) {
     if (writer.room < recordHeadBytesMax) yield writer.take()
     const { path, node, previous } = event
-    writer.byte(tag.event)
+    writer.byte(recordTag.event)
     writer.byte(flagsOf(node) | (event.isRefresh ? eventFlag.isRefresh : 0))
     writer.byte(flagsOf(previous))
     writer.byte(eventActions.indexOf(event.action))
@@ -116,7 +116,7 @@ function* encodeParts(
   }
 
   if (writer.room < recordHeadBytesMax) yield writer.take()
-  writer.byte(tag.end)
+  writer.byte(recordTag.end)
   yield writer.take()
 }
 
@@ -149,7 +149,7 @@ function* writeNode(
   const nameLength = slots.get(slot, field.nameLengthAndFlags) & nameLengthMask
   const valueRef = isDirectory ? 0 : slots.get(version, field.valueRef)
   const valueLength = isDirectory ? 0 : slots.get(version, field.valueLength)
-  writer.byte(tag.node)
+  writer.byte(recordTag.node)
   writer.byte((isDirectory ? nodeFlag.isDirectory : 0) | (deadlineMs === undefined ? 0 : nodeFlag.hasDeadline))
   if (deadlineMs !== undefined) writer.float(deadlineMs)
   writer.varint(depth)
@@ -185,6 +185,6 @@ function* writePayload(writer: PartWriter, length: number, payload: Payload): Ge
     done += piece
     if (done === length) return
     yield writer.take()
-    writer.byte(tag.more)
+    writer.byte(recordTag.more)
   }
 }

@@ -11,7 +11,7 @@ import { assert, type ByteString, type Latin1Codec } from '@cluster/prelude'
 import { ByteSlabs } from './byte-slabs.ts'
 import type { StoreNode } from './event.ts'
 import { finalizeHash, hashCharacter, NameIndex } from './name-index.ts'
-import { field, flag, nameLengthMask, type Slot, SlotTable } from './slot-table.ts'
+import { field, nameLengthMask, type Slot, SlotTable, slotFlag } from './slot-table.ts'
 import { TtlQueue } from './ttl-queue.ts'
 
 /** The node at the top, above `/0`, `/1` and `/2`. */
@@ -70,7 +70,7 @@ export class Tree {
     this.#names = new NameIndex(this.slots, this.slabs, hashSeed)
     const root = this.slots.allocate()
     assert(root === rootSlot, 'the root is the first node')
-    this.slots.set(root, field.nameLengthAndFlags, flag.isDirectory | flag.isNamePlain)
+    this.slots.set(root, field.nameLengthAndFlags, slotFlag.isDirectory | slotFlag.isNamePlain)
   }
 
   /** Nodes below the root. */
@@ -162,10 +162,10 @@ export class Tree {
     assert(name.length <= nameBytesMax, 'a name is shorter than 16 MiB')
     const slot = slots.allocate()
     let flags = 0
-    if (isDirectory) flags |= flag.isDirectory
-    else flags |= flag.isValuePlain
-    if (path.charCodeAt(start) === 95) flags |= flag.isHidden
-    if (isPlainGoJson(name)) flags |= flag.isNamePlain
+    if (isDirectory) flags |= slotFlag.isDirectory
+    else flags |= slotFlag.isValuePlain
+    if (path.charCodeAt(start) === 95) flags |= slotFlag.isHidden
+    if (isPlainGoJson(name)) flags |= slotFlag.isNamePlain
     const nameRef = this.slabs.allocate(name.length)
     this.slabs.write(nameRef, name)
     slots.set(slot, field.nameRef, nameRef)
@@ -206,7 +206,11 @@ export class Tree {
     slots.set(slot, field.valueLength, value.length)
     const word = slots.get(slot, field.nameLengthAndFlags)
     const isValuePlain = this.slabs.isPlain(ref, value.length)
-    slots.set(slot, field.nameLengthAndFlags, isValuePlain ? word | flag.isValuePlain : word & ~flag.isValuePlain)
+    slots.set(
+      slot,
+      field.nameLengthAndFlags,
+      isValuePlain ? word | slotFlag.isValuePlain : word & ~slotFlag.isValuePlain,
+    )
     this.#setIndexes(slot, created, modified)
   }
 
@@ -235,7 +239,7 @@ export class Tree {
     const slots = this.slots
     const parent = slots.get(slot, field.parent)
     this.#names.remove(slot)
-    slots.set(slot, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | flag.isRemoved)
+    slots.set(slot, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | slotFlag.isRemoved)
     slots.set(parent, field.childCount, slots.get(parent, field.childCount) - 1)
     const below = this.isDirectory(slot) ? slots.get(slot, field.descendantCount) : 0
     this.#count(parent, -1 - below)
@@ -266,19 +270,19 @@ export class Tree {
   }
 
   isDirectory(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & flag.isDirectory) !== 0
+    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isDirectory) !== 0
   }
 
   isHidden(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & flag.isHidden) !== 0
+    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isHidden) !== 0
   }
 
   isNamePlain(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & flag.isNamePlain) !== 0
+    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isNamePlain) !== 0
   }
 
   isValuePlain(version: Slot): boolean {
-    return (this.slots.get(version, field.nameLengthAndFlags) & flag.isValuePlain) !== 0
+    return (this.slots.get(version, field.nameLengthAndFlags) & slotFlag.isValuePlain) !== 0
   }
 
   nameOf(slot: Slot): ByteString {
@@ -312,7 +316,7 @@ export class Tree {
   }
 
   deadlineOf(version: Slot): number | undefined {
-    if ((this.slots.get(version, field.nameLengthAndFlags) & flag.isVersion) === 0) {
+    if ((this.slots.get(version, field.nameLengthAndFlags) & slotFlag.isVersion) === 0) {
       return this.ttl.deadlineOf(version) ?? this.#lateDeadlines.get(version)
     }
     const deadlineMs = this.slots.getFloat(version, field.hash)
@@ -380,7 +384,9 @@ export class Tree {
       if (slot === head && !this.#isUnseen(head)) return
       const word = slots.get(slot, field.nameLengthAndFlags)
       const child =
-        (word & (flag.isVersion | flag.isDirectory)) === flag.isDirectory ? slots.get(slot, field.firstChild) : 0
+        (word & (slotFlag.isVersion | slotFlag.isDirectory)) === slotFlag.isDirectory
+          ? slots.get(slot, field.firstChild)
+          : 0
       if (child !== 0) {
         this.#reclaiming = child
         continue
@@ -395,7 +401,7 @@ export class Tree {
   }
 
   #isUnseen(garbage: Slot): boolean {
-    const isVersion = (this.slots.get(garbage, field.nameLengthAndFlags) & flag.isVersion) !== 0
+    const isVersion = (this.slots.get(garbage, field.nameLengthAndFlags) & slotFlag.isVersion) !== 0
     const stamp = this.slots.get(garbage, isVersion ? field.createdEpoch : field.hash)
     return stamp < (this.#openEpochs[0] ?? liveEpoch)
   }
@@ -424,7 +430,7 @@ export class Tree {
     if (newest !== 0 && slots.get(newest, field.createdEpoch) === this.#epoch) return false
     const version = slots.allocate()
     slots.set(version, field.parent, slot)
-    slots.set(version, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | flag.isVersion)
+    slots.set(version, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | slotFlag.isVersion)
     slots.set(version, field.createdLow, slots.get(slot, field.createdLow))
     slots.set(version, field.indexHigh, slots.get(slot, field.indexHigh))
     if (!this.isDirectory(slot)) {
@@ -444,7 +450,7 @@ export class Tree {
     const slots = this.slots
     let slot = start
     while (slot !== 0) {
-      const isRemoved = (slots.get(slot, field.nameLengthAndFlags) & flag.isRemoved) !== 0
+      const isRemoved = (slots.get(slot, field.nameLengthAndFlags) & slotFlag.isRemoved) !== 0
       if (slots.get(slot, field.createdEpoch) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch))
         return slot
       slot = slots.get(slot, field.next)
@@ -454,7 +460,7 @@ export class Tree {
 
   #isInTree(slot: Slot): boolean {
     for (let at = slot; at !== rootSlot; at = this.slots.get(at, field.parent)) {
-      if ((this.slots.get(at, field.nameLengthAndFlags) & flag.isRemoved) !== 0) return false
+      if ((this.slots.get(at, field.nameLengthAndFlags) & slotFlag.isRemoved) !== 0) return false
     }
     return true
   }
@@ -478,7 +484,7 @@ export class Tree {
   #unlink(slot: Slot): void {
     const slots = this.slots
     const parent = slots.get(slot, field.parent)
-    if ((slots.get(slot, field.nameLengthAndFlags) & flag.isVersion) !== 0) {
+    if ((slots.get(slot, field.nameLengthAndFlags) & slotFlag.isVersion) !== 0) {
       let newer = parent
       while (slots.get(newer, field.version) !== slot) newer = slots.get(newer, field.version)
       slots.set(newer, field.version, slots.get(slot, field.version))
@@ -497,12 +503,12 @@ export class Tree {
   #release(slot: Slot): void {
     const slots = this.slots
     const word = slots.get(slot, field.nameLengthAndFlags)
-    if ((word & flag.isVersion) === 0) {
+    if ((word & slotFlag.isVersion) === 0) {
       if (slots.get(slot, field.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       if (this.#lateDeadlines.size > 0) this.#lateDeadlines.delete(slot)
       this.slabs.free(slots.get(slot, field.nameRef), word & nameLengthMask)
     }
-    if ((word & flag.isDirectory) === 0) {
+    if ((word & slotFlag.isDirectory) === 0) {
       this.slabs.free(slots.get(slot, field.valueRef), slots.get(slot, field.valueLength))
     }
     slots.release(slot)

@@ -102,7 +102,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
   const tend = (): boolean => {
     lastTendMs = monotonicMs()
     checkRoom()
-    needsTending = log.tend()
+    needsTending = log.maintain()
     return needsTending
   }
 

@@ -99,7 +99,7 @@ const newInfo = (name: string, isAuxiliary: boolean): InstallInfo => ({
 })
 
 /** Finds and reads a unit, following symlinks. Returns the final target, which may have another name. */
-export function traverse(
+export function resolveInstallInfo(
   context: InstallContext,
   start: InstallInfo,
   policy: LinkPolicy,
@@ -283,7 +283,7 @@ function mayHaveAliases(name: string): boolean {
 function assignAlso(context: InstallContext, info: InstallInfo, value: string): Outcome {
   const { words, error } = wordsUntilError(value, plainWords)
   for (const word of words) {
-    const name = expandFor(context, info, word)
+    const name = expandInstallWord(context, info, word)
     if (!name.ok) return name
     const noted = name.value.startsWith('/') ? err('invalid' as const) : addInfo(context, name.value, 'auxiliary')
     if (!noted.ok) return noted
@@ -295,7 +295,7 @@ function assignAlso(context: InstallContext, info: InstallInfo, value: string): 
 function assignDefaultInstance(context: InstallContext, info: InstallInfo, value: string): Outcome {
   const parts = parseUnitName(info.name)
   if (!parts.ok || parts.value.kind !== 'template') return done
-  const instance = expandFor(context, info, value)
+  const instance = expandInstallWord(context, info, value)
   if (!instance.ok) return instance
   if (/[^A-Za-z0-9:_.\\@-]/u.test(instance.value)) return err('invalid')
   if (instance.value === '') delete info.defaultInstance
@@ -308,7 +308,7 @@ export const nameForSpecifiers = ({ name, defaultInstance }: InstallInfo): strin
   instantiate(name, defaultInstance ?? '') ?? name
 
 /** Expands the specifiers in a word of `[Install]`, using the `DefaultInstance=` read so far. */
-export function expandFor(
+export function expandInstallWord(
   { machine }: InstallContext,
   info: InstallInfo,
   word: string,

@@ -14,7 +14,7 @@ import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-pa
 import type { UnitTree } from '../systemd/unit-tree.ts'
 import {
   addInfo,
-  expandFor,
+  expandInstallWord,
   type InstallContext,
   type InstallFailure,
   type InstallInfo,
@@ -22,7 +22,7 @@ import {
   locateUnit,
   lookupOnlyContext,
   nameForSpecifiers,
-  traverse,
+  resolveInstallInfo,
 } from './install-info.ts'
 
 /** Options for enabling, linking and masking. */
@@ -93,7 +93,7 @@ export function enableUnits(tree: UnitTree, names: readonly string[], options: I
   let failed = false
   // The list grows while it is walked: by aliases' targets and by what Also= names.
   for (const info of run.infos.values()) {
-    const found = traverse(run, info, 'vendor-only')
+    const found = resolveInstallInfo(run, info, 'vendor-only')
     if (!found.ok && info.isAuxiliary) run.messages.push(`Failed to enable auxiliary unit ${info.name}, ignoring.`)
     else if (!found.ok) {
       note(run, found.error, info.name)
@@ -206,7 +206,7 @@ export function unitFileStates(tree: UnitTree, names: readonly string[], options
   for (const name of typed.value) {
     const run = createRun(tree, options)
     const info = name.startsWith('/') ? err('invalid' as const) : addInfo(run, name, 'named')
-    const found = info.ok ? traverse(run, info.value, 'all') : info
+    const found = info.ok ? resolveInstallInfo(run, info.value, 'all') : info
     if (!found.ok) {
       const message = `Failed to get unit file state for ${name}: ${systemWords[found.error]}`
       return { exit: 1, states, messages: [...remarks.messages, message] }
@@ -303,7 +303,7 @@ function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   for (const name of names.filter((typed) => typed.endsWith('.service') && !typed.startsWith('/'))) {
     const places = lookupOnlyContext(run)
     const info = addInfo(places, name, 'named')
-    const found = info.ok ? traverse(places, info.value, 'vendor-only') : info
+    const found = info.ok ? resolveInstallInfo(places, info.value, 'vendor-only') : info
     if (found.ok || found.error === 'missing' || found.error === 'alias-or-link') continue
     return [...places.remarks, `Failed to look up unit file state: ${systemWords[found.error]}`]
   }
@@ -355,7 +355,7 @@ const note = (run: Run, failure: InstallFailure, subject: string): void =>
 /** Registers a requested unit. Returns an error message if it cannot be enabled at all. */
 function discover(run: Run, nameOrPath: string): string | undefined {
   const info = addInfo(run, nameOrPath, 'named')
-  const found = info.ok ? traverse(run, info.value, 'all') : info
+  const found = info.ok ? resolveInstallInfo(run, info.value, 'all') : info
   if (!found.ok) return failureText(found.error, simplifyPath(nameOrPath))
   const { mode, path = '' } = found.value
   if (mode === 'masked') return failureText('masked', simplifyPath(path))
@@ -392,7 +392,7 @@ function applyAliases(run: Run, info: InstallInfo, path: string): Applied {
   let count = 0
   let failed = false
   for (const word of info.aliases) {
-    const alias = expandFor(run, info, word)
+    const alias = expandInstallWord(run, info, word)
     if (!alias.ok) note(run, alias.error, word)
     const verified = alias.ok ? verifyAlias(run, alias.value, info) : err('failed' as const)
     if (verified.ok && verified.value === undefined) continue
@@ -424,7 +424,7 @@ function applyDependencies(
   }
   let failed = false
   for (const word of words) {
-    const wanting = expandFor(run, info, word)
+    const wanting = expandInstallWord(run, info, word)
     const parts = wanting.ok ? parseUnitName(wanting.value) : wanting
     if (!wanting.ok) note(run, wanting.error, word)
     else if (!parts.ok) note(run, 'bad-name', wanting.value)

@@ -3,7 +3,7 @@
 import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'
 import { escapedWords, splitWords } from '../syntax/words.ts'
-import { ownSection } from '../systemd/read-systemd.ts'
+import { typeSectionOf } from '../systemd/read-systemd.ts'
 import { countRunOptions, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
@@ -93,7 +93,7 @@ const programFolders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/
 
 function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: LintContext): Iterable<RuleFinding> {
   if (isExecutable === undefined || unit.parts?.kind === 'template') return
-  const section = ownSection(unit.type)
+  const section = typeSectionOf(unit.type)
   if (['RootDirectory', 'RootImage', 'ExecSearchPath'].some((key) => settingOf(unit, section, key) !== undefined))
     return
   for (const { block, value } of commandsOf(file)) {
@@ -172,7 +172,7 @@ type Variables = { readonly has: (name: string) => boolean; readonly isWhole: bo
 
 /** The variables that a unit sets. The set is incomplete if environment files or PAM sessions may add more. */
 function variablesOf(unit: LintedUnit): Variables {
-  const section = ownSection(unit.type)
+  const section = typeSectionOf(unit.type)
   const names = new Set<string>()
   for (const { value } of valuesOf(unit, section, 'Environment')) {
     const words = splitWords(value, escapedWords)

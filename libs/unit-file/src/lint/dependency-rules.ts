@@ -1,7 +1,7 @@
 /** Dependencies: UF080 to UF090. Rules: docs/rules/unit-files.md §9. */
 import { isUnitName, parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { plainRawWords } from '../syntax/words.ts'
-import { ownSection } from '../systemd/read-systemd.ts'
+import { typeSectionOf } from '../systemd/read-systemd.ts'
 import type { LintContext, LintFix, RuleFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
@@ -354,7 +354,7 @@ export function triggerOf(unit: LintedUnit): Trigger | undefined {
     const template = `${parts.prefix}@.service`
     return { written: template, loaded: template, isForEach }
   }
-  const given = lastOf(unit, ownSection(type), type === 'socket' ? 'Service' : 'Unit')
+  const given = lastOf(unit, typeSectionOf(type), type === 'socket' ? 'Service' : 'Unit')
   if (given === undefined) {
     const serviceOf = (name: string): string => `${name.slice(0, -type.length)}service`
     return { written: serviceOf(unit.name), loaded: serviceOf(loadedName), isForEach }

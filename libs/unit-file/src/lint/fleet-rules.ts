@@ -8,7 +8,7 @@ import { checkRequirements, hasAtMostOne, readRequirements } from '../fleet/requ
 import { parseUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
-import { ownSection } from '../systemd/read-systemd.ts'
+import { typeSectionOf } from '../systemd/read-systemd.ts'
 import { containerRuns, runOption } from '../values/container-run.ts'
 import { containsUnit, triggerOf } from './dependency-rules.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
@@ -129,7 +129,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
     /MachineID|MachineMetadata|MachineBootID|MachineOf/.test(block.key),
   )
   if (isPinned || unit.main === undefined || unit.main.isInstalled) return
-  const section = ownSection(unit.type)
+  const section = typeSectionOf(unit.type)
   for (const { block, section: within, key, value, path } of unit.assignments) {
     const isNeeded =
       within === section

@@ -4,7 +4,7 @@ import { escapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { evaluateUnit } from '../systemd/evaluate-unit.ts'
-import { ownSection } from '../systemd/read-systemd.ts'
+import { typeSectionOf } from '../systemd/read-systemd.ts'
 import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
 import type { UnitRefusal } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
@@ -131,7 +131,7 @@ const verdicts: Readonly<Record<UnitRefusal, Verdict>> = {
 }
 
 const pathKey = ({ type }: LintedUnit): string => (type === 'swap' ? 'What' : 'Where')
-const pathGiven = (unit: LintedUnit): string | undefined => settingOf(unit, ownSection(unit.type), pathKey(unit))
+const pathGiven = (unit: LintedUnit): string | undefined => settingOf(unit, typeSectionOf(unit.type), pathKey(unit))
 
 function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   const { main, loadedName } = unit
@@ -140,7 +140,7 @@ function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   // A parse error that stopped loading is reported by another rule.
   if (refusal === undefined) return
   const { id, keys, message, remedy } = verdicts[refusal]
-  const section = ownSection(unit.type)
+  const section = typeSectionOf(unit.type)
   const blamed = keys.map((key) => lastOf(unit, section, key)).find((found) => found !== undefined)
   yield {
     id,

@@ -14,7 +14,13 @@ import type { ExecCommand, ExpandWord } from '../values/exec-line.ts'
 import { resetFindings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
-import { ownSection, type ParseAbort, readSections, type SystemdAssignment, type SystemdFile } from './read-systemd.ts'
+import {
+  type ParseAbort,
+  readSections,
+  type SystemdAssignment,
+  type SystemdFile,
+  typeSectionOf,
+} from './read-systemd.ts'
 import { defaultDescription, verifyUnit } from './verify-unit.ts'
 
 /** `bad-setting`: the unit's settings are invalid as a whole. `error`: parsing was aborted. */
@@ -99,7 +105,7 @@ export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions
 /** Guesses the unit type from the first type-specific section. Default: service. */
 function typeOfText(text: string | Uint8Array): UnitType {
   const sections = parseUnitFile(text).blocks.flatMap((block) => (block.kind === 'header' ? [block.name] : []))
-  return unitTypes.find((type) => sections.includes(ownSection(type))) ?? 'service'
+  return unitTypes.find((type) => sections.includes(typeSectionOf(type))) ?? 'service'
 }
 
 /** The input of an evaluation: the unit's name, its files, and the values of specifiers. */

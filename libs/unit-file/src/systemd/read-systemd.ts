@@ -42,10 +42,10 @@ export type ParseAbort = 'Invalid argument' | 'Bad message' | 'No buffer space a
 export type ParsedSections = { readonly events: readonly SystemdEvent[]; readonly stop?: ParseAbort }
 
 /** The section that is named after the type. */
-export const ownSection = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
+export const typeSectionOf = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
 
 /** Sections that a unit of a type may have; those of targets and devices have no keys. */
-export const sectionsOf = (type: UnitType): ReadonlySet<string> => new Set(['Unit', ownSection(type), 'Install'])
+export const sectionsOf = (type: UnitType): ReadonlySet<string> => new Set(['Unit', typeSectionOf(type), 'Install'])
 
 /**
  * Parses the assignments of one file, with a message for each invalid line. Every file starts outside of any section.

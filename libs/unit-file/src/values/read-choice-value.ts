@@ -3,10 +3,10 @@
 import { plainWords, quotedWords, wordsUntilError } from '../syntax/words.ts'
 import { parseBoolean, parseInteger } from './scalars.ts'
 import {
+  accepted,
   error,
   ignored,
   invalidSyntax,
-  kept,
   type Reader,
   type Readers,
   readWords,
@@ -17,7 +17,7 @@ import {
 
 /** Yes or no; a bad `DynamicUser=` refuses the unit. */
 const boolean: Reader = ({ key, value }) => {
-  if (parseBoolean(value) !== undefined) return kept(value)
+  if (parseBoolean(value) !== undefined) return accepted(value)
   // Fatal, because ignoring the value would run the service as root.
   if (key === 'DynamicUser') return refused(error(`Failed to parse boolean value: ${value}`))
   return ignored(`Failed to parse boolean value, ignoring: ${value}`)
@@ -83,7 +83,7 @@ export const enumerationWords = (key: string): readonly string[] | undefined => 
 /** One of the words that the key takes. */
 const enumeration: Reader = ({ key, value, option }) => {
   const known = enumerations[key]
-  if (known === undefined) return kept(value)
+  if (known === undefined) return accepted(value)
   const [complaint, words] = known
   const isWord = words.split(/\s+/).includes(value)
   const numberMax = enumerationNumbers[key]
@@ -92,7 +92,7 @@ const enumeration: Reader = ({ key, value, option }) => {
   if (!isWord && !isNumber && !(takesBoolean && parseBoolean(value) !== undefined)) {
     return ignored(`${complaint}, ignoring: ${value}`)
   }
-  if (key !== 'KillMode' || value !== 'none') return kept(value)
+  if (key !== 'KillMode' || value !== 'none') return accepted(value)
   const advice = warning(
     "Unit uses KillMode=none. This is unsafe, as it disables systemd's process lifecycle management for the service. Please update the service to use a safer KillMode=, such as 'mixed' or 'control-group'. Support for KillMode=none is deprecated and will eventually be removed.",
     'obsolete',
@@ -122,7 +122,7 @@ const logFacility: Reader = singleValue(
 /** An IP type of service (`IPTOS=`) by name or number. */
 const typeOfService: Reader = ({ value }) =>
   /^(?:low-delay|throughput|reliability|low-cost)$/.test(value) || parseInteger(value, { min: 0, max: 255 }).ok
-    ? kept(value)
+    ? accepted(value)
     : ignored(`Failed to parse IP TOS value, ignoring: ${value}`)
 
 /** Capability names. systemd silently ignores unknown names and unclosed quotes. */
@@ -164,7 +164,7 @@ const delegation: Reader = (input) => {
   if (section !== 'Service' && section !== 'Scope') {
     return ignored(`${key}= setting not supported for this unit type, ignoring.`)
   }
-  if (value === '' || parseBoolean(value) !== undefined) return kept(value === '' ? 'yes' : value)
+  if (value === '' || parseBoolean(value) !== undefined) return accepted(value === '' ? 'yes' : value)
   return readWords(input, quotedWords, invalidSyntax, (word) =>
     controllers.has(word) ? word : warning(`Invalid controller name '${word}', ignoring`),
   )

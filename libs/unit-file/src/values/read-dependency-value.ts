@@ -6,15 +6,15 @@ import type { ExpandWord } from './exec-line.ts'
 import { resetFindings } from './obsolete-keys.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
+  accepted,
   ignored,
   invalidSyntax,
-  kept,
   type ParsedValue,
   type Reader,
   type Readers,
   readPath,
   readWords,
-  unresolved,
+  specifierFinding,
   type ValueInput,
   warning,
 } from './value-reading.ts'
@@ -53,7 +53,7 @@ const sliceName: Reader = (input) =>
       return ignored(`Failed to load slice unit ${name}, ignoring: Unit name ${name} ${reason}.`)
     }
     // A slice's parent follows from its name and cannot be set.
-    if (name.endsWith('.slice') && input.section !== 'Slice') return kept(name)
+    if (name.endsWith('.slice') && input.section !== 'Slice') return accepted(name)
     return ignored(`Failed to assign slice ${name} to unit ${input.unitName}, ignoring: Invalid argument`)
   })
 
@@ -74,7 +74,7 @@ const serviceName: Reader = (input) =>
   expandName(input, (name) => {
     if (!name.endsWith('.service')) return ignored(`Unit must be of type service, ignoring: ${input.value}`)
     const reason = isTemplate(name) ? 'is missing the instance name' : isUnitName(name) ? undefined : 'is not valid'
-    if (reason === undefined) return kept(name)
+    if (reason === undefined) return accepted(name)
     return ignored(`Failed to load unit ${name}, ignoring: Unit name ${name} ${reason}.`)
   })
 
@@ -85,7 +85,7 @@ const triggeredUnit: Reader = (input) => {
     if (!unitSuffix.test(name)) return ignored(`Unit type not valid, ignoring: ${input.value}`)
     if (name === input.unitName) return ignored(`Units cannot trigger themselves, ignoring: ${input.value}`)
     const unit = resolveDependency(input.unitName, name)
-    return unit === undefined ? ignored(`Failed to add trigger on ${name}, ignoring: Invalid argument`) : kept(unit)
+    return unit === undefined ? ignored(`Failed to add trigger on ${name}, ignoring: Invalid argument`) : accepted(unit)
   })
 }
 
@@ -107,7 +107,7 @@ const inNames =
 function expandName(input: ValueInput, read: (name: string) => ParsedValue): ParsedValue {
   const name = inNames(input.expand)(input.value)
   if (name.ok) return read(name.value)
-  return ignored(unresolved(input.value, name.error))
+  return ignored(specifierFinding(input.value, name.error))
 }
 
 const condition =
@@ -118,11 +118,11 @@ const condition =
     const written = value.slice(prefix.length)
     const text = expand(written)
     if (!text.ok) {
-      return ignored(unresolved(`'${written}'`, text.error))
+      return ignored(specifierFinding(`'${written}'`, text.error))
     }
     const parameter = isPath ? readPath(key, text.value) : text.value
     if (typeof parameter !== 'string') return ignored(parameter)
-    return kept(prefix.replaceAll(/[ \t\n\r]/g, '') + parameter)
+    return accepted(prefix.replaceAll(/[ \t\n\r]/g, '') + parameter)
   }
 
 /** A condition on anything that is not a path. */

@@ -9,16 +9,16 @@ import { resetFindings } from './obsolete-keys.ts'
 import { parseInteger, parseSize, parseTimeSpan } from './scalars.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
+  accepted,
   ignored,
   invalidSyntax,
-  kept,
   type ParsedValue,
   type Reader,
   type Readers,
   readAnyPath,
   readPath,
   readWords,
-  unresolved,
+  specifierFinding,
   type ValueInput,
   warning,
 } from './value-reading.ts'
@@ -38,12 +38,12 @@ function readDeviceAnd(
   }
   const device = input.expand(first.value.word)
   if (!device.ok) {
-    return ignored(unresolved(`'${first.value.word}'`, device.error))
+    return ignored(specifierFinding(`'${first.value.word}'`, device.error))
   }
   const path = readAnyPath(input.key, device.value)
   if (typeof path !== 'string') return ignored(path)
   const complaint = readRest(rest)
-  return complaint === undefined ? kept(`${path} ${rest}`) : ignored(complaint)
+  return complaint === undefined ? accepted(`${path} ${rest}`) : ignored(complaint)
 }
 
 /** Whether the key is a legacy one that `IO…=` replaced. systemd warns about that before it parses the value. */
@@ -97,7 +97,7 @@ const deviceAndAccess: Reader = (input) => {
   }
   const device = input.expand(first.value.word)
   if (!device.ok) {
-    return ignored(unresolved(`'${first.value.word}'`, device.error))
+    return ignored(specifierFinding(`'${first.value.word}'`, device.error))
   }
   const isGroup = /^(?:block|char)-/.test(device.value)
   const path = isGroup ? device.value : readAnyPath(input.key, device.value)
@@ -106,7 +106,7 @@ const deviceAndAccess: Reader = (input) => {
     return ignored(warning(`Invalid device node path '${path}', ignoring.`, 'bad-path'))
   const rights = input.value.slice(first.value.rest)
   if (!/^[rwm]*$/.test(rights)) return ignored(`Invalid device rights '${rights}', ignoring.`)
-  return kept(rights === '' ? path : `${path} ${rights}`)
+  return accepted(rights === '' ? path : `${path} ${rights}`)
 }
 
 /** `IPAddressAllow=` and `IPAddressDeny=`. */
@@ -136,7 +136,7 @@ const interfaceNames: Reader = (input) => {
 const socketBindRule: Reader = ({ key, value }) => {
   const ports = value.replace(/^(?:ipv4|ipv6)(?::|$)/, '').replace(/^(?:tcp|udp)(?::|$)/, '')
   const isRule = (ports === '' && !value.endsWith(':')) || ports === 'any' || isPortRange(ports)
-  return isRule ? kept(value) : ignored(`Unable to parse ${key}= assignment, ignoring: ${value}`)
+  return isRule ? accepted(value) : ignored(`Unable to parse ${key}= assignment, ignoring: ${value}`)
 }
 
 const attachTypes = new Set(
@@ -155,10 +155,10 @@ const bpfProgram: Reader = ({ key, value, expand }) => {
   if (!attachTypes.has(word)) return ignored(`Unknown BPF attach type=${word}, ignoring: ${value}`)
   const text = expand(rest)
   if (!text.ok) {
-    return ignored(unresolved(`'${rest}'`, text.error))
+    return ignored(specifierFinding(`'${rest}'`, text.error))
   }
   const path = readPath(key, text.value)
-  return typeof path === 'string' ? kept(`${word}:${path}`) : ignored(path)
+  return typeof path === 'string' ? accepted(`${word}:${path}`) : ignored(path)
 }
 
 /** The parsers by option type. */

@@ -2,7 +2,7 @@
 import { isCalendarExpression } from './calendar.ts'
 import { resetFindings } from './obsolete-keys.ts'
 import { parseInteger, parseMode, parseNanoseconds, parseTimeSpan, parseUnsigned } from './scalars.ts'
-import { expanded, ignored, kept, type Reader, type Readers, singleValue } from './value-reading.ts'
+import { accepted, ignored, type Reader, type Readers, singleValue, withSpecifiersExpanded } from './value-reading.ts'
 
 /** A number from 0 to 4294967295. */
 const unsigned: Reader = singleValue('Failed to parse unsigned value', (value) => parseUnsigned(value).ok)
@@ -14,7 +14,7 @@ const integer: Reader = (input) => {
   const max = key.startsWith('MessageQueue') ? 2 ** 63 : 2_147_483_647
   const kind = key.startsWith('MessageQueue') ? 'long' : 'int'
   return parseInteger(value, { min: -max - 1, max }).ok
-    ? kept(value)
+    ? accepted(value)
     : ignored(`Failed to parse ${kind} value, ignoring: ${value}`)
 }
 
@@ -26,7 +26,7 @@ const swapPriority: Reader = ({ value }) => {
       `Sorry, swap priorities smaller than -1 may only be assigned by the kernel itself, ignoring: ${value}`,
     )
   }
-  return number.value <= 32_767 ? kept(value) : ignored(`Swap priority out of range, ignoring: ${value}`)
+  return number.value <= 32_767 ? accepted(value) : ignored(`Swap priority out of range, ignoring: ${value}`)
 }
 
 const integerIn =
@@ -42,7 +42,7 @@ const integerIn =
       return ignored(unreadable(value, number.error.message))
     }
     if (!number.ok) return ignored(overflow(value))
-    return number.value >= min && number.value <= max ? kept(value) : ignored(outside(value))
+    return number.value >= min && number.value <= max ? accepted(value) : ignored(outside(value))
   }
 
 /** A nice priority. */
@@ -79,7 +79,7 @@ const weightIn =
   ({ value }) => {
     const number = parseUnsigned(value)
     const fits = words.includes(value) || (number.ok && number.value >= min && number.value <= max)
-    return fits ? kept(value) : ignored(`${complaint}, ignoring: ${value}`)
+    return fits ? accepted(value) : ignored(`${complaint}, ignoring: ${value}`)
   }
 
 /** `IOWeight=`. */
@@ -99,7 +99,7 @@ const cpuShares: Reader = (input) => {
 
 /** A span of time. */
 const timeSpan: Reader = ({ section, key, value, option }) => {
-  if (parseTimeSpan(value) !== undefined) return kept(value)
+  if (parseTimeSpan(value) !== undefined) return accepted(value)
   const isServiceTimeout = section === 'Service' && (key === 'TimeoutSec' || key === 'TimeoutStartSec')
   if (isServiceTimeout || key === 'JobTimeoutSec' || key === 'JobRunningTimeoutSec') {
     return ignored(`Failed to parse ${key}= parameter, ignoring: ${value}`)
@@ -114,12 +114,12 @@ const nanoseconds: Reader = singleValue('Failed to parse nsec value', (value) =>
 
 /** When a timer elapses: a calendar expression or a span of time. */
 const timerTrigger: Reader = (input) =>
-  expanded(input, (value) => {
+  withSpecifiersExpanded(input, (value) => {
     if (input.key === 'OnCalendar') {
-      if (isCalendarExpression(value)) return kept(value)
+      if (isCalendarExpression(value)) return accepted(value)
       return ignored(`Failed to parse calendar specification, ignoring: ${value}`)
     }
-    if (parseTimeSpan(value) !== undefined) return kept(value)
+    if (parseTimeSpan(value) !== undefined) return accepted(value)
     return ignored(`Failed to parse timer value, ignoring: ${value}`)
   })
 

@@ -4,18 +4,18 @@ import { nextField, plainWords, quotedWords, wordsUntilError } from '../syntax/w
 import { isNetlinkAddress, listenAddressKind } from './address.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
-  expanded,
+  accepted,
   ignored,
   invalidSyntax,
-  kept,
   type ParsedValue,
   type Reader,
   type Readers,
   readPath,
   readWords,
   refused,
-  unresolved,
+  specifierFinding,
   warning,
+  withSpecifiersExpanded,
 } from './value-reading.ts'
 
 /** A single path. An invalid `RootDirectory=` or `RootImage=` is fatal. */
@@ -26,45 +26,47 @@ const pathOption: Reader = (input) => {
   const ending = fatal ? '' : ', ignoring'
   const text = expand(value)
   const complaint = (finding: ValueFinding): ParsedValue => (fatal ? refused(finding) : ignored(finding))
-  if (!text.ok) return complaint(unresolved(`'${value}'`, text.error, fatal ? 'refused' : 'ignored'))
+  if (!text.ok) return complaint(specifierFinding(`'${value}'`, text.error, fatal ? 'refused' : 'ignored'))
   if (key === 'PIDFile') {
     const path = readPath(key, text.value.startsWith('/') ? text.value : `/run/${text.value}`)
     if (typeof path !== 'string') return { findings: [path], stop: 'error' }
-    return kept(path.replace(/^\/var\/run\//, '/run/'))
+    return accepted(path.replace(/^\/var\/run\//, '/run/'))
   }
   const path = readPath(key, text.value, ending)
-  return typeof path === 'string' ? kept(path) : complaint(path)
+  return typeof path === 'string' ? accepted(path) : complaint(path)
 }
 
 /** A path or `~`; with `-` before it, one that need not exist. */
 const workingDirectory: Reader = ({ key, value, expand }) => {
   const tolerated = value.startsWith('-')
   const written = tolerated ? value.slice(1) : value
-  if (written === '~') return kept(value)
+  if (written === '~') return accepted(value)
   const ending = tolerated ? ', ignoring' : ''
   const text = expand(written)
   if (!text.ok) {
     const shown = `working directory path '${written}'`
-    return tolerated ? ignored(unresolved(shown, text.error)) : refused(unresolved(shown, text.error, 'refused'))
+    return tolerated
+      ? ignored(specifierFinding(shown, text.error))
+      : refused(specifierFinding(shown, text.error, 'refused'))
   }
   const path = readPath(key, text.value, ending)
-  if (typeof path === 'string') return kept(tolerated ? `-${path}` : path)
+  if (typeof path === 'string') return accepted(tolerated ? `-${path}` : path)
   return tolerated ? ignored(path) : refused(path)
 }
 
 /** A path; with `-` before it, one that need not exist. */
 const environmentFile: Reader = (input) =>
-  expanded(input, (text) => {
+  withSpecifiersExpanded(input, (text) => {
     const prefix = text.startsWith('-') ? '-' : ''
     const path = readPath(input.key, text.slice(prefix.length))
-    return typeof path === 'string' ? kept(prefix + path) : ignored(path)
+    return typeof path === 'string' ? accepted(prefix + path) : ignored(path)
   })
 
 /** `PathExists=` and its like: one path for each assignment. */
 const pathTrigger: Reader = (input) =>
-  expanded(input, (text) => {
+  withSpecifiersExpanded(input, (text) => {
     const path = readPath(input.key, text)
-    return typeof path === 'string' ? kept(path) : ignored(path)
+    return typeof path === 'string' ? accepted(path) : ignored(path)
   })
 
 /** A list of paths. For `Symlinks=`, an invalid path discards the rest of the line. */
@@ -94,7 +96,7 @@ const colonSeparatedPaths: Reader = (input) => {
       return { values, findings: [warning(`Failed to extract first word, ignoring: ${value}`, 'bad-syntax')] }
     const { word, rest, separator } = field.value
     const text = input.expand(word)
-    const path = text.ok ? readPath(key, text.value) : unresolved(`'${word}'`, text.error)
+    const path = text.ok ? readPath(key, text.value) : specifierFinding(`'${word}'`, text.error)
     if (typeof path !== 'string') return { values, findings: [path] }
     values.push(path)
     start = separator === undefined ? undefined : rest
@@ -113,24 +115,24 @@ const pathsWithPrefixes: Reader = (input) =>
       const path = readPath(input.key, word.slice(prefix.length))
       return typeof path === 'string' ? prefix + path : path
     },
-    unresolved,
+    specifierFinding,
   )
 
 /** What a socket listens on: an address, a path or a netlink family. */
 const listenAddress: Reader = (input) =>
-  expanded(input, (text) => {
+  withSpecifiersExpanded(input, (text) => {
     const badAddress = ignored(`Failed to parse address value in '${text}', ignoring: Invalid argument`)
-    if (input.key === 'ListenNetlink') return isNetlinkAddress(text) ? kept(text) : badAddress
+    if (input.key === 'ListenNetlink') return isNetlinkAddress(text) ? accepted(text) : badAddress
     if (!/^Listen(?:Stream|Datagram|SequentialPacket)$/.test(input.key)) {
       const path = readPath(input.key, text)
-      return typeof path === 'string' ? kept(path) : ignored(path)
+      return typeof path === 'string' ? accepted(path) : ignored(path)
     }
     const kind = listenAddressKind(text)
     if (kind === undefined) return badAddress
     if (kind !== 'unix' && input.key === 'ListenSequentialPacket') {
       return ignored(`Address family not supported, ignoring: ${input.value}`)
     }
-    return kept(text)
+    return accepted(text)
   })
 
 /** The parsers by option type. */

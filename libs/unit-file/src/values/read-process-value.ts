@@ -10,17 +10,17 @@ import { logFields } from './read-sandbox-value.ts'
 import { isExitStatusOrSignal, isUserOrGroup, parseInteger, parseSignal } from './scalars.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
+  accepted,
   error,
   ignored,
   invalidSyntax,
-  kept,
   type Reader,
   type Readers,
   readPath,
   readWords,
   refused,
   singleValue,
-  unresolved,
+  specifierFinding,
   warning,
 } from './value-reading.ts'
 
@@ -33,9 +33,9 @@ const readCommandLine: Reader = ({ value, expand }) => {
 /** A user or group by name or number; a bad one refuses the unit. */
 const userOrGroup: Reader = ({ value, expand }) => {
   const name = expand(value)
-  if (!name.ok) return refused(unresolved(value, name.error, 'refused'))
+  if (!name.ok) return refused(specifierFinding(value, name.error, 'refused'))
   return isUserOrGroup(name.value)
-    ? kept(name.value)
+    ? accepted(name.value)
     : refused(error(`Invalid user/group name or numeric ID: ${name.value}`))
 }
 
@@ -46,7 +46,7 @@ const groups: Reader = ({ value, expand }) => {
   const values: string[] = []
   for (const word of words.value) {
     const name = expand(word)
-    if (!name.ok) return { values, ...refused(unresolved(word, name.error, 'refused')) }
+    if (!name.ok) return { values, ...refused(specifierFinding(word, name.error, 'refused')) }
     if (!isUserOrGroup(name.value)) {
       return { values, ...refused(error(`Invalid user/group name or numeric ID: ${name.value}`)) }
     }
@@ -109,27 +109,27 @@ const output: Reader = (input) => {
     const text = `Standard output type ${value} is obsolete, automatically updating to ${replaced}. Please update your unit file, and consider removing the setting altogether.`
     return { values: [replaced], findings: [{ kind: 'obsolete', priority: 'notice', text }] }
   }
-  if (outputs.has(value) || value.startsWith('fd:')) return kept(value)
+  if (outputs.has(value) || value.startsWith('fd:')) return accepted(value)
   const [, kind, written = ''] = /^(file|append|truncate):(.*)$/s.exec(value) ?? []
   if (kind === undefined) return ignored(`Failed to parse output specifier, ignoring: ${value}`)
   const path = expand(written)
   // The other errors here only discard the assignment; a specifier that cannot be expanded is fatal.
-  if (!path.ok) return refused(unresolved(written, path.error, 'refused'))
+  if (!path.ok) return refused(specifierFinding(written, path.error, 'refused'))
   const simple = readPath(key, path.value, '')
-  return typeof simple === 'string' ? kept(`${kind}:${simple}`) : ignored(simple)
+  return typeof simple === 'string' ? accepted(`${kind}:${simple}`) : ignored(simple)
 }
 
 const inputs = new Set(['null', 'tty', 'tty-force', 'tty-fail', 'socket', 'fd', 'data'])
 
 /** Where standard input comes from. */
 const standardInput: Reader = ({ key, value, expand }) => {
-  if (inputs.has(value) || value.startsWith('fd:')) return kept(value)
+  if (inputs.has(value) || value.startsWith('fd:')) return accepted(value)
   if (!value.startsWith('file:')) return ignored(`Failed to parse input specifier, ignoring: ${value}`)
   const written = value.slice('file:'.length)
   const path = expand(written)
-  if (!path.ok) return refused(unresolved(written, path.error, 'refused'))
+  if (!path.ok) return refused(specifierFinding(written, path.error, 'refused'))
   const simple = readPath(key, path.value, '')
-  return typeof simple === 'string' ? kept(`file:${simple}`) : ignored(simple)
+  return typeof simple === 'string' ? accepted(`file:${simple}`) : ignored(simple)
 }
 
 /** A signal by name or number. */
@@ -137,7 +137,9 @@ const signal: Reader = singleValue('Failed to parse signal name', (value) => par
 
 /** `FailureActionExitStatus=` and `SuccessActionExitStatus=`. */
 const exitStatus: Reader = ({ key, value }) =>
-  parseInteger(value, { min: 0, max: 255 }).ok ? kept(value) : ignored(`Failed to parse ${key}=, ignoring: ${value}`)
+  parseInteger(value, { min: 0, max: 255 }).ok
+    ? accepted(value)
+    : ignored(`Failed to parse ${key}=, ignoring: ${value}`)
 
 /** A list of exit statuses and signals, by number or name. */
 const exitStatusesAndSignals: Reader = (input) =>

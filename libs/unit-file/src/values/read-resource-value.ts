@@ -13,7 +13,7 @@ import {
   parseUnsigned64,
 } from './scalars.ts'
 import type { ValueFinding } from './unit-message.ts'
-import { error, ignored, kept, type Reader, type Readers, unresolved, warning } from './value-reading.ts'
+import { accepted, error, ignored, type Reader, type Readers, specifierFinding, warning } from './value-reading.ts'
 
 /** UINT64_MAX, which systemd reserves for "no limit" and rejects as a number. */
 const infinite = 18_446_744_073_709_551_615n
@@ -21,7 +21,7 @@ const infinite = 18_446_744_073_709_551_615n
 /** A size in bytes. */
 const size: Reader = ({ value }) => {
   const parsed: Result<bigint, NumberError> = parseSize(value)
-  if (parsed.ok) return kept(value)
+  if (parsed.ok) return accepted(value)
   return ignored(`Failed to parse size value '${value}', ignoring: ${parsed.error.message}`)
 }
 
@@ -46,20 +46,20 @@ const memorySize: Reader = ({ key, value }) => {
 /** A task limit: a number, a percentage of the system's maximum, or `infinity`. */
 const tasks: Reader = ({ value }) => {
   const share = parsePermyriad(value)
-  if (value === 'infinity' || (share !== undefined && share <= 10_000)) return kept(value)
+  if (value === 'infinity' || (share !== undefined && share <= 10_000)) return accepted(value)
   const count = parseUnsigned64(value)
   if (!count.ok) return ignored(`Invalid maximum tasks value '${value}', ignoring: ${count.error.message}`)
   const isInRange = count.value > 0n && count.value < infinite
-  return isInRange ? kept(value) : ignored(`Maximum tasks value '${value}' out of range, ignoring.`)
+  return isInRange ? accepted(value) : ignored(`Maximum tasks value '${value}' out of range, ignoring.`)
 }
 
 /** A percentage. `CPUQuota=` may exceed 100%. */
 const percent: Reader = ({ key, value }) => {
   const share = parsePermyriad(value)
   if (key === 'CPUQuota') {
-    return share === undefined || share === 0 ? ignored(`Invalid CPU quota '${value}', ignoring.`) : kept(value)
+    return share === undefined || share === 0 ? ignored(`Invalid CPU quota '${value}', ignoring.`) : accepted(value)
   }
-  if (share !== undefined && share <= 10_000) return kept(value)
+  if (share !== undefined && share <= 10_000) return accepted(value)
   return ignored(`Failed to parse ${key}=, ignoring: ${value}`)
 }
 
@@ -98,7 +98,7 @@ const limit: Reader = ({ key, value }) => {
   const hard = colon === -1 ? soft : parseLimit(key, value.slice(colon + 1))
   if (soft === undefined || hard === undefined) return ignored(`Failed to parse resource value, ignoring: ${value}`)
   if (soft > hard) return ignored(`Soft resource limit chosen higher than hard limit, ignoring: ${value}`)
-  return kept(value)
+  return accepted(value)
 }
 
 const cpusMax = 8192
@@ -111,7 +111,7 @@ const cpuList: Reader = (input) => {
   const { key, option } = input
   const text = option.specifiers ? input.expand(input.value) : ({ ok: true, value: input.value } as const)
   if (!text.ok) {
-    return ignored(unresolved(`'${input.value}'`, text.error))
+    return ignored(specifierFinding(`'${input.value}'`, text.error))
   }
   const words = wordsUntilError(text.value, { ...quotedWords, separators: ', \t\n\r' })
   const values: string[] = []
@@ -136,11 +136,11 @@ const cpuList: Reader = (input) => {
 }
 
 /** `CPUAffinity=`: a CPU list, or `numa`. */
-const cpuAffinity: Reader = (input) => (input.value === 'numa' ? kept('numa') : cpuList(input))
+const cpuAffinity: Reader = (input) => (input.value === 'numa' ? accepted('numa') : cpuList(input))
 
 /** A list of NUMA nodes, or `all`. */
 const nodeList: Reader = (input) => {
-  if (input.value === 'all') return kept('all')
+  if (input.value === 'all') return accepted('all')
   const reading = cpuList(input)
   if (reading.values !== undefined) return reading
   return { findings: [...reading.findings, warning(`Failed to parse NUMA node mask, ignoring: ${input.value}`)] }

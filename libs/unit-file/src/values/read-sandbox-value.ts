@@ -21,10 +21,9 @@ import { parseBoolean, parseInteger } from './scalars.ts'
 import { isErrorName, isSystemCall, isSystemCallGroup } from './system-calls.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
-  expanded,
+  accepted,
   ignored,
   invalidSyntax,
-  kept,
   type ParsedValue,
   type Reader,
   type Readers,
@@ -32,9 +31,10 @@ import {
   readRelativePath,
   readWords,
   refused,
-  unresolved,
+  specifierFinding,
   type ValueInput,
   warning,
+  withSpecifiersExpanded,
 } from './value-reading.ts'
 
 /** The result for one word: the value to keep, a message, and whether the rest of the line is discarded. */
@@ -65,7 +65,7 @@ function expandPath(
 ): string | ValueFinding {
   const path = expand(written)
   if (path.ok) return read(key, path.value)
-  return unresolved(`"${written}"`, path.error)
+  return specifierFinding(`"${written}"`, path.error)
 }
 
 /** `StateDirectory=` and similar keys: a relative path, for most keys optionally followed by a symlink name. */
@@ -119,7 +119,7 @@ const bindPaths: Reader = (input) => {
     const text = input.expand(source.value.word)
     const path = text.ok
       ? readPath(key, text.value.replace(/^-/, ''))
-      : unresolved(`"${source.value.word}"`, text.error)
+      : specifierFinding(`"${source.value.word}"`, text.error)
     if (typeof path !== 'string') {
       findings.push(path)
       continue
@@ -162,7 +162,7 @@ const temporaryFileSystems: Reader = (input) => {
       continue
     }
     const text = input.expand(field.value.word)
-    const path = text.ok ? readPath(input.key, text.value) : unresolved(`'${field.value.word}'`, text.error)
+    const path = text.ok ? readPath(input.key, text.value) : specifierFinding(`'${field.value.word}'`, text.error)
     if (typeof path === 'string') values.push(word)
     else findings.push(path)
   }
@@ -215,7 +215,7 @@ function partitionFindings(input: ValueInput, parts: readonly string[]): readonl
     if (second !== undefined && !partitions.has(first)) {
       findings.push(warning(`Invalid partition name ${first}, ignoring`))
     } else if (!text.ok) {
-      findings.push(unresolved(options, text.error))
+      findings.push(specifierFinding(options, text.error))
     }
   }
   return findings
@@ -239,10 +239,10 @@ const label: Reader = ({ value, expand }) => {
   const tolerated = value.startsWith('-')
   const written = tolerated ? value.slice(1) : value
   const text = expand(written)
-  if (text.ok) return kept(value)
+  if (text.ok) return accepted(value)
   return tolerated
-    ? ignored(unresolved(`'${written}'`, text.error))
-    : refused(unresolved(`'${written}'`, text.error, 'refused'))
+    ? ignored(specifierFinding(`'${written}'`, text.error))
+    : refused(specifierFinding(`'${written}'`, text.error, 'refused'))
 }
 
 /** Whether a credential may have this name: a file name of printable ASCII without colon. */
@@ -255,7 +255,7 @@ function readCredential(input: ValueInput): Result<{ readonly id: string; readon
   const { word, separator, rest } = field.value
   const id = input.expand(word)
   if (!id.ok) {
-    return err(unresolved(`"${word}"`, id.error))
+    return err(specifierFinding(`"${word}"`, id.error))
   }
   if (!isCredentialName(id.value)) return err(warning(`Credential name "${id.value}" not valid, ignoring.`))
   return {
@@ -269,15 +269,15 @@ const credentialPath: Reader = (input) => {
   const read = readCredential(input)
   if (!read.ok) return ignored(read.error)
   const { id, rest = '' } = read.value
-  if (rest === '') return kept(id)
+  if (rest === '') return accepted(id)
   const path = input.expand(rest)
   if (!path.ok) {
-    return ignored(unresolved(`"${rest}"`, path.error))
+    return ignored(specifierFinding(`"${rest}"`, path.error))
   }
   const isSource = path.value.startsWith('/')
     ? isNormalizedPath(path.value) && !/\/(?:\/|\.(?:\/|$))/.test(path.value)
     : isCredentialName(path.value)
-  return isSource ? kept(`${id}:${path.value}`) : ignored(`Credential source "${path.value}" not valid, ignoring.`)
+  return isSource ? accepted(`${id}:${path.value}`) : ignored(`Credential source "${path.value}" not valid, ignoring.`)
 }
 
 /** `SetCredential=`: `id:text`. */
@@ -287,9 +287,11 @@ const credentialText: Reader = (input) => {
   if (!read.ok) return ignored(read.error)
   const { rest = '' } = read.value
   if (input.key === 'SetCredentialEncrypted') {
-    return isBase64(rest) ? kept(input.value) : ignored('Encrypted credential data not valid Base64 data, ignoring.')
+    return isBase64(rest)
+      ? accepted(input.value)
+      : ignored('Encrypted credential data not valid Base64 data, ignoring.')
   }
-  if (unescapeText(rest, 'allowed') !== undefined) return kept(input.value)
+  if (unescapeText(rest, 'allowed') !== undefined) return accepted(input.value)
   return ignored(`Can't unescape "${rest}", ignoring: Invalid argument`)
 }
 
@@ -300,28 +302,28 @@ const isBase64 = (text: string): boolean =>
 
 /** `StandardInputData=`. */
 const base64: Reader = ({ value }) =>
-  isBase64(value) ? kept(value) : ignored(`Failed to decode base64 data, ignoring: ${value}`)
+  isBase64(value) ? accepted(value) : ignored(`Failed to decode base64 data, ignoring: ${value}`)
 
 /** `RootHash=`: an absolute path, or at least 16 bytes in hexadecimal figures. */
 const rootHash: Reader = (input) => {
-  if (input.value.startsWith('/')) return kept(input.value)
+  if (input.value.startsWith('/')) return accepted(input.value)
   const figures = input.value.replaceAll(/[ \t\n\r]/g, '')
   if (!/^(?:[\da-fA-F]{2})+$/.test(figures)) {
     return ignored(`Failed to decode RootHash=, ignoring: ${input.value}`)
   }
-  return figures.length >= 32 ? kept(figures) : ignored(`RootHash= is too short, ignoring: ${input.value}`)
+  return figures.length >= 32 ? accepted(figures) : ignored(`RootHash= is too short, ignoring: ${input.value}`)
 }
 
 /** `RootHashSignature=`: an absolute path, or `base64:` and data. */
 const rootHashSignature: Reader = (input) => {
   const { value } = input
-  if (value.startsWith('/')) return kept(value)
+  if (value.startsWith('/')) return accepted(value)
   if (!value.startsWith('base64:')) {
     const what = "not a path but doesn't start with 'base64:'"
     return ignored(`Failed to decode RootHashSignature=, ${what}, ignoring: ${value}`)
   }
   return isBase64(value.slice('base64:'.length))
-    ? kept(value)
+    ? accepted(value)
     : ignored(`Failed to decode RootHashSignature=, ignoring: ${value}`)
 }
 
@@ -336,9 +338,9 @@ const logNamespaceBytesMax = 222
 
 /** `LogNamespace=`. */
 export const logNamespace: Reader = (input) =>
-  expanded(input, (name) =>
+  withSpecifiersExpanded(input, (name) =>
     /^[A-Za-z0-9:_.@-]+$/.test(name) && !/^\.\.?$/.test(name) && byteLength(name) <= logNamespaceBytesMax
-      ? kept(name)
+      ? accepted(name)
       : ignored(`Specified log namespace name is not valid, ignoring: ${name}`),
   )
 
@@ -358,10 +360,10 @@ const coredumpFilter: Reader = ({ key, value }) => {
 
 /** `RestrictNamespaces=`. */
 const namespaces: Reader = ({ value }) => {
-  if (parseBoolean(value) !== undefined) return kept(value)
+  if (parseBoolean(value) !== undefined) return accepted(value)
   const words = splitWords(value.replace(/^~/, ''), plainWords)
   return words.ok && words.value.every((word) => /^(?:cgroup|ipc|net|mnt|pid|user|uts|time)$/.test(word))
-    ? kept(value)
+    ? accepted(value)
     : ignored(`Failed to parse namespace type string, ignoring: ${value}`)
 }
 
@@ -371,7 +373,7 @@ const siblings: Readonly<Record<string, string>> = { 'x86-64': 'x86', arm64: 'ar
 const personality: Reader = ({ value, expand }) => {
   const own = expand('%a')
   const isOwn = own.ok && (value === own.value || value === siblings[own.value])
-  return isOwn ? kept(value) : ignored(`Failed to parse personality, ignoring: ${value}`)
+  return isOwn ? accepted(value) : ignored(`Failed to parse personality, ignoring: ${value}`)
 }
 
 const errorNumberMax = 4095
@@ -386,7 +388,7 @@ const errorNumber: Reader = ({ value }) => {
     return ignored(`Failed to parse error number, ignoring: ${value}`)
   }
   const number = parseInteger(value, { min: 0, max: 0 })
-  return number.ok ? ignored(`Invalid error number, ignoring: ${value}`) : kept(value)
+  return number.ok ? ignored(`Invalid error number, ignoring: ${value}`) : accepted(value)
 }
 
 /** `SystemCallFilter=` and `SystemCallLog=`: names and groups, of which those of a `~` list may have an error. */

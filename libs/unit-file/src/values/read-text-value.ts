@@ -5,27 +5,29 @@ import { isInterfaceName } from './address.ts'
 import { logNamespace } from './read-sandbox-value.ts'
 import { isDocumentationUrl } from './scalars.ts'
 import {
-  expanded,
+  accepted,
   ignored,
   invalidSyntax,
-  kept,
   type Reader,
   type Readers,
   readWords,
-  unresolved,
+  specifierFinding,
   warning,
+  withSpecifiersExpanded,
 } from './value-reading.ts'
 
 /** Free text. Some keys have an additional check. */
 const plainText: Reader = (input) => {
   if (input.key === 'LogNamespace') return logNamespace(input)
   if (input.section === 'Unit' && input.key.endsWith('RebootArgument')) return rebootArgument(input)
-  return input.option.specifiers ? expanded(input, kept) : kept(input.value)
+  return input.option.specifiers ? withSpecifiersExpanded(input, accepted) : accepted(input.value)
 }
 
 const rebootArgument: Reader = (input) =>
-  expanded(input, (argument) =>
-    /^[\0-\x7f]{1,255}$/.test(argument) ? kept(argument) : ignored(`Invalid reboot parameter '${argument}', ignoring.`),
+  withSpecifiersExpanded(input, (argument) =>
+    /^[\0-\x7f]{1,255}$/.test(argument)
+      ? accepted(argument)
+      : ignored(`Invalid reboot parameter '${argument}', ignoring.`),
   )
 
 /** Text with C escapes. */
@@ -34,12 +36,12 @@ const escapedText: Reader = (input) => {
   if (text === undefined) {
     return ignored(`Failed to decode C escaped text '${input.value}', ignoring: Invalid argument`)
   }
-  return expanded({ ...input, value: text }, kept)
+  return withSpecifiersExpanded({ ...input, value: text }, accepted)
 }
 
 /** The URLs of `Documentation=`. */
 const urls: Reader = (input) => {
-  const { values = [], findings } = readWords(input, quotedRawWords, invalidSyntax, (word) => word, unresolved)
+  const { values = [], findings } = readWords(input, quotedRawWords, invalidSyntax, (word) => word, specifierFinding)
   // systemd validates the URLs only after it has split the whole line.
   const bad = values.filter((url) => !isDocumentationUrl(url))
   return {
@@ -54,17 +56,19 @@ const isBusName = (name: string): boolean =>
 
 /** A D-Bus name. */
 const busName: Reader = (input) =>
-  expanded(input, (name) => (isBusName(name) ? kept(name) : ignored(`Invalid bus name, ignoring: ${name}`)))
+  withSpecifiersExpanded(input, (name) =>
+    isBusName(name) ? accepted(name) : ignored(`Invalid bus name, ignoring: ${name}`),
+  )
 
 /** The name of a file descriptor that is passed on. */
 const descriptorName: Reader = (input) =>
-  expanded(input, (name) =>
-    /^[ -9;-~]{1,255}$/.test(name) ? kept(name) : ignored(`Invalid file descriptor name, ignoring: ${name}`),
+  withSpecifiersExpanded(input, (name) =>
+    /^[ -9;-~]{1,255}$/.test(name) ? accepted(name) : ignored(`Invalid file descriptor name, ignoring: ${name}`),
   )
 
 /** The name of a network interface. */
 const interfaceName: Reader = ({ value }) =>
-  isInterfaceName(value) ? kept(value) : ignored(`Invalid interface name, ignoring: ${value}`)
+  isInterfaceName(value) ? accepted(value) : ignored(`Invalid interface name, ignoring: ${value}`)
 
 /** The parsers by option type. */
 export const textReaders: Readers = {

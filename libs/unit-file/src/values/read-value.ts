@@ -12,14 +12,21 @@ import { processReaders } from './read-process-value.ts'
 import { resourceReaders } from './read-resource-value.ts'
 import { sandboxReaders } from './read-sandbox-value.ts'
 import { textReaders } from './read-text-value.ts'
-import { expanded, ignored, kept, type ParsedValue, type Readers, type ValueInput } from './value-reading.ts'
+import {
+  accepted,
+  ignored,
+  type ParsedValue,
+  type Readers,
+  type ValueInput,
+  withSpecifiersExpanded,
+} from './value-reading.ts'
 
 /** Parses a value with the parser for its key's type. */
 export function readValue(input: ValueInput): ParsedValue {
   if (isUnsupported(input.section, input.key)) return ignored(...resetFindings(input.key, input.section))
   const reader = readers[input.option.type]
   if (reader !== undefined) return reader(input)
-  return input.option.specifiers ? expanded(input, kept) : kept(input.value)
+  return input.option.specifiers ? withSpecifiersExpanded(input, accepted) : accepted(input.value)
 }
 
 const readers: Readers = {

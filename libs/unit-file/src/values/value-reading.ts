@@ -49,7 +49,7 @@ export const error = (text: string, kind: ValueFault = 'bad-value'): ValueFindin
 /** The message for a rejected path. */
 const badPath = (part: string, text: string): ValueFinding => ({ ...error(text, 'bad-path'), part })
 /** The result for an accepted value. */
-export const kept = (value: string): ParsedValue => ({ values: [value], findings: [] })
+export const accepted = (value: string): ParsedValue => ({ values: [value], findings: [] })
 /** The result for an ignored assignment. A plain string becomes a `bad-value` warning. */
 export const ignored = (...findings: readonly (ValueFinding | string)[]): ParsedValue => ({
   findings: findings.map((finding) => (typeof finding === 'string' ? warning(finding) : finding)),
@@ -60,15 +60,15 @@ export const refused = (finding: ValueFinding): ParsedValue => ({ findings: [fin
 type Reason = { readonly message: string }
 
 /** The message for specifiers that cannot be expanded. @param shown the text, quoted as systemd quotes it there */
-export const unresolved = (shown: string, { message }: Reason, outcome: 'ignored' | 'refused' = 'ignored') =>
+export const specifierFinding = (shown: string, { message }: Reason, outcome: 'ignored' | 'refused' = 'ignored') =>
   outcome === 'ignored'
     ? warning(`Failed to resolve unit specifiers in ${shown}, ignoring: ${message}`, 'bad-specifier')
     : error(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
 
 /** Expands the specifiers in the whole value, then calls `read`. */
-export function expanded(input: ValueInput, read: (value: string) => ParsedValue): ParsedValue {
+export function withSpecifiersExpanded(input: ValueInput, read: (value: string) => ParsedValue): ParsedValue {
   const value = input.expand(input.value)
-  return value.ok ? read(value.value) : ignored(unresolved(`'${input.value}'`, value.error))
+  return value.ok ? read(value.value) : ignored(specifierFinding(`'${input.value}'`, value.error))
 }
 
 /**
@@ -81,7 +81,7 @@ export function readWords(
   syntax: WordSyntax,
   invalid: (value: string) => string,
   readWord: (word: string) => string | ValueFinding,
-  withoutValue = (word: string, reason: Reason): ValueFinding => unresolved(`'${word}'`, reason),
+  withoutValue = (word: string, reason: Reason): ValueFinding => specifierFinding(`'${word}'`, reason),
 ): ParsedValue {
   const { words, error: broken } = wordsUntilError(input.value, syntax)
   const values: string[] = []
@@ -120,4 +120,4 @@ export const readRelativePath = (key: string, path: string): string | ValueFindi
 export const singleValue =
   (complaint: string, accepts: (value: string) => boolean): Reader =>
   ({ value }) =>
-    accepts(value) ? kept(value) : ignored(`${complaint}, ignoring: ${value}`)
+    accepts(value) ? accepted(value) : ignored(`${complaint}, ignoring: ${value}`)

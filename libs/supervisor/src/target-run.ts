@@ -1,7 +1,7 @@
 /** The `UnitRun` of targets and slices, which are active or inactive and have no processes. */
 import { newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
-export function createPlainRun({ onChange }: Pick<RunContext, 'onChange'>): UnitRun {
+export function createTargetRun({ onChange }: Pick<RunContext, 'onChange'>): UnitRun {
   let isUp = false
   let invocationId: string | undefined
   const turn = (up: boolean): void => {
