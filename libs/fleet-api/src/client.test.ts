@@ -38,6 +38,7 @@ describe('the client', () => {
       const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
         getState: () => client.getState('n'),
         putUnit: () => client.putUnit('n', {}),
+        changeMetadata: () => client.changeMetadata([]),
         cordon: () => client.cordon({ machineId: 'n', drain: true }),
         watch: () => client.watch()[Symbol.asyncIterator]().next(),
       }

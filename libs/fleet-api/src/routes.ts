@@ -110,6 +110,9 @@ const originalRoutes = {
 const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds since 1970'
 const logNumber = (pattern: RegExp) => converted(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
 
+/** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
+const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
+
 const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
 const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
 const invalidRoles = 'expect an object with a list of texts under "roles"'
@@ -311,7 +314,7 @@ export const routes = {
     name: v.pipe(
       v.string(),
       v.check(
-        (name) => /^[^\p{C}\s:]{1,64}$/u.test(name),
+        matchesUnicode('^[^\\p{C}\\s:]{1,64}$'),
         'a user has a name of up to 64 characters, without blanks and colons',
       ),
     ),
@@ -323,12 +326,7 @@ export const routes = {
         ),
         password: described(
           'A new password of 8 to 256 characters',
-          v.optional(
-            v.pipe(
-              v.string(invalidPassword),
-              v.check((password) => /^\P{Cc}{8,256}$/u.test(password), invalidPassword),
-            ),
-          ),
+          v.optional(v.pipe(v.string(invalidPassword), v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword))),
         ),
         token: described('Make a new token', v.optional(v.boolean())),
       },

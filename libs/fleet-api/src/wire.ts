@@ -37,30 +37,45 @@ type Encodable = Schema & {
 export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
   const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
     key,
+    wireName: schema.wireName ?? key,
     schema,
-    on: schema.wireName ?? key,
+    encode: encoderOf(schema),
   }))
-  const wire = v.object(Object.fromEntries(entries.map(({ on, schema }) => [on, schema])), message)
-  const rename = (decoded: Record<string, unknown>): ObjectOf<Of> => {
+  const wire = v.object(Object.fromEntries(entries.map(({ wireName, schema }) => [wireName, schema])), message)
+  const rename = (decoded: Record<string, unknown>): unknown => {
     const value: Record<string, unknown> = {}
-    for (const { key, on } of entries) if (decoded[on] !== undefined) value[key] = decoded[on]
-    // The keys and schemas of `entries` are those of `fields`, which the compiler cannot follow.
-    return value as ObjectOf<Of>
+    for (const { key, wireName } of entries) {
+      const field = decoded[wireName]
+      if (field !== undefined) value[key] = field
+    }
+    return value
   }
   const toWire = (value: Record<string, unknown>): unknown => {
     const encoded: Record<string, unknown> = {}
-    for (const { key, on, schema } of entries) encoded[on] = encodeValue(schema, value[key])
+    for (const { key, wireName, encode } of entries) {
+      const field = value[key]
+      if (field !== undefined) encoded[wireName] = encode(field)
+    }
     return encoded
   }
-  return Object.assign(v.pipe(wire, v.transform(rename)), { toWire })
+  const isRenamed = entries.some(({ key, wireName }) => key !== wireName)
+  const decoding: Schema = isRenamed ? v.pipe(wire, v.transform(rename)) : wire
+  // The keys and schemas of `entries` are those of `fields`, which the compiler cannot follow.
+  return Object.assign(decoding as Schema<ObjectOf<Of>>, { toWire })
 }
 
 /** A field of an {@link object} that has another name on the wire. */
 export const named = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
 
-/** Adds the description that the OpenAPI document shows. */
-export const described = <Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> =>
-  v.pipe(schema, v.description(text))
+/** Adds the description that the OpenAPI document shows. Like `v.pipe`, but decoding skips the extra step. */
+export function described<Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> {
+  // The description goes first, because the JSON Schema of a pipe's input ends at its first transformation.
+  const [base, ...actions] = stepsOf(schema)
+  return Object.assign({ ...schema }, { pipe: [base, v.description(text), ...actions] })
+}
+
+const stepsOf = (step: object): readonly object[] =>
+  'pipe' in step && Array.isArray(step.pipe) ? step.pipe.flatMap(stepsOf) : [step]
 
 /** A value that has another shape in programs than on the wire. */
 export function converted<Of extends Schema, Value>(
@@ -72,7 +87,12 @@ export function converted<Of extends Schema, Value>(
     schema,
     v.transform((wire) => fromWire(wire as ValueOf<Of>)),
   )
-  return Object.assign(decoding, { toWire: (value: Value) => encodeValue(schema, toWire(value)) })
+  const encodeWire = encoderOf(schema)
+  const encodeValue = (value: Value): unknown => {
+    const wire = toWire(value)
+    return wire === undefined ? undefined : encodeWire(wire)
+  }
+  return Object.assign(decoding, { toWire: encodeValue })
 }
 
 /** A JSON object with one field, which programs see as the field's value. */
@@ -85,21 +105,27 @@ export const single = <Of extends Schema>(key: string, schema: Of, message?: str
 
 /** The JSON form of a value. A union is written unchanged, so it must not contain renamed fields. */
 export const encode = <Of extends Schema>(schema: Of, value: ValueOf<Of>): JsonValue =>
-  encodeValue(schema, value) as JsonValue
+  encoderOf(schema)(value) as JsonValue
 
-function encodeValue(schema: Encodable, value: unknown): unknown {
-  if (value === undefined) return undefined
-  if (schema.toWire !== undefined) return schema.toWire(value as never)
-  if (schema.wrapped !== undefined) {
-    return schema.default !== undefined && isZeroValue(value) ? undefined : encodeValue(schema.wrapped, value)
-  }
-  const { item } = schema
-  return item !== undefined && Array.isArray(value) ? value.map((each) => encodeValue(item, each)) : value
+type Encoder = (value: unknown) => unknown
+
+const unchanged: Encoder = (value) => value
+
+/** Inspects the schema once, so that encoding a long list does not. An encoder is never called with `undefined`. */
+function encoderOf({ toWire, wrapped, default: fallback, item }: Encodable): Encoder {
+  if (toWire !== undefined) return toWire as Encoder
+  const inner = wrapped ?? item
+  if (inner === undefined) return unchanged
+  const encodeInner = encoderOf(inner)
+  if (item !== undefined) return (items) => (items as readonly unknown[]).map(encodeInner)
+  return fallback === undefined ? encodeInner : (value) => (isZeroValue(value) ? undefined : encodeInner(value))
 }
 
 /** Every default in these schemas is the zero value of its type, as in Go. */
 const isZeroValue = (value: unknown): boolean =>
-  typeof value === 'object' && value !== null ? Object.keys(value).length === 0 : !value
+  typeof value === 'object' && value !== null
+    ? (Array.isArray(value) ? value : Object.keys(value)).length === 0
+    : !value
 
 /** The decoded value, or the first problem: the schema's own message, or valibot's with the path of the field. */
 export function decode<Of extends Schema>(schema: Of, json: unknown): Result<ValueOf<Of>, string> {

@@ -109,6 +109,17 @@ describe('the OpenAPI document', () => {
     },
   )
 
+  it('has the wire names and the descriptions of the schemas', () => {
+    expect(schemas['Unit']).toMatchObject({
+      required: ['name'],
+      additionalProperties: false,
+      properties: {
+        desiredState: { type: 'string', description: 'inactive, loaded or launched' },
+        options: { items: { $ref: '#/components/schemas/UnitOption' } },
+      },
+    })
+  })
+
   it('has no route that is not asked for here, but the endless one', () => {
     const asked = new Set(requests.map(([method, path]) => `${method} ${path}`))
     const described = Object.entries(paths).flatMap(([path, methods]) =>
