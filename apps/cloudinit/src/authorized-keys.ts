@@ -2,7 +2,7 @@
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 
 /** Returns `authorized_keys` with the keys under this label replaced. All other lines are kept. */
-export function withKeys(before: string, label: string, keys: readonly string[]): string {
+export function replaceAuthorizedKeys(before: string, label: string, keys: readonly string[]): string {
   const [begin, end] = [`# Written by cloudinit, and replaced at its next run: ${label}`, `# End of ${label}`]
   const lines = before === '' ? [] : before.replace(/\n$/, '').split('\n')
   const from = lines.indexOf(begin)
@@ -14,7 +14,7 @@ export function withKeys(before: string, label: string, keys: readonly string[])
 }
 
 /** Parses a GitHub-style key listing: a JSON array of `{"key": "ssh-ed25519 …"}`. @throws Error for any other text */
-export function keysOf(answer: string): readonly string[] {
+export function parseKeyListing(answer: string): readonly string[] {
   const list: JsonValue = JSON.parse(answer)
   const entries = (Array.isArray(list) ? list : []).filter(isJsonObject)
   const keys = entries.flatMap(({ key }) => (typeof key === 'string' ? [key] : []))

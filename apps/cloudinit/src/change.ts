@@ -9,8 +9,8 @@ import { dirname } from 'node:path'
 import type { Step, WriteFile } from '@cluster/cloud-config'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
-import { keysOf, withKeys } from './authorized-keys.ts'
-import { differingLines } from './differing-lines.ts'
+import { parseKeyListing, replaceAuthorizedKeys } from './authorized-keys.ts'
+import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
 
 export type Change = {
@@ -21,7 +21,7 @@ export type Change = {
   readonly make: () => Promise<unknown>
 }
 
-export type Surroundings = {
+export type ChangeContext = {
   /** Prefix of all file paths; empty for the real root. */
   readonly root: string
   readonly run: RunProgram
@@ -34,9 +34,9 @@ export type Surroundings = {
 }
 
 /** Returns the change that a step needs, or `undefined` if there is none. @throws if the step cannot be applied */
-export async function changeOf(
+export async function planChange(
   step: Step,
-  { root, run, get, workspace, hasChanged }: Surroundings,
+  { root, run, get, workspace, hasChanged }: ChangeContext,
 ): Promise<Change | undefined> {
   /** Runs a program that must succeed. */
   const must = async (argv: readonly [string, ...string[]], input?: string): Promise<string> => {
@@ -63,7 +63,7 @@ export async function changeOf(
     case 'authorize-keys':
       return await authorize(step.user, step.label, step.keys, run, must)
     case 'import-keys':
-      return await authorize(step.user, step.label, keysOf(await get(step.url)), run, must)
+      return await authorize(step.user, step.label, parseKeyListing(await get(step.url)), run, must)
     case 'write-file':
       return await write(step, `${root}${step.path}`, run, must)
     case 'mask-unit': {
@@ -133,10 +133,10 @@ async function authorize(
   // In a dry run, a user that the document adds does not exist yet.
   const isThere = (await run(['getent', 'passwd', user])).code === 0
   const before = isThere ? await as('if [ -e "$1/authorized_keys" ]; then cat "$1/authorized_keys"; fi') : ''
-  const text = withKeys(before, label, keys)
+  const text = replaceAuthorizedKeys(before, label, keys)
   if (text === before) return undefined
   const script = 'umask 077; mkdir -p "$1"; cat > "$1/.authorized_keys"; mv "$1/.authorized_keys" "$1/authorized_keys"'
-  return { details: differingLines(before, text), make: () => as(script, text) }
+  return { details: diffLines(before, text), make: () => as(script, text) }
 }
 
 async function write(
@@ -156,7 +156,7 @@ async function write(
   const hasMode = found !== undefined && (found.mode & 0o7777) === mode
   if (isSame && hasMode && (await isOwnedBy(file, owner, run))) return undefined
   const isSecret = (mode & 0o044) === 0 || /PRIVATE KEY|PASSWORD/i.test(text)
-  const details = isSame || isSecret ? [] : differingLines(before?.toString('utf8') ?? '', text)
+  const details = isSame || isSecret ? [] : diffLines(before?.toString('utf8') ?? '', text)
   return {
     details:
       hasMode || found === undefined ? details : [`mode ${octal(found.mode)} becomes ${octal(mode)}`, ...details],

@@ -4,14 +4,14 @@ import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
 import { type Addresses, type AddressName, type CloudConfigFinding, planCloudConfig } from '@cluster/cloud-config'
 import { backoffMs, type Clock } from '@cluster/prelude'
-import { allSteps } from './all-steps.ts'
-import { carryOut } from './carry-out.ts'
-import { noteFiles, obsoleteFiles } from './earlier-files.ts'
+import { applySteps } from './apply-steps.ts'
 import { help, readFlags, type Settings } from './flags.ts'
 import { createGet, type Get } from './get.ts'
 import type { RunProgram } from './host.ts'
+import { withImplicitSteps } from './implicit-steps.ts'
 import type { Source, UserData } from './sources.ts'
 import { version } from './version.ts'
+import { obsoleteFiles, recordWrittenFiles } from './written-files.ts'
 
 export type CloudinitInput = {
   readonly io: Io
@@ -49,7 +49,7 @@ export async function runCloudinit(argv: readonly string[], input: CloudinitInpu
   let document: Uint8Array
   const get = createGet(clock, signal)
   try {
-    found = await firstThere(sources, get, clock, signal)
+    found = await firstAvailableSource(sources, get, clock, signal)
     const { document: bytes } = found.userData
     document = bytes[0] === 0x1f && bytes[1] === 0x8b ? gunzipSync(bytes) : bytes
   } catch (error) {
@@ -106,8 +106,8 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
   const workspace = `${root}${input.workspace}`
   // A missing document is not an empty one: if the platform has lost it, no files are removed.
   const isThere = plan.kind !== 'empty'
-  const steps = allSteps({ steps: plan.steps, config, metadata: userData, users, keyLabel })
-  const { changes, failures } = await carryOut(steps, {
+  const steps = withImplicitSteps({ steps: plan.steps, config, metadata: userData, users, keyLabel })
+  const { changes, failures } = await applySteps(steps, {
     root,
     run,
     get: async (url) => new TextDecoder().decode(await get(url, { isRequired: true })),
@@ -118,7 +118,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     complain,
   })
   if (changes + failures === 0) io.stdout.write('nothing to change\n')
-  if (mode !== 'dry-run' && isThere) await noteFiles(workspace, source.name, steps)
+  if (mode !== 'dry-run' && isThere) await recordWrittenFiles(workspace, source.name, steps)
   return failures === 0 ? 0 : 1
 }
 
@@ -130,7 +130,7 @@ const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): s
  * Returns the first available source. Remote sources are retried, because a metadata service may come up after the
  * machine; a missing local file is final.
  */
-async function firstThere(
+async function firstAvailableSource(
   sources: readonly Source[],
   get: Get,
   clock: Clock,

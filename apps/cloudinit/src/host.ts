@@ -1,10 +1,10 @@
 /** The port for running programs on the machine. Files are accessed directly. */
 import { spawn } from 'node:child_process'
 
-export type Ended = { readonly code: number; readonly stdout: string; readonly stderr: string }
+export type ProgramResult = { readonly code: number; readonly stdout: string; readonly stderr: string }
 
 /** Runs a program to completion, with `input` on its stdin. A missing program gives exit code 127. */
-export type RunProgram = (argv: readonly [string, ...string[]], input?: string) => Promise<Ended>
+export type RunProgram = (argv: readonly [string, ...string[]], input?: string) => Promise<ProgramResult>
 
 export const runProgram: RunProgram = ([file, ...args], input = '') =>
   new Promise((resolve) => {

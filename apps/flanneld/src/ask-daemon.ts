@@ -42,7 +42,7 @@ export async function askDaemon(networks: readonly NetworkFile[], path: string, 
         cause,
       })
     }
-    if (!isNobodyThere(cause)) throw cause
+    if (!isDaemonAbsent(cause)) throw cause
     throw new FlanneldError('flanneld/not-running', `no flanneld answers at ${socket}`, {
       hint: 'start it, or name its subnet file with --subnet-file: the socket is in the same directory',
       cause,
@@ -53,7 +53,7 @@ export async function askDaemon(networks: readonly NetworkFile[], path: string, 
 }
 
 /** Whether a request failed because no daemon listens: the socket is missing, or was left behind by a killed daemon. */
-export const isNobodyThere = (error: unknown): boolean =>
+export const isDaemonAbsent = (error: unknown): boolean =>
   isClusterError(error, 'http/no-such-socket') || isClusterError(error, 'http/connection-refused')
 
 function refusal(answer: unknown, status: number): FlanneldError {

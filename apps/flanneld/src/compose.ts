@@ -17,7 +17,7 @@ import { createFindExternal } from './external.ts'
 import { openMachineKernel } from './machine-kernel.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { socketPathOf } from './socket-path.ts'
-import { apiMemoryOf, fileOf, previousSubnet } from './subnet-file.ts'
+import { apiMemoryOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
 
 /** The process's environment and identity. */
 export type ProcessInput = {
@@ -67,7 +67,7 @@ export async function runFlanneld(
     meter: metrics.meter,
   } satisfies Omit<FlannelOptions, 'subnetFile' | 'kernel'>
   const services = kernels.map(({ network, kernel }) =>
-    createFlannel({ ...shared, name: network.name, kernel, subnetFile: fileOf(network) }),
+    createFlannel({ ...shared, name: network.name, kernel, subnetFile: subnetFileOf(network) }),
   )
 
   const handled = {

@@ -28,8 +28,8 @@ export type NetworkFile = { readonly name?: string; readonly subnetFile: string 
 export const filterModes = ['auto', 'nft', 'iptables'] as const
 export type FilterMode = (typeof filterModes)[number]
 
-export const logForms = ['glog', 'text', 'json', 'journal'] as const
-export type LogForm = (typeof logForms)[number]
+export const logFormats = ['glog', 'text', 'json', 'journal'] as const
+export type LogFormat = (typeof logFormats)[number]
 
 export const leaseLostReactions = ['exit', 'reallocate'] as const
 export type LeaseLostReaction = (typeof leaseLostReactions)[number]
@@ -53,17 +53,17 @@ export type FlanneldConfig = {
   readonly trustsUdpSenders: boolean
   /** The listen address for health checks and metrics. */
   readonly health: { readonly host: string; readonly port: number } | undefined
-  readonly logForm: LogForm
+  readonly logForm: LogFormat
   readonly verbosity: number
   /** Warnings about settings that are valid but suspicious. */
   readonly warnings: readonly string[]
 }
 
 /** A one-line error in the configuration, with its remedy. */
-export type ConfigFault = { readonly message: string; readonly remedy: string }
+export type ConfigError = { readonly message: string; readonly remedy: string }
 
 /** Builds the configuration, or returns its first error. */
-export function configOf(settings: Settings): Result<FlanneldConfig, ConfigFault> {
+export function configOf(settings: Settings): Result<FlanneldConfig, ConfigError> {
   const { values } = settings
   const margin = values.subnetLeaseRenewMargin
   if (margin < 1 || margin > 24 * 60 - 1) {
@@ -80,7 +80,7 @@ export function configOf(settings: Settings): Result<FlanneldConfig, ConfigFault
   if (!port.ok) return port
   const filter = oneOf(settings, 'filter', filterModes)
   if (!filter.ok) return filter
-  const logForm = oneOf(settings, 'logFormat', logForms)
+  const logForm = oneOf(settings, 'logFormat', logFormats)
   if (!logForm.ok) return logForm
   const onLeaseLost = oneOf(settings, 'leaseLost', leaseLostReactions)
   if (!onLeaseLost.ok) return onLeaseLost
@@ -134,7 +134,7 @@ function inRange(
   name: 'iptablesResync' | 'ifaceWait' | 'healthzPort',
   min: number,
   max: number,
-): Result<number, ConfigFault> {
+): Result<number, ConfigError> {
   const value = settings.values[name]
   if (value >= min && value <= max) return ok(value)
   return err({ message: `${placeOf(settings, name)} is ${value}`, remedy: `expected a number from ${min} to ${max}` })
@@ -144,7 +144,7 @@ function oneOf<Word extends string>(
   settings: Settings,
   name: 'filter' | 'logFormat' | 'leaseLost',
   words: readonly Word[],
-): Result<Word, ConfigFault> {
+): Result<Word, ConfigError> {
   const text = settings.values[name]
   const found = words.find((word) => word === text)
   if (found !== undefined) return ok(found)
@@ -155,7 +155,7 @@ function oneOf<Word extends string>(
 }
 
 /** Returns the selected networks, each with its subnet file. */
-export function networkFilesOf(settings: Settings): Result<readonly NetworkFile[], ConfigFault> {
+export function networkFilesOf(settings: Settings): Result<readonly NetworkFile[], ConfigError> {
   const { values } = settings
   const names = filled(values.networks)
   if (names.length === 0) return ok([{ subnetFile: values.subnetFile }])
@@ -175,7 +175,7 @@ export function networkFilesOf(settings: Settings): Result<readonly NetworkFile[
 }
 
 /** Builds the store's part of the configuration. */
-export function storeConfigOf(settings: Settings): Result<StoreConfig, ConfigFault> {
+export function storeConfigOf(settings: Settings): Result<StoreConfig, ConfigError> {
   const { values } = settings
   const prefix = `/${values.etcdPrefix
     .split('/')

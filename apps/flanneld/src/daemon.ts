@@ -4,9 +4,9 @@ import { dirname } from 'node:path'
 import { createLogger, runDaemon } from '@cluster/daemon'
 import type { Logger } from '@cluster/prelude'
 import { runFlanneld } from './compose.ts'
-import { type ConfigFault, configOf, type FlanneldConfig } from './config.ts'
+import { type ConfigError, configOf, type FlanneldConfig } from './config.ts'
 import type { Settings } from './flags.ts'
-import { inFlannelWords } from './flannel-words.ts'
+import { withFlannelMessages } from './flannel-messages.ts'
 import { createGlog } from './glog.ts'
 
 /** Runs until a signal arrives and sets the exit code. Returns the error instead if the configuration is invalid. */
@@ -16,7 +16,7 @@ export async function runAsDaemon({
 }: {
   readonly settings: Settings
   readonly warnings: readonly string[]
-}): Promise<ConfigFault | undefined> {
+}): Promise<ConfigError | undefined> {
   const read = configOf(settings)
   if (!read.ok) return read.error
   const config = read.value
@@ -37,5 +37,5 @@ async function logOf({ logForm, verbosity, networks }: FlanneldConfig): Promise<
   }
   const write = (line: string): void => void process.stderr.write(line)
   const glog = createGlog({ verbosity, pid: process.pid, nowMs: Date.now, write })
-  return inFlannelWords(glog, networks.map(({ subnetFile }) => subnetFile).join(', '))
+  return withFlannelMessages(glog, networks.map(({ subnetFile }) => subnetFile).join(', '))
 }

@@ -1,6 +1,6 @@
 /** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
 import { type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
-import { type ConfigInput, type GoConfigReading, type GoConfigRemark, readGoConfig } from '@cluster/daemon/flags'
+import { type ConfigInput, type GoConfigNotice, type GoConfigResult, readGoConfig } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
 import { environmentPrefix, flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
@@ -46,7 +46,7 @@ export const readEnvironment = (
   preset: ReadonlyMap<string, FlagSetting>,
 ): FlagOutcome => outcomeOf(readGoConfig(declaration, { argv: [], environment }, preset), [], '')
 
-function outcomeOf(read: GoConfigReading<typeof flags>, commands: readonly string[], version: string): FlagOutcome {
+function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string[], version: string): FlagOutcome {
   switch (read.kind) {
     case 'run':
       return applyRemarks(read, read.remarks)
@@ -84,7 +84,7 @@ function outcomeOf(read: GoConfigReading<typeof flags>, commands: readonly strin
   }
 }
 
-function applyRemarks(settings: Settings, remarks: readonly GoConfigRemark[]): FlagOutcome {
+function applyRemarks(settings: Settings, remarks: readonly GoConfigNotice[]): FlagOutcome {
   const warnings: string[] = []
   for (const remark of remarks) {
     if (remark.kind === 'refused-variable') {

@@ -1,7 +1,7 @@
 /** Prevents two daemons from sharing a subnet file: they would overwrite each other's file, lease and kernel state. */
 import { resolve } from 'node:path'
 import { createHttpClient } from '@cluster/http'
-import { isNobodyThere } from './ask-daemon.ts'
+import { isDaemonAbsent } from './ask-daemon.ts'
 import type { NetworkFile } from './config.ts'
 import { FlanneldError } from './errors.ts'
 import { socketPathOf } from './socket-path.ts'
@@ -28,7 +28,7 @@ async function isServed(socketPath: string): Promise<boolean> {
     for await (const _ of body) break
     return true
   } catch (error) {
-    return !isNobodyThere(error)
+    return !isDaemonAbsent(error)
   } finally {
     await client[Symbol.asyncDispose]()
   }

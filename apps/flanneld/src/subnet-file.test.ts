@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { apiMemoryOf, fileOf, previousSubnet } from './subnet-file.ts'
+import { apiMemoryOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -22,7 +22,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
 it('makes the folder, replaces the file and leaves nothing beside it', async () => {
-  const file = fileOf({ subnetFile: join(folder, 'flannel/subnet.env') })
+  const file = subnetFileOf({ subnetFile: join(folder, 'flannel/subnet.env') })
   expect(await file.read()).toBeUndefined()
   await file.write('one\n')
   await file.write('two\n')
@@ -47,7 +47,7 @@ it('follows no link that somebody laid in the folder, whatever the umask is', as
   for (const name of ['.subnet.env', 'subnet.env', 'subnet.env.new']) symlinkSync(other, join(folder, name))
   const umask = process.umask(0)
   try {
-    await fileOf({ subnetFile }).write('ours\n')
+    await subnetFileOf({ subnetFile }).write('ours\n')
   } finally {
     process.umask(umask)
   }
@@ -58,7 +58,7 @@ it('follows no link that somebody laid in the folder, whatever the umask is', as
 it('does not wait for a pipe in its place', async () => {
   const subnetFile = join(folder, 'subnet.env')
   execFileSync('mkfifo', [subnetFile])
-  const file = fileOf({ subnetFile })
+  const file = subnetFileOf({ subnetFile })
   expect(await file.read()).toBe('')
   await file.write('ours\n')
   expect(await file.read()).toBe('ours\n')
@@ -66,13 +66,13 @@ it('does not wait for a pipe in its place', async () => {
 
 it('leaves the former file as it was when it cannot be replaced', async () => {
   writeFileSync(join(folder, 'place'), 'no folder')
-  const file = fileOf({ subnetFile: join(folder, 'place/subnet.env') })
+  const file = subnetFileOf({ subnetFile: join(folder, 'place/subnet.env') })
   await expect(file.write('x')).rejects.toThrow()
   expect(readFileSync(join(folder, 'place'), 'utf8')).toBe('no folder')
 })
 
 it.runIf(existsSync('/proc/self'))('fails where no folder can be made, and does not try for ever', async () => {
-  await expect(fileOf({ subnetFile: '/proc/none/a/subnet.env' }).write('x')).rejects.toThrow('ENOENT')
+  await expect(subnetFileOf({ subnetFile: '/proc/none/a/subnet.env' }).write('x')).rejects.toThrow('ENOENT')
 })
 
 it('tells of the subnet of an earlier run', async () => {

@@ -12,7 +12,7 @@ import type { ApiMemory } from '@cluster/kv-client'
 import type { NetworkFile } from './config.ts'
 
 /** Implements the `SubnetFile` port for one network. */
-export const fileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
+export const subnetFileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
   read: () => readSubnetFile(subnetFile),
   write: (text) => writeSubnetFile(subnetFile, text),
   remove: () => rm(subnetFile, { force: true }),

@@ -10,7 +10,7 @@ import { configOf, type FlanneldConfig, type NetworkFile } from './config.ts'
 import { usageError } from './errors.ts'
 import type { machineFlags } from './flag-table.ts'
 import { readEnvironment } from './flags.ts'
-import { fileOf } from './subnet-file.ts'
+import { subnetFileOf } from './subnet-file.ts'
 
 /** The options for reading one network directly. */
 export type NetworkToRead = ReadOverlayOptions & { readonly random: Random }
@@ -48,7 +48,7 @@ export async function askOrRead(
         kernel,
         prefix: config.store.prefix,
         name: network.name,
-        subnetFile: fileOf(network),
+        subnetFile: subnetFileOf(network),
         findExternal: context.machine.findExternal(config),
         storeAddresses: kv.addresses,
         config: { masquerade: isMasquerading, forward: config.isForwarding },
@@ -64,7 +64,7 @@ export async function askOrRead(
 
 /** Whether the last run masqueraded, according to its subnet file. Without that file, the configuration decides. */
 async function hasMasqueraded(network: NetworkFile, { isMasquerading }: FlanneldConfig): Promise<boolean> {
-  const text = await fileOf(network).read()
+  const text = await subnetFileOf(network).read()
   const told = text === undefined ? undefined : parseVariables(text).get('FLANNEL_IPMASQ')
   return told === undefined ? isMasquerading : told === 'true'
 }

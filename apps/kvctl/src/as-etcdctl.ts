@@ -14,7 +14,7 @@ import {
   loadCommand,
   parseFlags,
 } from '@cluster/cli'
-import { type Context, exitCode, type Surroundings } from './command.ts'
+import { type Context, exitCode, type Ports } from './command.ts'
 import { commands as allCommands } from './commands.ts'
 import { globalFlags } from './flags.ts'
 import { renderCommandHelp, renderProgramHelp } from './help.ts'
@@ -26,7 +26,7 @@ const { help } = builtInFlags
 const programFlags = { ...globalFlags, help, version: { ...builtInFlags.version, short: 'v' } }
 
 /** Runs the command that `argv` names and returns the exit code. */
-export async function runAsEtcdctl(argv: readonly string[], surroundings: Surroundings): Promise<number> {
+export async function runAsEtcdctl(argv: readonly string[], surroundings: Ports): Promise<number> {
   const commands = allCommands.filter(({ kvctlOnly = false }) => !kvctlOnly)
   const page = renderProgramHelp(commands, programFlags)
   const parsed = parseFlags(programFlags, argv, etcdctlDialect)
@@ -83,13 +83,13 @@ export function flagsFirst(words: readonly string[]): readonly string[] {
 
 const noTopic = (word: string): string => `No help topic for '${word}'\n`
 
-function show({ io }: Surroundings, text: string): number {
+function show({ io }: Ports, text: string): number {
   io.stdout.write(text)
   return exitCode.done
 }
 
 /** etcdctl exits with 0 after a usage error, and scripts rely on that: tools/vectors/sets/etcdctl-v2/set-get.json. */
-function incorrectUsage({ io }: Surroundings, error: FlagError, page: string): number {
+function incorrectUsage({ io }: Ports, error: FlagError, page: string): number {
   const first =
     error.kind === 'mixed-aliases'
       ? `Cannot use two forms of the same flag: ${error.flag} ${error.other}`

@@ -10,10 +10,10 @@ import type { GlobalFlags } from './flags.ts'
 export type ProgramName = 'etcdctl' | 'kvctl'
 
 /** The result of spawning a program. */
-export type Started = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
+export type SpawnResult = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
 
 /** The program's ports to the outside world. `main.ts` passes the real ones, and tests pass fakes. */
-export type Surroundings = {
+export type Ports = {
   readonly program: ProgramName
   readonly io: Io
   readonly clock: Clock
@@ -23,12 +23,12 @@ export type Surroundings = {
   /** Prompts on stdout and reads without echo. Without a terminal, reads the first line of stdin. */
   readonly readPassword: (prompt: string) => Promise<string>
   /** Spawns a program that inherits our stdout and stderr, without waiting for it. */
-  readonly start: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<Started>
+  readonly start: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<SpawnResult>
   /** Resolves a DNS SRV name to hosts and ports, in the order to try. Empty if there is no such service. */
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 
-export type Context = Surroundings & { readonly globals: GlobalFlags }
+export type Context = Ports & { readonly globals: GlobalFlags }
 
 /** Exit codes of etcdctl (docs/rules/etcd-v2.md §7.2). */
 export const exitCode = {

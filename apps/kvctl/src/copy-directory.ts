@@ -8,7 +8,7 @@ import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
 import { inspectDirectory } from './data-directory.ts'
 import { failed } from './failure.ts'
-import { closingAfter, makeDirectory, newIdentity } from './make-directory.ts'
+import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
 
 export type CopyOptions = {
   readonly from: string
@@ -69,7 +69,7 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
       log.sync()
     })
   }
-  return await closingAfter(log, copy)
+  return await withLog(log, copy)
 }
 
 async function copySnapshot(from: string, to: string, at: InspectedSnapshot): Promise<boolean> {

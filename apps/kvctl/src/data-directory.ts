@@ -17,7 +17,7 @@ import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
 /** The decoded content of a log entry. */
-export type EntryMeaning =
+export type DecodedEntry =
   | { readonly kind: 'command'; readonly timeMs: number; readonly command: Command }
   /** The empty entry with which a leader starts its term. */
   | { readonly kind: 'empty' }
@@ -37,7 +37,7 @@ export function inspectDirectory(directory: string): LogInspection {
 }
 
 /** Decodes a log entry. */
-export function readEntry(entry: LogEntry): EntryMeaning {
+export function readEntry(entry: LogEntry): DecodedEntry {
   try {
     return meaningOf(entry)
   } catch (error) {
@@ -45,7 +45,7 @@ export function readEntry(entry: LogEntry): EntryMeaning {
   }
 }
 
-function meaningOf(entry: LogEntry): EntryMeaning {
+function meaningOf(entry: LogEntry): DecodedEntry {
   const { kind, data } = entry
   if (kind === entryKind.empty && data.length === 0) return { kind: 'empty' }
   if (kind === entryKind.empty || kind === entryKind.configuration) {
@@ -69,7 +69,7 @@ export async function restoreSnapshot(directory: string, at: InspectedSnapshot):
   return restore.finish()
 }
 
-export type Checked = {
+export type DirectoryCheck = {
   readonly findings: readonly LogFinding[]
   /** The store after the last entry. Absent if the snapshot and the log cannot be replayed that far. */
   readonly store?: { readonly index: number; readonly nodeCount: number }
@@ -78,7 +78,7 @@ export type Checked = {
 /**
  * Checks the whole directory: decodes every entry, restores the newest snapshot, and replays the rest of the log on it.
  */
-export async function checkDirectory(directory: string, inspection: LogInspection): Promise<Checked> {
+export async function checkDirectory(directory: string, inspection: LogInspection): Promise<DirectoryCheck> {
   const findings: LogFinding[] = [...inspection.findings]
   const found = (path: string, what: string): void => void findings.push({ severity: 'error', path, offset: 0, what })
   const snapshot = inspection.snapshots.find(({ isWhole }) => isWhole)

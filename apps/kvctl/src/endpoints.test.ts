@@ -1,11 +1,11 @@
 import { goSyntax, parseFlags } from '@cluster/cli'
 import { expect, it } from 'vitest'
-import { endpointWords, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
+import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
 import { globalFlags } from './flags.ts'
 
 const wordsFor = (flags: readonly string[], env: Readonly<Record<string, string>>): string => {
   const parsed = parseFlags(globalFlags, flags, goSyntax)
-  return parsed.ok ? endpointWords(parsed.value.values, env).join(' ') : ''
+  return parsed.ok ? configuredEndpoints(parsed.value.values, env).join(' ') : ''
 }
 
 it.each([

@@ -16,7 +16,7 @@ const rows = [
 type Environment = Readonly<Record<string, string | undefined>>
 
 /** Returns the configured endpoints, unparsed. */
-export function endpointWords(globals: GlobalFlags, env: Environment): readonly string[] {
+export function configuredEndpoints(globals: GlobalFlags, env: Environment): readonly string[] {
   for (const [flag, variable] of rows) {
     const words = globals[flag] || (env[variable] ?? '')
     if (words !== '') return words.split(',')

@@ -8,7 +8,7 @@ import { statusText } from '@cluster/http'
 import { isV2ApiError, type V2ApiError, type V2Attempt } from '@cluster/kv-client'
 import { ClusterError, describeError, isClusterError } from '@cluster/prelude'
 import { match, P } from 'ts-pattern'
-import { exitCode, type Surroundings } from './command.ts'
+import { exitCode, type Ports } from './command.ts'
 import { errnoTexts } from './file-failure.ts'
 
 export type KvctlErrorCode =
@@ -38,7 +38,7 @@ export const badArgument = (message: string): KvctlError => new KvctlError('kvct
 /** A failure whose message is printed unchanged, with exit code 1. */
 export const failed = (message: string, hint?: string): KvctlError => new KvctlError('kvctl/failed', message, { hint })
 
-type Told = Pick<Surroundings, 'io' | 'program'>
+type Told = Pick<Ports, 'io' | 'program'>
 
 /** Prints a command's error and returns the exit code, which is 4 for errors from the store or the connection. */
 export function printFailure(told: Told, error: unknown, storeExit: number = exitCode.serverError): number {
@@ -52,9 +52,9 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
     for (const line of describeError(error)) io.stderr.write(`${line}\n`)
     return exitCode.badArgument
   }
-  io.stderr.write(`Error:  ${sayFailure(error)}\n`)
+  io.stderr.write(`Error:  ${describeFailure(error)}\n`)
   if (error.failure.kind === 'unavailable' && !isAlone(error)) {
-    const lines = error.failure.attempts.map((attempt, turn) => `error #${turn}: ${sayAttempt(attempt)}\n`)
+    const lines = error.failure.attempts.map((attempt, turn) => `error #${turn}: ${describeAttempt(attempt)}\n`)
     io.stderr.write(lines.join('') + (told.program === 'kvctl' ? '' : '\n'))
   }
   printRemedy(told, error)
@@ -64,7 +64,7 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
 /** Prints an error as the member, user and role commands do: the bare message, with exit code 1. */
 export function printPlainFailure(told: Told, error: unknown): number {
   if (!isV2ApiError(error)) return printFailure(told, error)
-  told.io.stderr.write(`${sayFailure(error)}\n`)
+  told.io.stderr.write(`${describeFailure(error)}\n`)
   printRemedy(told, error)
   return exitCode.badArgument
 }
@@ -105,7 +105,7 @@ const remedies: ReadonlyMap<number, string> = new Map([
 ])
 
 /** Describes a failure in one line, without the details of each endpoint. */
-export const sayFailure = ({ code, failure, message }: V2ApiError): string =>
+export const describeFailure = ({ code, failure, message }: V2ApiError): string =>
   match({ code, failure })
     .with(
       { failure: { kind: 'refused', refusal: { kind: 'keys' } } },
@@ -151,7 +151,7 @@ const connectionCodes: ReadonlySet<string> = new Set([
 const codeOf = (error: unknown): string => (isClusterError(error) ? error.code : '')
 
 /** Describes in one line why an endpoint did not answer. */
-export const sayAttempt = (attempt: V2Attempt): string =>
+export const describeAttempt = (attempt: V2Attempt): string =>
   match(attempt)
     .with(
       { kind: 'server-error', status: P.union(500, 503) },
@@ -161,11 +161,11 @@ export const sayAttempt = (attempt: V2Attempt): string =>
       { kind: 'server-error' },
       ({ endpoint, status }) => `client: etcd member ${endpoint} returns server error [${statusText(status)}]`,
     )
-    .with({ kind: 'unreachable' }, ({ endpoint, error }) => sayUnreachable(endpoint, error))
+    .with({ kind: 'unreachable' }, ({ endpoint, error }) => describeUnreachable(endpoint, error))
     .exhaustive()
 
 /** Describes a connection failure with the operating system's error text. */
-export function sayUnreachable(endpoint: string, error: unknown): string {
+export function describeUnreachable(endpoint: string, error: unknown): string {
   const { host, hostname } = new URL(endpoint)
   const cause = systemCause(error)
   const errno = cause === undefined ? '' : String(cause.code)

@@ -21,8 +21,8 @@ void runKvctl(process.argv.slice(2), {
   clock: systemClock,
   random: systemRandom,
   readPassword: (prompt) => readPassword(prompt, io.stdout, process.stdin.isTTY ? process.stdin : io.stdin),
-  start: async (argv, env) => (await import('./surroundings.ts')).startProgram(argv, env),
-  resolveService: async (name) => (await import('./surroundings.ts')).resolveService(name),
+  start: async (argv, env) => (await import('./system-ports.ts')).startProgram(argv, env),
+  resolveService: async (name) => (await import('./system-ports.ts')).resolveService(name),
 }).then((exitCode) => {
   process.exitCode = exitCode
 })

@@ -49,7 +49,7 @@ export const newIdentity = (): Pick<LogIdentity, 'clusterId' | 'memberId'> => ({
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
 /** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
-export async function closingAfter<T>(log: Log, work: () => Promise<T>): Promise<T> {
+export async function withLog<T>(log: Log, work: () => Promise<T>): Promise<T> {
   let result: T
   try {
     result = await work()

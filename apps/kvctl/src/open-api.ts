@@ -5,7 +5,7 @@ import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
 import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
-import { endpointWords, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
+import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
 import { failed, isConnectionFailure, KvctlError, printFailure } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
@@ -59,7 +59,7 @@ async function endpointsOf(context: Context): Promise<readonly string[]> {
   const domain = globals.discoverySrv || (io.env['ETCDCTL_DISCOVERY_SRV'] ?? '')
   const discovered = domain === '' ? [] : await discover(context, domain)
   if (discovered.length > 0) return discovered
-  return endpointWords(globals, io.env).map((word) => {
+  return configuredEndpoints(globals, io.env).map((word) => {
     const endpoint = program === 'kvctl' ? parseLenientEndpoint(word) : parseEndpoint(word)
     if (!endpoint.ok) throw new KvctlError('kvctl/failed', endpoint.error.message, { exit: endpoint.error.exit })
     return endpoint.value

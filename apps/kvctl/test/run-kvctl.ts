@@ -2,7 +2,7 @@
 import { memoryIo } from '@cluster/cli'
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import type { ProgramName, Started, Surroundings } from '../src/command.ts'
+import type { Ports, ProgramName, SpawnResult } from '../src/command.ts'
 import { runKvctl } from '../src/kvctl.ts'
 
 export type Ran = { readonly exit: number; readonly stdout: string; readonly stderr: string }
@@ -18,8 +18,8 @@ export type RunOptions = {
   readonly signal?: AbortSignal
   /** Wall time; absent: that of this machine. */
   readonly nowMs?: number
-  readonly start?: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<Started>
-  readonly resolveService?: Surroundings['resolveService']
+  readonly start?: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<SpawnResult>
+  readonly resolveService?: Ports['resolveService']
 }
 
 /** On a busy machine an answer takes longer than the second that it waits by itself. A later flag counts more. */

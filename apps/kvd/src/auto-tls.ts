@@ -18,7 +18,7 @@ const lifetimeMs = 120 * monthMs
  *
  * @param names the host names and addresses that clients dial
  */
-export async function ownCertificate(
+export async function ensureAutoTlsCertificate(
   dataDirectory: string,
   side: 'client' | 'peer',
   names: readonly string[],

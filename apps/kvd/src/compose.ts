@@ -12,11 +12,11 @@ import {
 } from '@cluster/http'
 import { findRole, openProxy, openServer, type Server, type ServerOptions, type StoreProxy } from '@cluster/kv-server'
 import type { Clock, Logger } from '@cluster/prelude'
-import { ownCertificate } from './auto-tls.ts'
+import { ensureAutoTlsCertificate } from './auto-tls.ts'
 import type { KvdConfig } from './config.ts'
 import { etcdVersion } from './version.ts'
 
-export type Surroundings = {
+export type KvdPorts = {
   readonly log: Logger
   readonly metrics: Metrics
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
@@ -30,7 +30,7 @@ export type Surroundings = {
 }
 
 /** Opens the store or a proxy, and its listeners. Errors as `findRole` and `openServer`, and `http/tls-file`. */
-export async function composeKvd(config: KvdConfig, surroundings: Surroundings): Promise<Server | StoreProxy> {
+export async function composeKvd(config: KvdConfig, surroundings: KvdPorts): Promise<Server | StoreProxy> {
   const { log, metrics, clock, workerFile, processFacts, setDebug, signal, onFatal } = surroundings
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
@@ -100,7 +100,7 @@ async function withCertificate(config: KvdConfig, side: 'client' | 'peer', nowMs
   const [given, urls] =
     side === 'client' ? [config.tls, httpsNames(config)] : [config.peerTls, config.peerUrls.map(hostOf)]
   if (!given.isAuto) return given
-  return { ...given, ...(await ownCertificate(config.dataDirectory, side, urls, nowMs)) }
+  return { ...given, ...(await ensureAutoTlsCertificate(config.dataDirectory, side, urls, nowMs)) }
 }
 
 const readTls = ({ certFile, keyFile, crlFile, trustedCaFile, isClientCertRequired }: KvdConfig['tls']) =>

@@ -2,7 +2,7 @@
 import { flagName } from '@cluster/cli'
 import type { ClusterSource, ProxySettings, RoleOptions } from '@cluster/kv-server'
 import { err, ok, type Result } from '@cluster/prelude'
-import { urlsProblem } from './flag-kinds.ts'
+import { urlsProblem } from './flag-types.ts'
 import type { Settings } from './flags.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const

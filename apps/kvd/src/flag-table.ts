@@ -3,7 +3,7 @@
  * ours. `dataDir` is `--data-dir` and ETCD_DATA_DIR.
  */
 import type { Flag } from '@cluster/cli'
-import { addresses, count, names, text, toggle, urls } from './flag-kinds.ts'
+import { addresses, count, names, text, toggle, urls } from './flag-types.ts'
 
 const member = {
   name: text('default', 'name of this member'),

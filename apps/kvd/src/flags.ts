@@ -1,6 +1,6 @@
 /** Reads kvd's flags and environment, with etcd's error messages. Pure. */
 import { flagName, type ParsedFlags } from '@cluster/cli'
-import { type ConfigInput, type GoConfigRemark, readGoConfig } from '@cluster/daemon'
+import { type ConfigInput, type GoConfigNotice, readGoConfig } from '@cluster/daemon'
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
@@ -73,7 +73,7 @@ const seeHelp = 'kvd --help lists every flag'
 
 const wrongUsage = (message: string): FlagOutcome => ({ kind: 'usage', message, remedy: seeHelp })
 
-function noteOf(remark: GoConfigRemark): { readonly level: 'info' | 'warn'; readonly text: string } {
+function noteOf(remark: GoConfigNotice): { readonly level: 'info' | 'warn'; readonly text: string } {
   if (remark.kind === 'ignored-flag') return { level: 'warn', text: `flag -${remark.flag} is no longer used` }
   const { flag } = remark
   const given = `${remark.variable}=${remark.text}`

@@ -3,7 +3,7 @@
  * stdout goes away (`fleetctl list-units | head -1`), output is discarded and endless commands stop; other commands run
  * to completion.
  */
-import { terminalText } from './terminal-text.ts'
+import { sanitizeForTerminal } from './terminal-text.ts'
 import type { ReaderWatch } from './watch-reader.ts'
 
 export type Sink = {
@@ -74,7 +74,7 @@ function sinkOf(stream: OutputStream, onReaderGone: () => void): Sink {
   })
   return {
     write: (text) => {
-      if (!readerIsGone) stream.write(isTerminal ? terminalText(text) : text)
+      if (!readerIsGone) stream.write(isTerminal ? sanitizeForTerminal(text) : text)
     },
     clear: isTerminal ? () => void stream.write('\u001b[H\u001b[2J') : undefined,
     isTerminal,

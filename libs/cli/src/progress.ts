@@ -1,7 +1,7 @@
 /** A progress line on stderr. It appears only on a terminal and is erased when the wait ends. */
 import type { Clock } from '@cluster/prelude'
 import type { Io } from './io.ts'
-import { lineAnew } from './terminal-text.ts'
+import { eraseLine } from './terminal-text.ts'
 
 export type Progress = {
   /** Replaces the line with this text, followed by the elapsed seconds. */
@@ -20,11 +20,11 @@ export function startProgress(io: Io, clock: Clock, { quietMs = 1000 }: { readon
       if (!io.stderr.isTerminal || elapsedMs < quietMs) return
       const line = `${text} (${Math.floor(elapsedMs / 1000)} s)`
       // Stay one column short of the width: a full line would wrap and could not be erased.
-      io.stderr.write(`${lineAnew}${line.slice(0, (io.stderr.columns ?? 80) - 1)}`)
+      io.stderr.write(`${eraseLine}${line.slice(0, (io.stderr.columns ?? 80) - 1)}`)
       isShown = true
     },
     clear: () => {
-      if (isShown) io.stderr.write(lineAnew)
+      if (isShown) io.stderr.write(eraseLine)
       isShown = false
     },
   }

@@ -2,7 +2,7 @@
 import { visibleControls } from '@cluster/prelude'
 
 /** Moves the cursor to the start of the line and erases the line. */
-export const lineAnew = '\r\u001b[K'
+export const eraseLine = '\r\u001b[K'
 
 /** The SGR codes that `paintFor` uses, including their resets. */
 const ownColours: ReadonlySet<string> = new Set(['1', '2', '22', '31', '32', '39'])
@@ -11,8 +11,8 @@ const ownColours: ReadonlySet<string> = new Set(['1', '2', '22', '31', '32', '39
  * Makes text safe for a terminal, since keys, unit files and logs may contain anything. Newlines and our own colours
  * are kept, other colours are removed, and other control characters are shown as `<U+001B>`.
  */
-export function terminalText(text: string): string {
-  const start = text.startsWith(lineAnew) ? lineAnew : ''
+export function sanitizeForTerminal(text: string): string {
+  const start = text.startsWith(eraseLine) ? eraseLine : ''
   const parts = text.slice(start.length).split(/(\n|\u001b\[[\d;]*m)/)
   const shown = parts.map((part, index) => {
     if (index % 2 === 0) return visibleControls(part)

@@ -32,7 +32,7 @@ export type GoConfigDeclaration<Options extends Flags> = {
 }
 
 /** A notice about a flag or a variable that does not keep the program from starting. */
-export type GoConfigRemark =
+export type GoConfigNotice =
   | { readonly kind: 'ignored-flag'; readonly flag: string }
   | {
       readonly kind:
@@ -50,8 +50,8 @@ export type GoConfigRemark =
     }
 
 /** The result of `readGoConfig`. Flag names have no dashes. */
-export type GoConfigReading<Options extends Flags> =
-  | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigRemark[] })
+export type GoConfigResult<Options extends Flags> =
+  | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigNotice[] })
   | { readonly kind: 'help' | 'version' }
   /** An argument that is not a flag. `followsTerminator`: it comes after `--`. */
   | { readonly kind: 'operand'; readonly text: string; readonly followsTerminator: boolean }
@@ -77,10 +77,10 @@ export function readGoConfig<Options extends Flags>(
   { options, environmentPrefix, ignored, isRefused }: GoConfigDeclaration<Options>,
   { argv, environment }: ConfigInput,
   preset: ReadonlyMap<string, FlagSetting> = new Map(),
-): GoConfigReading<Options> {
+): GoConfigResult<Options> {
   const known = new Map(Object.entries(options).map(([name, option]) => [flagName(name), { name, option }]))
   const given = new Map(preset)
-  const remarks: GoConfigRemark[] = []
+  const remarks: GoConfigNotice[] = []
   const lookup = (flag: string) =>
     ['help', 'h', 'version'].includes(flag) || isRefused(flag)
       ? { isSwitch: true }
@@ -124,7 +124,7 @@ export function readGoConfig<Options extends Flags>(
     // Notices are logged, and an unknown variable may hold a secret: another program's, or one under a mistyped name.
     const shown =
       found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
-    const remark = (kind: Exclude<GoConfigRemark['kind'], 'ignored-flag'>, suggestion?: string): void =>
+    const remark = (kind: Exclude<GoConfigNotice['kind'], 'ignored-flag'>, suggestion?: string): void =>
       void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')

@@ -17,7 +17,7 @@ export { Secret } from './secret.ts'
 
 // For daemons that replace a Go program and keep its flags and log format.
 
-export { type GoConfigRemark, readGoConfig } from './go-config.ts'
+export { type GoConfigNotice, readGoConfig } from './go-config.ts'
 export { oneLine, renderLogFields } from './log-line.ts'
 export { nodeHost, type ProcessHost } from './process-host.ts'
 export { exitCodeOf } from './run.ts'

@@ -38,7 +38,7 @@ export const check: Command<Context> = defineCommand({
       json: answer,
     })
     if (answer.broken === undefined) return 0
-    for (const complaint of complaints(answer)) io.stderr.write(`${complaint}\n`)
+    for (const complaint of describeBrokenHop(answer)) io.stderr.write(`${complaint}\n`)
     return 1
   },
 })
@@ -60,7 +60,7 @@ async function checkDirectly(
 }
 
 /** The lines for stderr: the broken hop, and its remedy. */
-export function complaints({ subnet, publicIp, hops, broken }: CheckReport): readonly string[] {
+export function describeBrokenHop({ subnet, publicIp, hops, broken }: CheckReport): readonly string[] {
   const hop = hops.find(({ name }) => name === broken)
   if (hop === undefined) return []
   return [`packets to ${subnet} (${publicIp}) stop at ${hop.name}: ${hop.found}`, ...remedy(hop)]

@@ -9,7 +9,7 @@ import type { Context } from '../command.ts'
 import { connectStore } from '../connect-store.ts'
 import { FlanneldError } from '../errors.ts'
 import { openMachineKernel } from '../machine-kernel.ts'
-import { apiMemoryOf, fileOf } from '../subnet-file.ts'
+import { apiMemoryOf, subnetFileOf } from '../subnet-file.ts'
 
 export const cleanup: Command<Context> = defineCommand({
   usage: '[--release-lease --public-ip IP]',
@@ -48,7 +48,7 @@ export const cleanup: Command<Context> = defineCommand({
         kv,
         kernel,
         prefix: store.prefix,
-        subnetFile: fileOf(network),
+        subnetFile: subnetFileOf(network),
         releaseLease,
         name,
         publicIp,

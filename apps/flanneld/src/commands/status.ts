@@ -4,7 +4,7 @@ import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
 import type { Context } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
 import { machineFlags } from '../flag-table.ts'
-import { goDuration } from '../flannel-words.ts'
+import { goDuration } from '../flannel-messages.ts'
 import { version } from '../version.ts'
 import { askOrRead } from '../without-daemon.ts'
 

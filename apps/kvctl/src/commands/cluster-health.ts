@@ -7,7 +7,7 @@ import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
-import { sayUnreachable } from '../failure.ts'
+import { describeUnreachable } from '../failure.ts'
 import { totalDeadline, withUnsyncedApi } from '../open-api.ts'
 
 const pauseMs = 10_000
@@ -98,6 +98,6 @@ async function check(api: V2Api, url: string, signal: AbortSignal): Promise<Chec
     if (health.kind === 'unclear') return { kind: 'failed', reason: 'the answer does not say whether it is healthy' }
     return health
   } catch (error) {
-    return { kind: 'failed', reason: `Get "${url}/health": ${sayUnreachable(url, error)}` }
+    return { kind: 'failed', reason: `Get "${url}/health": ${describeUnreachable(url, error)}` }
   }
 }

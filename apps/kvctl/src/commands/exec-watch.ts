@@ -28,7 +28,7 @@ export const execWatch = command({
 })
 
 async function follow(context: Context, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
-  const { key, program } = parseWords(args)
+  const { key, program } = splitKeyAndProgram(args)
   const afterIndex = flags.afterIndex
   return await withApi(context, async ({ keys }) => {
     try {
@@ -57,7 +57,10 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
 }
 
 /** Splits the operands into key and program: `KEY -- PROGRAM...`, or `PROGRAM... KEY` without `--`. */
-export function parseWords(args: readonly string[]): { readonly key: string; readonly program: readonly string[] } {
+export function splitKeyAndProgram(args: readonly string[]): {
+  readonly key: string
+  readonly program: readonly string[]
+} {
   const [first] = args
   const last = args.at(-1)
   if (first === undefined || last === undefined || args.length < 2) {

@@ -8,13 +8,13 @@ import { type Invocation, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, isV2ApiError, type V2Api, type V2Node } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
+import { keysOfSnapshot } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
 import { failed } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
 import { type ImportedKey, keysOfNode, keysOfStore } from '../imported-keys.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
-import { writeDataDirectory } from '../take-over.ts'
-import { keysOfSnapshot } from '../zero-four-snapshot.ts'
+import { writeDataDirectory } from '../write-data-directory.ts'
 
 const importFlags = {
   dataDir: stringFlag({ placeholder: 'DIR', help: 'Read this data directory of an etcd 2.x or 3.x' }),

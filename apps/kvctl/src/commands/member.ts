@@ -8,7 +8,7 @@ import type { CommandGroup } from '@cluster/cli'
 import { isV2ApiError, type V2Api, type V2Member } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
-import { failed, printPlainFailure, sayFailure } from '../failure.ts'
+import { describeFailure, failed, printPlainFailure } from '../failure.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
@@ -20,7 +20,7 @@ const memberList = command({
       const signal = totalDeadline(context)
       const all = await members.list({ signal })
       const leader = await members.leader({ signal }).catch((error: unknown) => {
-        throw isV2ApiError(error) ? failed(`Failed to get leader:  ${sayFailure(error)}`) : error
+        throw isV2ApiError(error) ? failed(`Failed to get leader:  ${describeFailure(error)}`) : error
       })
       context.io.stdout.write(all.map((member) => `${describeMember(member, leader)}\n`).join(''))
       return exitCode.done
@@ -75,7 +75,7 @@ const memberRemove = command({
       }
       await members.remove(id, { signal }).catch((error: unknown) => {
         throw isV2ApiError(error)
-          ? failed(`Received an error trying to remove member ${id}: ${sayFailure(error)}`)
+          ? failed(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
           : error
       })
       context.io.stdout.write(`Removed member ${id} from cluster\n`)

@@ -11,7 +11,7 @@ import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
 import { totalDeadline } from '../open-api.ts'
 import { withPlainFailures } from './auth.ts'
-import { isThere } from './user.ts'
+import { resourceExists } from './user.ts'
 
 const permissionFlags = {
   path: stringFlag({ placeholder: 'KEY', help: 'A key, or all keys with a prefix: /app/*' }),
@@ -26,7 +26,7 @@ const roleAdd = command({
   run: async (context, { args }) => {
     const name = nameOf(args)
     return await withPlainFailures(context, async ({ auth }) => {
-      const exists = await isThere(auth.role(name, { signal: totalDeadline(context) }))
+      const exists = await resourceExists(auth.role(name, { signal: totalDeadline(context) }))
       if (exists) throw failed(`Role ${name} already exists`)
       await auth.addRole(name, { signal: totalDeadline(context) })
       context.io.stdout.write(`Role ${name} created\n`)

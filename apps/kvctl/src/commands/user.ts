@@ -22,7 +22,7 @@ const userAdd = command({
     return await withPlainFailures(context, async ({ auth }) => {
       const [name = ''] = word.split(':', 1)
       // Check first, so that the user is not prompted for a password in vain.
-      const exists = await isThere(auth.user(name, { signal: totalDeadline(context) }))
+      const exists = await resourceExists(auth.user(name, { signal: totalDeadline(context) }))
       if (exists) throw failed(`User ${name} already exists`)
       const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
       await auth.addUser(name, password, { signal: totalDeadline(context) })
@@ -124,7 +124,7 @@ function nameOf(args: readonly string[]): string {
 }
 
 /** Whether a lookup succeeds. Other errors count as "no": the request that follows will report them. */
-export const isThere = (asked: Promise<unknown>): Promise<boolean> =>
+export const resourceExists = (asked: Promise<unknown>): Promise<boolean> =>
   asked.then(
     () => true,
     (error: unknown) => {

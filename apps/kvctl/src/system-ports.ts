@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { resolveSrv } from 'node:dns/promises'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import type { Started } from './command.ts'
+import type { SpawnResult } from './command.ts'
 import { errnoTexts } from './file-failure.ts'
 
 /**
@@ -11,12 +11,12 @@ import { errnoTexts } from './file-failure.ts'
  *
  * @returns on failure, etcdctl's message: tools/vectors/sets/etcdctl-v2/exec-watch.json
  */
-export function startProgram(argv: readonly string[], added: Readonly<Record<string, string>>): Promise<Started> {
+export function startProgram(argv: readonly string[], added: Readonly<Record<string, string>>): Promise<SpawnResult> {
   const [name = '', ...args] = argv
   const found = lookUp(name)
   if (found.kind === 'missing')
     return Promise.resolve({ kind: 'failed', reason: `exec: ${JSON.stringify(name)}: ${found.why}` })
-  const cannot = (why: string): Started => ({ kind: 'failed', reason: `fork/exec ${found.file}: ${why}` })
+  const cannot = (why: string): SpawnResult => ({ kind: 'failed', reason: `fork/exec ${found.file}: ${why}` })
   if ([...args, ...Object.values(added)].some((text) => text.includes('\0'))) {
     return Promise.resolve(cannot('invalid argument'))
   }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { keysOfSnapshot } from './zero-four-snapshot.ts'
+import { keysOfSnapshot } from './etcd-04-snapshot.ts'
 
 const file = (value: string, more: object = {}) => ({ Value: value, Children: null, ...more })
 const directory = (children: object) => ({ Value: '', Children: children, ExpireTime: '0001-01-01T00:00:00Z' })

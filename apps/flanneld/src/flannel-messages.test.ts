@@ -1,10 +1,13 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { goDuration, inFlannelWords } from './flannel-words.ts'
+import { goDuration, withFlannelMessages } from './flannel-messages.ts'
 
 it('says what flannel says, too, in its words, and all else as it is', () => {
   const lines: string[] = []
-  const log = inFlannelWords({ ...silentLogger, info: (message) => lines.push(message) }, '/run/flannel/subnet.env')
+  const log = withFlannelMessages(
+    { ...silentLogger, info: (message) => lines.push(message) },
+    '/run/flannel/subnet.env',
+  )
   log.info('network configuration found', { backend: 'vxlan' })
   log.info('subnet file written', { subnet: '10.5.34.0/24', mtu: 1450 })
   log.debug('lease will be renewed', { inSeconds: 82_799 })

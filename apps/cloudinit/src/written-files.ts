@@ -10,7 +10,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { encodeText } from '@cluster/unit-file'
 
-export type Place = { readonly root: string; readonly workspace: string }
+export type Directories = { readonly root: string; readonly workspace: string }
 
 /** The hash of each written file, by path. */
 type Written = Readonly<Record<string, string>>
@@ -20,7 +20,11 @@ const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/fla
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 /** Returns the files that an earlier run with the same source wrote and that are no longer wanted. */
-export function obsoleteFiles({ root, workspace }: Place, source: string, steps: readonly Step[]): readonly string[] {
+export function obsoleteFiles(
+  { root, workspace }: Directories,
+  source: string,
+  steps: readonly Step[],
+): readonly string[] {
   const wanted = new Set(steps.flatMap((step) => (step.kind === 'write-file' ? [step.path] : [])))
   return Object.entries(readNotes(workspace)[source] ?? {})
     .filter(([path]) => isOurs(path) && !wanted.has(path))
@@ -32,7 +36,7 @@ export function obsoleteFiles({ root, workspace }: Place, source: string, steps:
 /**
  * Records the files that the steps write. Only root can read the record, because the source URL may contain a password.
  */
-export async function noteFiles(workspace: string, source: string, steps: readonly Step[]): Promise<void> {
+export async function recordWrittenFiles(workspace: string, source: string, steps: readonly Step[]): Promise<void> {
   const written = steps.flatMap((step) =>
     step.kind === 'write-file' && isOurs(step.path) ? [[step.path, hashOf(encodeText(step.text))] as const] : [],
   )

@@ -5,7 +5,7 @@
 import { encodeSnapshotHead } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
 import type { EtcdStore } from './etcd-directory.ts'
-import { closingAfter, makeDirectory, newIdentity } from './make-directory.ts'
+import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
 
 /** @throws KvctlError as `makeDirectory` */
 export async function writeDataDirectory(to: string, { store, index, term }: EtcdStore, nowMs: number): Promise<void> {
@@ -15,7 +15,7 @@ export async function writeDataDirectory(to: string, { store, index, term }: Etc
   }
   await makeDirectory(to, async (aside) => {
     const { log } = openLog({ directory: aside, identity: { ...newIdentity(), extra: '' } })
-    await closingAfter(log, async () => {
+    await withLog(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)
       await writer.write(encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs }))

@@ -12,11 +12,13 @@ export type StepsInput = {
   readonly keyLabel: string
 }
 
-export function allSteps({ steps, config, metadata, users, keyLabel }: StepsInput): readonly Step[] {
+export function withImplicitSteps({ steps, config, metadata, users, keyLabel }: StepsInput): readonly Step[] {
   const { hostname, keys = [] } = metadata
-  const withKeys = joinKeysOfCore(steps, keyLabel, keys)
+  const replaceAuthorizedKeys = joinKeysOfCore(steps, keyLabel, keys)
   const isHostnameFromPlatform = config.hostname === undefined && hostname !== undefined
-  const named: readonly Step[] = isHostnameFromPlatform ? [{ kind: 'set-hostname', hostname }, ...withKeys] : withKeys
+  const named: readonly Step[] = isHostnameFromPlatform
+    ? [{ kind: 'set-hostname', hostname }, ...replaceAuthorizedKeys]
+    : replaceAuthorizedKeys
   // Every CoreOS machine has the user `core`, and documents rely on it.
   const isCoreMissing = !users.has('core') && !named.some((step) => step.kind === 'add-user' && step.user === 'core')
   return isCoreMissing && named.some(needsCore) ? [addCore, ...named] : named

@@ -1,9 +1,9 @@
 /** Applies a document's steps in order. A failed step does not stop the remaining ones. */
 import { rm } from 'node:fs/promises'
 import { describeStep, type Step } from '@cluster/cloud-config'
-import { type Change, changeOf, type Surroundings } from './change.ts'
+import { type Change, type ChangeContext, planChange } from './change.ts'
 
-export type CarryOutOptions = Omit<Surroundings, 'hasChanged'> & {
+export type ApplyOptions = Omit<ChangeContext, 'hasChanged'> & {
   /** Files of an earlier document, to be removed first. */
   readonly obsolete: readonly string[]
   /** Print the changes without making them. */
@@ -14,9 +14,9 @@ export type CarryOutOptions = Omit<Surroundings, 'hasChanged'> & {
 
 export type Outcome = { readonly changes: number; readonly failures: number }
 
-export async function carryOut(
+export async function applySteps(
   steps: readonly Step[],
-  { obsolete, isDryRun, say, complain, ...surroundings }: CarryOutOptions,
+  { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
 ): Promise<Outcome> {
   let [changes, failures, isUnread] = [0, 0, false]
   // Whether anything had changed before the first unit command. Starting one unit is no reason to restart another.
@@ -51,7 +51,7 @@ export async function carryOut(
   for (const step of steps) {
     if (step.kind === 'reload-systemd' || step.kind === 'command-unit') await reload()
     if (step.kind === 'command-unit') hasChanged ??= changes > 0
-    await attempt(describeStep(step), () => changeOf(step, { ...surroundings, hasChanged: hasChanged === true }))
+    await attempt(describeStep(step), () => planChange(step, { ...surroundings, hasChanged: hasChanged === true }))
   }
   await reload()
   return { changes, failures }

@@ -1,5 +1,5 @@
 /** A simple diff: everything from the first to the last differing line, as `- ` and `+ ` lines. */
-export function differingLines(before: string, after: string): readonly string[] {
+export function diffLines(before: string, after: string): readonly string[] {
   const [old, next] = [linesOf(before), linesOf(after)]
   let from = 0
   while (from < old.length && from < next.length && old[from] === next[from]) from += 1

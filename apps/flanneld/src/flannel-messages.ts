@@ -18,7 +18,7 @@ const words: ReadonlyMap<string, Words> = new Map<string, Words>([
 ])
 
 /** Wraps a logger so that messages that flannel also logs use flannel's wording, followed by their fields. */
-export function inFlannelWords(log: Logger, subnetFile: string): Logger {
+export function withFlannelMessages(log: Logger, subnetFile: string): Logger {
   const at =
     (level: keyof Logger): Logger['info'] =>
     (message, fields = {}) => {
