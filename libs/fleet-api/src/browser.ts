@@ -8,6 +8,7 @@ import { decodeWarnings } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
+export { hasTakenOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
   FleetAccessRules,
@@ -34,7 +35,6 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
-export { hasTakenOrder } from './schema.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'
 
 export type FetchFleetOptions = FleetClientOptions & {

@@ -137,13 +137,6 @@ export const unitOrder = object(
  */
 export type UnitOrder = ValueOf<typeof unitOrder>
 
-/**
- * Whether the agent has taken this order or a later one. The IDs of a unit's orders ascend as strings, so a caller does
- * not wait for an order that was superseded.
- */
-export const hasTakenOrder = (report: UnitReport | undefined, orderId: string): boolean =>
-  report?.order !== undefined && report.order >= orderId
-
 export const unitState = object({
   hash: described('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
   machineId: named('machineID', stringOrEmpty),
