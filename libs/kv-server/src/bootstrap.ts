@@ -24,12 +24,15 @@ import {
 import { commit } from './replica/commit.ts'
 import type { Replica } from './replica/replica.ts'
 
-/** What a member is told of itself. Peer URLs and token only matter when the data directory is new. */
+/** A member's settings. Peer URLs and token matter only when the data directory is new. */
 export type MemberSettings = {
   readonly name: string
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
-  /** Tells the cluster `peerUrls` at each start, if it knows others. Default, as in etcd: `member update` does that. */
+  /**
+   * Updates the member's stored peer URLs at each start if they differ. By default, as in etcd, only `member update`
+   * does that.
+   */
   readonly publishesPeerUrls?: boolean | undefined
   readonly clusterToken: string
   /** The peer URLs of each founding member, this one included. Default: this member founds a cluster alone. */
@@ -39,20 +42,20 @@ export type MemberSettings = {
   /** The version the cluster speaks from its first start: `2.3.0`. */
   readonly clusterVersion: string
   /**
-   * Makes a copy or a rest of another cluster one of this member alone: all others are forgotten
-   * (`--force-new-cluster`, docs/rules/etcd-v2.md §5.6).
+   * Turns a backup, or the data of a surviving member, into a one-member cluster (`--force-new-cluster`,
+   * docs/rules/etcd-v2.md §5.6).
    */
   readonly isForcedNewCluster?: boolean
 }
 
-/** What a member gets that was not in the list, which a forced new cluster cannot know better. */
+/** The placeholder peer URLs of a forced member that is not in the stored member list. */
 const forcedPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
 
 type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'joins'>
 
-/** Who founds a new cluster with this member. All of them must be told the same. */
+/** The initial members of a new cluster. All of them need the same settings. */
 export function foundersOf({ peerUrls, clusterToken, founders = [peerUrls] }: Membership): readonly Founder[] {
-  // Sorted: all write the same first entry, in whatever order each was told.
+  // Sorted, so that all members write the same first entry whatever the order in their settings.
   return founders
     .map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
     .sort((left, right) => (left.id < right.id ? -1 : 1))
@@ -74,9 +77,10 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
 export async function bootstrap(replica: Replica, settings: MemberSettings, signal?: AbortSignal): Promise<void> {
   const { store, status } = replica
   const { memberId } = status
-  // It was removed while it started, and ends in a moment. If it registered again, no other member could start any more.
+  // This member was removed during its start, and is about to shut down. Registering again would prevent every other
+  // member from starting.
   if (isRemovedMember(store, memberId) && settings.isForcedNewCluster !== true) return
-  // Those of another cluster, whose data this is.
+  // Listed members that are not in Raft's configuration belong to the cluster that this data came from.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0 && settings.isForcedNewCluster !== true) {
     const ids = others.map(({ id }) => id)
@@ -84,7 +88,8 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   }
   await recordForcedCluster(replica)
   for (const { id } of others) {
-    // The rest of a cluster keeps its ID, unlike a backup. Old members that came back could overwrite its log.
+    // Unlike a backup, a survivor keeps its cluster ID. The old members are marked as removed, or they could return and
+    // overwrite its log.
     const isSameCluster = readMember(store, memberId) !== undefined
     if (isSameCluster && !isRemovedMember(store, id)) await write(replica, buryMemberCommand(id))
     await write(replica, removeMemberCommand(id))
@@ -98,7 +103,7 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
     await write(replica, updateMemberCommand(memberId, peerUrls))
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
-  // The others may be away just now. This write does no harm if it is applied twice.
+  // Retried after a timeout, because the other members may be down just now. The write is idempotent.
   const isPatient = (): boolean => replica.members.length > 1 && signal?.aborted !== true
   await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }), isPatient)
   if (clusterVersionOf(store) !== undefined) return
@@ -113,7 +118,7 @@ function write(replica: Replica, command: Command, isPatient = () => false): Pro
     replica.propose(command, (settled) => {
       if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return resolve()
       if (settled.kind === 'failed' && settled.failure.startsWith('timeout') && isPatient())
-        // Not at once: the replica is just going through those who wait.
+        // Deferred, because the replica is still iterating over its timed-out proposals.
         return resolve(Promise.resolve().then(() => write(replica, command, isPatient)))
       const why = settled.kind === 'failed' ? settled.failure : `error ${codeOf(settled.outcome)}`
       reject(

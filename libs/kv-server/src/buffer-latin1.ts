@@ -4,7 +4,10 @@ import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 /** Below this many bytes the call costs more than the loop. */
 const nativeFrom = 24
 
-/** A codec for one user: it remembers the memory it saw last, which for a ring or a tree is mostly the same again. */
+/**
+ * Creates a codec for a single caller. It caches the last buffer that it saw, which for a ring or a tree is usually the
+ * next one too.
+ */
 export function createBufferLatin1(): Latin1Codec {
   let lastBytes: Uint8Array | undefined
   let lastView: Buffer = Buffer.alloc(0)
@@ -27,5 +30,8 @@ export function createBufferLatin1(): Latin1Codec {
   }
 }
 
-/** A copy: V8 keeps a whole text for as long as a part of it is in use, and the history uses values for long. */
+/**
+ * Copies a substring. V8 keeps the whole parent string alive while a slice of it is in use, and the history keeps
+ * values for long.
+ */
 export const detached = (part: ByteString): ByteString => Buffer.from(part, 'latin1').toString('latin1')

@@ -47,19 +47,19 @@ export type EmbeddedKvOptions = {
   readonly replica: Replica
   /** Fires when the store closes or has failed: watches end, nothing more is read. */
   readonly closed: AbortSignal
-  /** Why the store has failed; undefined: it has not. */
+  /** The error with which the store has failed, if it has. */
   readonly failure: () => Error | undefined
-  /** What an entry of the log may hold: longer values are refused before anything is done with them. */
+  /** The size limit of a log entry. Longer values are refused up front. */
   readonly entryBytesMax: number
   /** Runs something in a later turn of the event loop. */
   readonly schedule?: (task: () => void) => void
 }
 
-/** More than this between two turns of a watch's reader, in events or in bytes, and it is told to read again. */
+/** A watch whose consumer falls behind by more than this, in events or bytes, is told to read the keys again. */
 const pendingMax = 100_000
 const pendingBytesMax = 256 * 1024 * 1024
 
-/** The port over a replica. A `range` of many entries takes its turns between other work. */
+/** Implements `Kv` over a replica. A large `range` yields to the event loop between slices. */
 export function createEmbeddedKv({
   replica,
   closed,
@@ -94,7 +94,7 @@ export function createEmbeddedKv({
     return found === 'directory' ? undefined : found
   }
 
-  /** What became of a command; `found` is read in the turn in which it was applied. */
+  /** Proposes a command. `found` is read in the same turn in which the command is applied. */
   const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
     new Promise((resolve, reject) => {
       const onAbort = (): void => reject(aborted())
@@ -194,7 +194,7 @@ export function createEmbeddedKv({
       const reading = replica.store.read(pathOf(prefix), { isRecursive: true, isSorted: false })
       if (reading.kind === 'refused' && !isNothingThere(reading)) throw refusedBy(reading)
       const revision = toRevision(reading.index)
-      // Below a value there is nothing.
+      // A key that holds a value has no children.
       if (reading.kind !== 'listing' || !reading.isDirectory) return { revision, entries: [] }
       const { add, entries } = createCollector(prefix, replica.nowMs())
       try {
@@ -227,7 +227,7 @@ export function createEmbeddedKv({
       checkPrefix(prefix)
       checkOpen(signal)
       if (prefix !== '/') return removeTree(prefix, signal)
-      // The root itself stays: one branch after the other, then.
+      // The root cannot be deleted, so its children are deleted one by one.
       let revision = toRevision(replica.store.index)
       for (const name of replica.store.childrenOf(pathOf('/')) ?? []) {
         revision = await removeTree(`/${textOf(name)}`, signal)
@@ -267,7 +267,9 @@ async function* watch({
   let wake = (): void => undefined
   const stir = (): void => wake()
 
-  /** Called while the store applies: what events say is found out when the caller asks for them. */
+  /**
+   * Called while the store applies entries, so it only queues. Events are converted when the consumer asks for them.
+   */
   const take = (watcher: Watcher): void => {
     for (const event of watcher.take()) {
       // A watcher of a node that is removed itself is told twice.
@@ -277,7 +279,7 @@ async function* watch({
       pendingBytes += eventSizeBytes(event)
     }
     if (pending.length > pendingMax || pendingBytes > pendingBytesMax) {
-      // Whoever does not come back for them must not fill the memory of everybody else.
+      // A consumer that has stopped reading must not use unbounded memory.
       isLost = true
       pending = []
       watcher.close()
@@ -296,7 +298,7 @@ async function* watch({
       hint: 'the store was restored or replaced; read again',
     })
   }
-  // What has happened already, one event a look; what is still to happen comes by itself from then on.
+  // Replays the history one event at a time. Later events arrive through the live watcher.
   while (last < store.index) {
     const past = store.watch(path, { isRecursive: true, isStream: false, fromIndex: last + 1 }, () => undefined)
     if (past.kind === 'refused') {
@@ -309,7 +311,7 @@ async function* watch({
     past.watcher.close()
     if (last === seen) break
   }
-  // Taken while it is applied: the queue of a watcher holds a hundred events, a turn of the store may apply thousands.
+  // Events are taken during apply, because a watcher's queue holds a hundred and one turn may apply thousands.
   const live = store.watch(path, { isRecursive: true, isStream: true, fromIndex: 0 }, take)
   if (live.kind === 'refused') throw refusedBy(live)
   signal.addEventListener('abort', stir, { once: true })
@@ -324,7 +326,7 @@ async function* watch({
         const events = takePending()
         if (events.length > 0) yield events
       } else if (closed.aborted) {
-        // Whoever closes the store has its watchers end, as by their own signals.
+        // Closing the store ends its watches normally, as if their signals had fired.
         if (failure() === undefined) return
         throw storeClosed(failure())
       } else {
@@ -340,7 +342,7 @@ async function* watch({
   }
 }
 
-/** Where keys of clients stand in the whole store. */
+/** The path of a client's key within the whole store. */
 const pathOf = (key: Key): StorePath => (key === '/' ? '/1' : `/1${byteStringOf(key)}`)
 
 function writeCommand(
@@ -362,7 +364,7 @@ function compareOf(onlyIf: Precondition | undefined): Compare | undefined {
   return undefined
 }
 
-/** Whole seconds that are left. Of what is over: 0, an entry about to go. */
+/** The remaining TTL in whole seconds; 0 for an entry that is about to expire. */
 const ttlOf = (deadlineMs: DeadlineMs, nowMs: number): { readonly ttlSeconds?: number } =>
   deadlineMs === undefined ? {} : { ttlSeconds: Math.max(0, Math.ceil((deadlineMs - nowMs) / 1000)) }
 
@@ -374,7 +376,7 @@ const entryOf = (key: Key, node: StoreNode, nowMs: number, value = node.value ??
   ...ttlOf(node.deadlineMs, nowMs),
 })
 
-/** The entries in a listing of `top`, or the one that `top` is. */
+/** Collects the entries below `top`, or `top` itself if it is a value. */
 function createCollector(top: Key, nowMs: number) {
   const entries: KvEntry[] = []
   /** Paths of the directories on the way to the node that came last, by depth. */
@@ -398,7 +400,7 @@ function createCollector(top: Key, nowMs: number) {
   return { entries, add: (slice: readonly (ListedNode | ListedPart)[]): void => slice.forEach(addOne) }
 }
 
-/** What an event means for those below `prefix`; undefined: nothing. */
+/** Converts a store event for a watcher of `prefix`. Undefined if the event does not concern it. */
 function eventOf({ action, path, node, previous, index, timeMs }: StoreEvent, prefix: Key): KvEvent | undefined {
   const key = textOf(clientPath(path))
   const revision = toRevision(index)

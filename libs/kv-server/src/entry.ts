@@ -1,5 +1,5 @@
 /**
- * What entries of the log do to the members in the store, for programs that read a data directory without opening it.
+ * The effect of log entries on the stored member list, for programs that read a data directory without opening it.
  * @packageDocumentation
  */
 export { memberCommandsOf } from './replica/membership-store.ts'

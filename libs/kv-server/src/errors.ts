@@ -1,12 +1,12 @@
 import { ClusterError, isClusterError } from '@cluster/prelude'
 
-/** What can go wrong with a store as a whole. Errors of its log are those of `@cluster/wal`, passed on. */
+/** The error codes of the store as a whole. Errors of its log keep the codes of `@cluster/wal`. */
 export type KvServerErrorCode =
-  /** This member was here before, and its data directory is empty. */
+  /** This member has run before, and its data directory is empty or outdated. */
   | 'kv-server/lost-log'
-  /** The snapshot in the data directory is of a newer version, or none of a store. */
+  /** The snapshot in the data directory was written by a newer version, or by another program. */
   | 'kv-server/unknown-snapshot'
-  /** An entry of the log is of a newer version, or none of a store. */
+  /** A log entry was written by a newer version, or by another program. */
   | 'kv-server/unknown-entry'
   /** The data directory belongs to another member or cluster than asked for. */
   | 'kv-server/wrong-identity'
@@ -20,7 +20,7 @@ export type KvServerErrorCode =
   | 'kv-server/no-worker'
   /** A member that is to join a cluster was not added to it. */
   | 'kv-server/not-joined'
-  /** Nobody in the cluster that a member is to join answers. */
+  /** No member of the cluster to be joined answers. */
   | 'kv-server/no-answer'
   /** A discovery URL or SRV records do not lead to a cluster with this member. */
   | 'kv-server/discovery-failed'

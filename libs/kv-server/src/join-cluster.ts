@@ -1,9 +1,9 @@
-/** Asks a running cluster who this member is, before it joins. Rules: docs/rules/etcd-v2.md §5.1, §5.2, §8.2. */
+/** Asks a running cluster for this member's ID before it joins. Rules: docs/rules/etcd-v2.md §5.1, §5.2, §8.2. */
 import { type HttpClient, headerOf, readText } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import { KvServerError } from './errors.ts'
 
-/** What a member must know before it has a log of its own. */
+/** The identity and member list that a joining member needs before it has a log. */
 export type JoinedCluster = {
   readonly memberId: string
   readonly clusterId: string
@@ -11,7 +11,7 @@ export type JoinedCluster = {
 }
 
 export type JoinOptions = {
-  /** Of this member, as it was added with them. */
+  /** This member's peer URLs, as given when it was added. */
   readonly peerUrls: readonly string[]
   /** Peer URLs of other members; one answer is enough. */
   readonly others: readonly string[]
@@ -32,7 +32,7 @@ export async function findCluster({ peerUrls, others, client }: JoinOptions): Pr
       const { clusterId, members } = await askForMembers(url, client)
       const self = members.find((member) => isSame(member.peerUrls, peerUrls))
       if (self?.name === '') return { memberId: self.id, clusterId, members }
-      // It may be behind: the next one may know better.
+      // This peer may be lagging, so the others are asked before the refusal is thrown.
       refusal = self === undefined ? notAdded(peerUrls) : startedBefore(self.id, peerUrls)
     } catch (error) {
       failures.push(`${url}: ${describeError(error).join('; ')}`)
@@ -65,14 +65,14 @@ type PeersMember = {
   readonly clientURLs?: readonly string[]
 }
 
-/** The members as the one at this peer URL knows them. Rejects if it does not say. */
+/** Gets the member list from a peer URL. Rejects if the answer is not one. */
 export async function askForMembers(url: string, client: JoinOptions['client'], signal?: AbortSignal) {
   const response = await client.fetch({ url: `${url}/members`, timeToHeadersMs: answerMs, signal })
   const text = await readText(response.body)
   const clusterId = headerOf(response.headers, 'x-etcd-cluster-id')
   if (response.status !== 200 || clusterId === undefined)
     throw new Error(`status ${response.status} for ${url}/members`)
-  // Ids are numbers there, beyond what a number holds.
+  // etcd sends IDs as 64-bit numbers, which `JSON.parse` would round.
   const listed: readonly PeersMember[] = JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"'))
   const members = listed.map(({ id, name = '', peerURLs, clientURLs }) => ({
     id: BigInt(id).toString(16),

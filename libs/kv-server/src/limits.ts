@@ -8,9 +8,11 @@ export const serverLimits = {
   /** Writes that wait for the disk; a power of two. Beyond either: 300 `too many requests`. */
   waitingWritesMax: 16_384,
   waitingBytesMax: 64 * 2 ** 20,
-  /** Long values and large directories that are being read: each holds back what is overwritten meanwhile. */
+  /**
+   * Concurrent reads of long values and large directories. Each keeps the nodes alive that are overwritten meanwhile.
+   */
   largeReadsMax: 16,
-  /** How long the client of one may read nothing, and how long when others wait in line. */
+  /** How long the client of a large read may stall: normally, and while other reads are queued. */
   largeReadStallMs: 30_000,
   largeReadStallInLineMs: 5000,
 } as const

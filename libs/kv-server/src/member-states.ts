@@ -1,4 +1,4 @@
-/** How the members of a cluster are. Each says it at its peer port (docs/formats/peer.md). */
+/** Reads the state of each member from its peer port (docs/formats/peer.md). */
 import { type HttpClient, readText } from '@cluster/http'
 import type { MemberStatus } from '@cluster/replica/parts'
 
@@ -16,13 +16,13 @@ export type MemberState = ListedMember & {
   readonly leads: boolean
   /** How many entries it lacks. Absent: it does not answer. */
   readonly behind?: number | undefined
-  /** What it says is wrong. Absent: nothing. */
+  /** The problems that the member reports, if any. */
   readonly problems?: readonly string[] | undefined
 }
 
 const answerMs = 3000
 
-/** Asks all of them at once. Never rejects: who does not answer is shown so. */
+/** Asks all members in parallel. Never rejects: a member that does not answer has no `behind`. */
 export async function readMemberStates(
   members: readonly ListedMember[],
   client: Pick<HttpClient, 'fetch'>,
@@ -52,7 +52,7 @@ async function askOne(
       const text = await readText(response.body)
       if (response.status === 200) return JSON.parse(text)
     } catch {
-      // The next URL may lead there.
+      // Try the member's next URL.
     }
   }
   return undefined

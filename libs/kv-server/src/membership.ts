@@ -37,14 +37,14 @@ export function memberIdOf(
   return shortHex(hash.digest('hex').slice(0, 16))
 }
 
-/** The id of the cluster that these members begin. */
+/** The ID of the cluster with these initial members. */
 export function clusterIdOf(memberIds: readonly string[]): string {
   const hash = createHash('sha1')
   for (const id of [...memberIds].sort(compareIds)) hash.update(Buffer.from(id.padStart(16, '0'), 'hex'))
   return shortHex(hash.digest('hex').slice(0, 16))
 }
 
-/** An id as sent in its shortest form, undefined for what is no 64-bit number in hex. */
+/** Normalizes an ID to its shortest form. Undefined if the text is not a 64-bit hex number. */
 export function parseMemberId(text: ByteString): string | undefined {
   if (!/^[0-9a-fA-F]+$/.test(text)) return undefined
   const id = shortHex(text.toLowerCase())
@@ -77,7 +77,7 @@ export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[])
   isRefresh: false,
 })
 
-/** A member that is gone: one index. It may come back, as a new cluster may reuse its URLs. */
+/** Deletes a member's record: one index. The ID may return, because a new cluster may reuse its URLs. */
 export const removeMemberCommand = (id: string): Command => ({
   kind: 'delete',
   path: `${membersPath}/${id}`,
@@ -85,7 +85,7 @@ export const removeMemberCommand = (id: string): Command => ({
   isRecursive: true,
 })
 
-/** After its removal: a member with this id never comes back. One index. */
+/** Writes the tombstone of a removed member, so that its ID is never used again. One index. */
 export const buryMemberCommand = (id: string): Command => ({
   kind: 'create',
   path: `${removedPath}/${id}`,
@@ -94,7 +94,7 @@ export const buryMemberCommand = (id: string): Command => ({
   deadlineMs: undefined,
 })
 
-/** What a member says of itself at every start: one index. */
+/** Publishes a member's name and client URLs at each start: one index. */
 export const publishMemberCommand = (
   id: string,
   { name, clientUrls }: { readonly name: ByteString; readonly clientUrls: readonly ByteString[] },

@@ -1,6 +1,6 @@
 /**
- * A replicated store without threads, sockets and clocks of its own: whoever runs it brings disk, network and time. For
- * simulations.
+ * A replicated store for simulations. The caller supplies disk, network and time; it uses no threads, sockets or clocks
+ * of its own.
  * @packageDocumentation
  */
 

@@ -17,18 +17,20 @@ export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
   readonly tls?: ServerTls | undefined
 }
 
-/** Those that keep the store together, this one included. */
+/** The members of the store's cluster, including this one. */
 export type EmbeddedMembers = {
   readonly list: () => Promise<readonly ListedMember[]>
-  /** Lets a member in, which can be started then. Resolves when that is in force. @throws KvServerError */
+  /**
+   * Adds a member, which can then be started. Resolves when the change is applied. @throws KvServerError, ReplicaError
+   */
   readonly add: (peerUrls: readonly string[]) => Promise<void>
-  /** Takes a member out, for good. @throws KvServerError */
+  /** Removes a member permanently, unless that would cost the majority. @throws KvServerError, ReplicaError */
   readonly remove: (id: string) => Promise<void>
 }
 
 /** The store and the way to end it; disposing of it is `close` with one second of grace. */
 export interface EmbeddedStore extends Kv, AsyncDisposable {
-  /** As the port says it; without a revision: from now on. Ends when the signal fires or the store is closed. */
+  /** As in `Kv`; without a revision it starts now. Ends when the signal fires or the store is closed. */
   watch(prefix: Key, after?: Revision, signal?: AbortSignal): AsyncIterable<readonly KvEvent[]>
   /** The base of the v2 API for clients on this machine; undefined when it is not served. */
   readonly url: string | undefined
@@ -39,7 +41,9 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly close: (graceMs?: number) => Promise<void>
 }
 
-/** An empty log takes two segments of the disk, and an entry must fit into one: room for what the API takes. */
+/**
+ * Small, because an empty log already takes two segments on disk; but large enough for the largest request of the API.
+ */
 const smallSegmentBytes = 16 * 1024 * 1024
 
 /**
@@ -86,7 +90,7 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
     const peerUrls = urls.map(byteStringOf)
     const idAt = (addedSeconds: number): string => {
       const made = memberIdOf(peerUrls, { clusterToken: '', addedSeconds })
-      // Added, removed and added again within one second.
+      // The ID collides if a member is added, removed and added again within one second.
       return isRemovedMember(replica.store, made) ? idAt(addedSeconds + 1) : made
     }
     const id = idAt(Math.floor(replica.nowMs() / 1000))

@@ -88,7 +88,7 @@ export type ServerOptions = {
   readonly segmentSizeBytes?: number | undefined
   /** How long a write waits at most for its commit, default 7 s: etcd's 5 s + 2 × election timeout. */
   readonly proposalTimeoutMs?: number | undefined
-  /** The user root gets this password before anybody is served: the way back in for whoever has lost it. */
+  /** Sets root's password before any client is served, to recover from a lost password. */
   readonly newRootPassword?: string | undefined
   /** Origins that browsers may ask from; `*` for all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
@@ -100,7 +100,7 @@ export type ServerOptions = {
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
   readonly clock?: Pick<Clock, 'nowMs' | 'monotonicMs'> | undefined
-  /** What `/metrics` shows; default: nothing. */
+  /** Renders the body of `/metrics`. By default it is empty. */
   readonly renderMetrics?: () => Promise<MetricsText>
   readonly setLogLevel?: (level: LogLevel) => void
   readonly processFacts?: ProcessFacts | undefined
@@ -112,7 +112,7 @@ export type ServerOptions = {
   readonly onFatal?: (error: Error) => void
 }
 
-/** A server at work. Disposing of it is `close` with one second of grace. */
+/** A running server. Disposing of it is `close` with one second of grace. */
 export interface Server extends AsyncDisposable {
   readonly replica: Replica
   /** The store for this process. */
@@ -121,7 +121,7 @@ export interface Server extends AsyncDisposable {
   readonly listeners: readonly HttpListener[]
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
-  /** Lets requests and writes at work finish for `graceMs`, then ends the log and the threads. */
+  /** Waits up to `graceMs` for pending requests and writes, then closes the log and ends the threads. */
   readonly close: (graceMs: number) => Promise<void>
 }
 
@@ -132,7 +132,7 @@ const defaultMember = {
   clusterVersion: '2.3.0',
 }
 
-/** When the thread for passwords starts: after the rush of a start. */
+/** The password thread starts after this delay, so that it does not slow down the server's start. */
 const prepareAfterMs = 1000
 
 /**
@@ -145,12 +145,12 @@ export async function openServer(given: ServerOptions): Promise<Server> {
   const { log = silentLogger, meter = silentMeter, clock = systemClock, onFatal = () => undefined } = given
   const options = { ...given, threads: given.threads ?? usualThreads(given, log) }
   const closed = new AbortController()
-  // Every watch listens to it; from eleven on Node would suspect a leak.
+  // Every watch adds a listener, and Node warns of a leak above ten.
   setMaxListeners(0, closed.signal)
   let failure: Error | undefined
   const loopDelay = createLoopDelay()
   const closers: (() => Promise<void> | void)[] = [loopDelay.stop]
-  /** Each of them is closed, whatever becomes of the others. */
+  /** Runs every closer, even if some fail. */
   const closeAll = async (): Promise<void> => {
     const failures: unknown[] = []
     for (const close of closers.splice(0).reverse()) {
@@ -203,7 +203,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     closers.push(closeHandler)
     if (options.newRootPassword !== undefined) await resetRoot(options.newRootPassword)
     const listeners: HttpListener[] = []
-    // All at once: each has the whole grace.
+    // In parallel, so that each listener gets the whole grace period.
     closers.push(async () => {
       await Promise.all(listeners.map((listener) => listener.close(graceMs)))
     })
@@ -230,13 +230,13 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     }
   } catch (error) {
     closed.abort()
-    // Why it did not open is what the caller has to know.
+    // Errors during cleanup are dropped, so that the caller sees why the start failed.
     await closeAll().catch(() => undefined)
     throw error
   }
 }
 
-/** A client that asks by a URL which the member list names is no stranger. */
+/** The hosts of the member's client URLs are always allowed. */
 function accessOf({ access, corsOrigins = [], member }: ServerOptions): BrowserAccess {
   const advertised = (member?.clientUrls ?? []).flatMap((url) => (URL.canParse(url) ? [new URL(url).hostname] : []))
   return {
@@ -263,7 +263,7 @@ function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, l
   })
 }
 
-/** A program that runs from source or from a bundle has no worker beside it, and a store all the same. */
+/** Falls back to one thread if the worker file is missing, as when the program runs from source or from a bundle. */
 function usualThreads({ workerFile }: ServerOptions, log: Logger): 'workers' | 'none' {
   if (workerFile !== undefined || existsSync(workerBesideThis() ?? '')) return 'workers'
   log.warn('the store runs in the main thread: its worker file was not found', { hint: workerHint })
@@ -275,7 +275,7 @@ function workerFileOf({ workerFile = workerBesideThis() }: ServerOptions): strin
   return workerFile
 }
 
-/** Undefined: a bundle in CommonJS does not know where it is. */
+/** Undefined in a CommonJS bundle, which has no `import.meta.url`. */
 const workerBesideThis = (): URL | undefined =>
   import.meta.url === undefined ? undefined : new URL('./worker.js', import.meta.url)
 
@@ -316,7 +316,7 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
     meter,
     setLogLevel: options.setLogLevel ?? (() => undefined),
     processFacts: options.processFacts ?? noFacts,
-    // Members that are far apart are slow, but healthy.
+    // A long election timeout means a slow network, on which a healthy cluster needs longer too.
     healthTimeoutMs: Math.max(1000, options.timing?.electionMs ?? 0),
     corsOrigins,
     serverVersion,
@@ -336,7 +336,7 @@ function openHasher(options: ServerOptions): {
   const file = workerFileOf(options)
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
   const hasher = createThreadHasher({ spawn })
-  // Only who is served can bring a password.
+  // Without a listener no password can arrive, so the thread is not needed.
   const stopPreparing =
     options.listen.length === 0 ? () => undefined : processTimers.after(prepareAfterMs, hasher.prepare)
   return {
@@ -357,7 +357,7 @@ function urlOf(address: ListenAddress, isTls: boolean): string {
   return `${isTls ? 'https' : 'http'}://${host}:${address.port}`
 }
 
-/** The longest delay of the event loop between two looks. */
+/** Measures the longest event loop delay between two calls of `takeSeconds`. */
 function createLoopDelay(): { readonly takeSeconds: () => number; readonly stop: () => void } {
   const delay = monitorEventLoopDelay({ resolution: 20 })
   delay.enable()

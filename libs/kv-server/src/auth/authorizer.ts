@@ -1,6 +1,5 @@
 /**
- * May a request do what it asks for? Checks its credentials against the users and roles in the store
- * (docs/rules/etcd-v2.md §4.2).
+ * Authorizes requests: checks their credentials against the users and roles in the store (docs/rules/etcd-v2.md §4.2).
  */
 import { decide, etcdV2Rules, type Principal, parseAuthorization, principalOf, type User } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
@@ -14,13 +13,15 @@ export type AuthorizerOptions = {
   readonly replica: Replica
   readonly records: AuthRecords
   readonly passwords: PasswordChecker
-  /** Told of each refusal, with the rule in words. */
+  /** Called for each refusal, with a description of the rule. */
   readonly onRefusal?: (refusal: Refusal) => void
 }
 
 export type Refusal = { readonly principal: Principal; readonly access: Access; readonly rule: string }
 
-/** Decides over the records of a replica. While auth is disabled it costs a look at the store's index. */
+/**
+ * Creates the authorizer for a replica's auth records. While auth is disabled, a check only compares the store's index.
+ */
 export function createAuthorizer({ replica, records, passwords, onRefusal = () => {} }: AuthorizerOptions): Authorizer {
   const { store } = replica
   const counted = countedReads(records, store)
@@ -34,13 +35,13 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
     return 'refused'
   }
 
-  /** The user as he is now; undefined: he has gone, or has another password. */
+  /** The current record of the user. Undefined if the user was deleted, or the password has changed. */
   const unchanged = (name: ByteString, before: User | undefined): User | undefined => {
     const user = records.userOf(name)
     return user?.passwordHash === before?.passwordHash ? user : undefined
   }
 
-  /** By connection. Decoding and digesting the same header again would slow every read. */
+  /** Caches the login of each connection. Decoding and digesting the same header again would slow every read. */
   const logins = new WeakMap<
     HttpPeer,
     { readonly header: string | undefined; readonly name: ByteString; readonly user: User }
@@ -55,7 +56,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
       const { peer } = exchange
       const header = exchange.header('authorization')
       const login = logins.get(peer)
-      // A record that has changed is another object.
+      // A changed record is a new object, so comparing by identity detects changes.
       if (login !== undefined && login.header === header && records.userOf(login.name) === login.user) {
         store.countRead(true)
         return settle(permissionOf(principalOf(login.user), access))

@@ -3,7 +3,7 @@ import type { ByteString } from '@cluster/prelude'
 import { compareSync, genSaltSync, hashSync } from 'bcryptjs'
 import type { PasswordHasher } from './passwords.ts'
 
-/** etcd's; each step more doubles the time. */
+/** The same cost as in etcd. Each increment doubles the hashing time. */
 export const bcryptCost = 10
 
 /** A new hash as etcd writes it, `$2a$`. bcrypt looks at the first 72 bytes of a password. */
@@ -14,7 +14,7 @@ export function hashPassword(password: ByteString, cost: number = bcryptCost): s
 /** Whether the hash (`$2a$`, `$2b$`, `$2y$`) is one of this password. */
 export function verifyPassword(password: ByteString, hash: string): boolean {
   const text = utf8Of(password)
-  // bcryptjs takes text. Bytes that are none have no hash: passwords come in by JSON.
+  // bcryptjs takes strings. Passwords are set through JSON, so bytes that are not valid UTF-8 cannot match any hash.
   if (Buffer.from(text, 'utf8').toString('latin1') !== password) return false
   return /^\$2[aby]\$\d\d\$/.test(hash) && compareSync(text, hash)
 }

@@ -1,6 +1,6 @@
 /**
- * Limits for some clients, set by the program that has the store inside. The gate sees a request after it was parsed, as the
- * store will perform it. So it does not matter how a client spells paths and fields.
+ * Access limits that the embedding program sets for some clients. The gate sees a request after parsing, exactly as the
+ * store will perform it, so the spelling of paths and fields cannot bypass it.
  */
 import type { StoreRequest } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
@@ -8,9 +8,9 @@ import type { Command, Compare, Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
 /**
- * Gives the check for a client; undefined: this client is not limited. The check says why a request is refused, or undefined.
- * Keys and values are bytes, one character each. While auth is enabled, a request for keys that brings a password has the rights
- * of its user instead.
+ * Returns the check for a client, or undefined if the client is unrestricted. The check returns the reason for a
+ * refusal, or undefined. Keys and values are byte strings. While auth is enabled, a keys request with a password has
+ * its user's rights instead.
  */
 export type Gate = (
   client: Pick<Exchange, 'peer' | 'method'>,
@@ -51,7 +51,7 @@ function replacedAt(store: Store, path: StorePath, compare: Compare | undefined)
   if (compare?.value !== undefined) return compare.value
   const value = store.valueOf(path)
   if (compare?.index === undefined) return value
-  // This member lags behind, or the client bets on the next write of somebody else.
+  // The index is in the future: this member lags, or the client is guessing the index of another client's next write.
   if (compare.index > store.index) return value ?? ''
   if (value === undefined) return undefined
   const found = store.read(path, { isRecursive: false, isSorted: false })

@@ -1,17 +1,17 @@
 /**
- * The queue of passwords to check. Addresses take turns, and so do the users that one address names. If somebody sends
- * wrong passwords without end, only he has to wait.
+ * A fair queue of password checks: round-robin over addresses, and over the users of each address. A client that floods
+ * it with wrong passwords delays only itself.
  */
 import type { ByteString } from '@cluster/prelude'
 
 export interface PasswordLine<Task> {
   readonly enter: (address: string, user: ByteString, task: Task) => void
-  /** Whose turn it is; undefined: nobody waits. */
+  /** Removes and returns the next task, if there is one. */
   readonly next: () => Task | undefined
 }
 
 export function createPasswordLine<Task>(): PasswordLine<Task> {
-  // Maps keep the order in which keys were put in: the first is the next, and goes to the end when more of it waits.
+  // Maps keep insertion order: the first key is served next, and moves to the end if it has more tasks.
   const addresses = new Map<string, Map<ByteString, Task[]>>()
   return {
     enter: (address, user, task) => {

@@ -24,7 +24,7 @@ export interface ThreadHasher extends PasswordHasher, AsyncDisposable {
 type Waiter = { readonly resolve: (result: string | boolean) => void; readonly reject: (error: Error) => void }
 type Thread = { readonly worker: Worker; readonly waiters: Map<number, Waiter> }
 
-/** A hasher whose work is done in a thread; disposing it ends the thread and refuses what waits. */
+/** Creates a hasher that works in a thread. Disposing of it ends the thread, and rejects the pending tasks. */
 export function createThreadHasher({ spawn, queueMax = 512 }: ThreadHasherOptions): ThreadHasher {
   let thread: Thread | undefined
   let lastId = 0
@@ -32,7 +32,7 @@ export function createThreadHasher({ spawn, queueMax = 512 }: ThreadHasherOption
 
   const start = (): Thread => {
     const started: Thread = { worker: spawn(), waiters: new Map() }
-    // What waits keeps the process alive, an idle thread does not.
+    // Pending tasks keep the process alive; an idle thread does not.
     started.worker.unref()
     const fail = (cause: unknown): void => {
       if (thread === started) thread = undefined

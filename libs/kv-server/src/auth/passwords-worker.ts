@@ -1,12 +1,12 @@
 /** The worker's side of hashing: does its tasks in order, one at a time. */
 import { hashPassword, verifyPassword } from './bcrypt-hasher.ts'
 
-/** What the worker is asked. Passwords are bytes, one character each. */
+/** A request to the worker. Passwords are byte strings. */
 export type PasswordTask =
   | { readonly id: number; readonly kind: 'hash'; readonly password: string }
   | { readonly id: number; readonly kind: 'verify'; readonly password: string; readonly hash: string }
 
-/** What it answers: a hash, or whether the password is right. */
+/** The worker's answer: a hash, or whether the password matches. */
 export type PasswordTaskDone = { readonly id: number; readonly result: string | boolean }
 
 /** The part of a MessagePort that is used. */
@@ -15,7 +15,7 @@ export interface PasswordsPort {
   postMessage(done: PasswordTaskDone): void
 }
 
-/** The cheapest there is: enough for the code to be compiled. */
+/** bcrypt's lowest cost, which is enough to warm up the JIT compiler. */
 const warmingCost = 4
 
 /** Serves tasks until the thread ends. */

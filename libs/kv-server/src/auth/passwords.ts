@@ -21,14 +21,14 @@ export interface PasswordHasher {
    * @throws KvServerError `kv-server/too-many-passwords`, `kv-server/thread-died`, `kv-server/closed`
    */
   hash(password: ByteString): Promise<string>
-  /** Whether the hash is one of this password; false for what is no hash. Throws as `hash`. */
+  /** Whether the password matches the hash; false for a malformed hash. Throws as `hash`. */
   verify(password: ByteString, hash: string): Promise<boolean>
 }
 
-/** `unchecked`: too many of this user wait to be compared, or the thread that compares them is gone. */
+/** `unchecked`: too many checks are pending for this user, or the hashing thread has ended. */
 export type PasswordFinding = 'right' | 'wrong' | 'unchecked'
 
-/** Whoever brought a password; looked at only when it has to be compared. */
+/** The client that sent a password. Its address is read only if the password has to be hashed. */
 export type PasswordSource = Pick<Exchange, 'peer'>
 
 export interface PasswordChecker {
@@ -48,7 +48,7 @@ export interface PasswordChecker {
 
 export type PasswordCheckerOptions = {
   readonly hasher: PasswordHasher
-  /** Random bytes of this process: what is remembered is of no use elsewhere. */
+  /** A random key for this process, so that the cached digests are useless elsewhere. */
   readonly digestKey: Uint8Array
   /** For how many users the right password is remembered. */
   readonly usersMax?: number
@@ -63,7 +63,7 @@ export type PasswordCheckerOptions = {
 /** Different passwords of one user at once from one address. */
 const atOnceMax = 4
 
-/** As many as the thread needs to have the next one when it is done; new passwords of users wait behind these only. */
+/** Just enough to keep the thread busy. Hashing a user's new password waits behind only these. */
 const comparedAtOnce = 2
 
 /** How long a refusal takes at least: longer than a hash, shorter than clients wait. */
@@ -75,7 +75,9 @@ type Check = {
   readonly finish: (finding: PasswordFinding) => void
 }
 
-/** Remembers right passwords as keyed digests; asks the hasher for all others, once for each that waits. */
+/**
+ * Caches correct passwords as keyed digests. All others go to the hasher, and identical pending checks share one call.
+ */
 export function createPasswordChecker({
   hasher,
   digestKey,
@@ -85,11 +87,11 @@ export function createPasswordChecker({
   onRefusal = () => {},
   onFailure = () => {},
 }: PasswordCheckerOptions): PasswordChecker {
-  // Before the text and never shown: a secret prefix is as good as an HMAC here, at a third of its price.
+  // A secret prefix is as good as an HMAC here, because the digest is never shown, and it costs a third as much.
   const key = Buffer.from(digestKey).toString('hex')
   const known = new Map<ByteString, string>()
   const waiting = new Map<string, ((finding: PasswordFinding) => void)[]>()
-  /** Of each address and user. */
+  /** The number of pending checks for each address and user. */
   const openCounts = new Map<string, number>()
   const line = createPasswordLine<Check>()
   const answerLater = createRefusalLine({ timers, monotonicMs })
@@ -99,14 +101,16 @@ export function createPasswordChecker({
   const remember = (user: ByteString, digest: string): void => {
     known.delete(user)
     known.set(user, digest)
-    // The one whose password was learnt first goes first.
+    // Evicts the oldest cached password.
     for (const oldest of known.keys()) {
       if (known.size <= usersMax) break
       known.delete(oldest)
     }
   }
 
-  /** Refused at one moment, whether something was hashed for it or not. */
+  /**
+   * A refusal takes the same time whether or not a hash was computed, so it does not reveal whether the user exists.
+   */
   const refuse = (beganMs: number, settle: () => void): void =>
     answerLater(beganMs + Math.min(refusalMs.max, Math.max(refusalMs.min, 2 * lastHashMs)), settle)
 
@@ -135,7 +139,7 @@ export function createPasswordChecker({
 
   return {
     check(user, password, hash, source, settle) {
-      // The hash is part of it: with another hash nothing that is known fits any more.
+      // The digest includes the stored hash, so a password change invalidates the cache.
       const digest = digestOf(
         'sha256',
         `${key}${user.length}:${password.length}:${user}${password}${hash ?? ''}`,

@@ -45,7 +45,7 @@ export interface AuthRecords {
 /** How many users, and how many roles, are kept decoded. */
 const cachedMax = 4096
 
-/** The records of a store. Decoded ones are kept until what is stored has changed. */
+/** Reads the auth records of a store. Decoded records are cached until the stored value changes. */
 export function createAuthRecords(store: Store): AuthRecords {
   const flag = createFlag(store)
   const users = createCache(store, userPath, decodeUser)
@@ -126,13 +126,13 @@ function createCache<Value>(
   }
 }
 
-/** A name that stands for one element of a path; others name nothing that the API could have stored. */
+/** Whether a name is one path segment. The API cannot have stored a record under any other name. */
 const isPathElement = (name: ByteString): boolean => name !== '' && name !== '.' && name !== '..' && !name.includes('/')
 
 const visible = (names: readonly ByteString[] | undefined): readonly ByteString[] =>
   (names ?? []).filter((name) => !name.startsWith('_')).sort()
 
-/** A user as a request or a record has him. */
+/** The fields of a user in a request or a stored record. */
 export type UserFields = {
   readonly user: ByteString
   readonly password: ByteString
@@ -141,7 +141,7 @@ export type UserFields = {
   readonly revoke: readonly ByteString[]
 }
 
-/** The first JSON value of a text as a user; undefined: it is none. */
+/** Parses the first JSON value of a text as a user. Undefined if it is invalid. */
 export function parseUserFields(text: ByteString): UserFields | undefined {
   const parsed = parseFirstGoJson(text)
   return parsed.ok ? readUser(parsed.value) : undefined
@@ -166,7 +166,7 @@ function readUser(value: GoJson): UserFields | undefined {
   return misfit === undefined ? fields : undefined
 }
 
-/** The first JSON value of a text as a role; undefined: it is none. */
+/** Parses the first JSON value of a text as a role. Undefined if it is invalid. */
 export function parseRole(text: ByteString): Role | undefined {
   const parsed = parseFirstGoJson(text)
   return parsed.ok ? readRole(parsed.value) : undefined
@@ -247,15 +247,15 @@ function decodeRole(json: ByteString): Role | undefined {
 const renderText = (text: ByteString): ByteString => `"${escapeGoJson(text)}"`
 const renderList = (list: Patterns): ByteString => (list === null ? 'null' : `[${list.map(renderText).join()}]`)
 
-/** A user as he is stored. */
+/** The stored form of a user. */
 export const encodeUser = ({ name, passwordHash, roles }: User): ByteString =>
   `{"user":${renderText(name)},"password":${renderText(passwordHash)},"roles":${renderList(roles)}}`
 
-/** A user as an answer to a write shows him: names of roles, no password. */
+/** A user in the answer to a write: role names, and no password. */
 export const renderUser = ({ name, roles }: User): ByteString =>
   `{"user":${renderText(name)},"roles":${renderList(roles)}}`
 
-/** A user as an answer to a read shows him: whole roles, left out when there are none. */
+/** A user in the answer to a read: whole roles, omitted if there are none. */
 export function renderUserWithRoles(name: ByteString, roles: readonly Role[]): ByteString {
   const shown = roles.length === 0 ? '' : `,"roles":[${roles.map(renderRole).join()}]`
   return `{"user":${renderText(name)}${shown}}`

@@ -1,19 +1,19 @@
 /**
- * Delays refusals until they are due, and sends at most a thousand per second. Somebody who guesses passwords asks
- * again after each answer. The limit keeps his share of the event loop small, however many connections he has: Node
- * accepts one new connection per turn of the loop, so too many guesses would make others wait for seconds.
+ * Delays refusals until they are due, and sends at most a thousand per second. A client that guesses passwords retries
+ * after each answer. The limit keeps its share of the event loop small, however many connections it has: Node accepts
+ * one new connection per turn, so too many guesses would delay other clients for seconds.
  */
 import type { Timers } from '@cluster/replica/parts'
 
 const perTurn = 16
 const pauseMs = 16
 
-/** So many that have left are kept in the list at most. */
+/** The list is compacted when this many of its entries have been sent. */
 const forgottenFrom = 1024
 
 export type RefusalLineOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
 
-/** Gives the function that takes one: answers leave in the order in which they were given. */
+/** Returns the function that queues a refusal. Refusals are sent in the order in which they were queued. */
 export function createRefusalLine({ timers, monotonicMs }: RefusalLineOptions) {
   let line: { readonly dueMs: number; readonly answer: () => void }[] = []
   let next = 0

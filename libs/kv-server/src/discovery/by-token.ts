@@ -1,6 +1,6 @@
 /**
- * Members that do not know each other meet in a directory of another store, the registry. The first ones that register
- * there found the cluster. Rules: docs/rules/etcd-v2.md §5.4.
+ * Discovery by token: members register in a directory of another store, the registry. The first ones to register become
+ * the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
  */
 import { type HttpClient, headerOf, readText } from '@cluster/http'
 import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
@@ -8,9 +8,9 @@ import { KvServerError } from '../errors.ts'
 import { memberIdOf } from '../membership.ts'
 
 export type TokenOptions = {
-  /** Of the directory. */
+  /** The URL of the discovery directory. */
   readonly url: string
-  /** The member that wants a place. Absent: only asks who the members are. */
+  /** The member to register. If absent, the members are only read. */
   readonly candidate?: Candidate | undefined
   readonly client: Pick<HttpClient, 'fetch'>
   readonly clock: Pick<Clock, 'sleep'>
@@ -21,9 +21,9 @@ export type TokenOptions = {
 type Candidate = {
   readonly name: string
   readonly peerUrls: readonly string[]
-  /** Under which ID an earlier start has registered, if that start has never had a log. */
+  /** The ID under which an earlier start registered, if that start never created a log. */
   readonly registeredAs: string | undefined
-  /** Called before the registry hears of the member. */
+  /** Called before the member is written to the registry. */
   readonly onRegister: (id: string) => void
 }
 
@@ -44,7 +44,7 @@ type KeyNode = {
 }
 
 const pauseMsMax = 16_000
-/** A watch whose connection has died in silence is replaced after so long. */
+/** A watch is renewed after this long, in case its connection has died silently. */
 const watchMs = 30_000
 const plainRead = '?quorum=false&recursive=false&sorted=false'
 
@@ -64,12 +64,12 @@ export async function discoverByToken(options: TokenOptions): Promise<Discovered
     if (place !== undefined && (!hasRegistered || place.value !== own?.value)) throw registeredBefore(options)
     if (places.length === size) return { founders: foundersOf(places), isFounder: place !== undefined }
     if (own !== undefined && place === undefined) {
-      // A second registration of a name would spoil the directory for everybody.
+      // Checked first, because a duplicate name would make the directory unusable for all members.
       foundersOf([...places, own])
       candidate?.onRegister(own.id)
       hasRegistered = true
       const answer = await insist(options, `/${own.id}?prevExist=false`, own.value)
-      // 412: the key is there. The next look says whose it is.
+      // 412: the key exists. The next read shows which member registered it.
       if (answer.status !== 412) nodeOf(answer)
     } else if (toldCount !== places.length) {
       toldCount = places.length
@@ -84,7 +84,7 @@ const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Re
   value: peerUrls.map((url) => `${name}=${url}`).join(),
 })
 
-/** The registrations that count. A registry that is behind shows fewer of them, but never others. */
+/** The registrations within the cluster size. A lagging registry shows fewer of them, but never different ones. */
 async function readPlaces(options: TokenOptions) {
   const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
   if (!/^[1-9]\d*$/.test(size))
@@ -119,7 +119,7 @@ function foundersOf(places: readonly Registration[]): Discovered['founders'] {
   })
 }
 
-/** Returns when it is worth looking again. If the registry is gone, that look says so. */
+/** Waits for a change after `index`. Errors are left for the next read to report. */
 async function changeAfter(options: TokenOptions, index: number): Promise<void> {
   const answer = await ask(options, `?recursive=true&wait=true&waitIndex=${index + 1}`).catch(() => undefined)
   const hasEvent = answer !== undefined && answer.status === 200 && answer.text !== '' && index > 0
@@ -175,6 +175,6 @@ const registeredBefore = ({ url, candidate }: TokenOptions): KvServerError =>
     'check --data-dir, and that no other member has the same --initial-advertise-peer-urls. If its data is lost, replace it (kvctl member remove, kvctl member add). A new cluster needs a new discovery URL',
   )
 
-/** In the words of etcd. */
+/** The message is worded as in etcd. */
 export const discoveryFailed = (reason: string, hint: string): KvServerError =>
   new KvServerError('kv-server/discovery-failed', `failed to join discovery cluster (${reason})`, { hint })

@@ -1,6 +1,6 @@
 /**
- * What a process becomes at its start: a member or a proxy, and of which cluster. What its data directory says wins over
- * its settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
+ * Decides at start whether the process is a member or a proxy, and of which cluster. The data directory takes
+ * precedence over the settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
  */
 import { join } from 'node:path'
 import { type ClientTls, createHttpClient, throughWebProxy } from '@cluster/http'
@@ -13,7 +13,7 @@ import { discoverBySrv, ownSrvUrl, systemDns } from './by-srv.ts'
 import { type Discovered, discoverByToken, discoveryFailed } from './by-token.ts'
 import { hasLog, hasProxyFolder, readNote, writeNote } from './notes.ts'
 
-/** Who knows the members. */
+/** The source of the initial member list. */
 export type ClusterSource =
   /** The peer URLs of each member. */
   | { readonly kind: 'list'; readonly members: readonly (readonly string[])[] }
@@ -21,7 +21,7 @@ export type ClusterSource =
   | {
       readonly kind: 'token'
       readonly url: string
-      /** The way to the registry: `http://HOST:PORT`. */
+      /** The HTTP proxy for requests to the registry: `http://HOST:PORT`. */
       readonly webProxyUrl?: string | undefined
       readonly whenFull: 'proxy' | 'exit'
     }
@@ -65,7 +65,7 @@ export async function findRole(options: RoleOptions): Promise<FoundRole> {
     log.info('discovery cluster full, falling back to proxy')
     return { kind: 'proxy', peerUrls: founders.flat() }
   }
-  // IDs are made of URLs, so each founder must call itself what the others call it.
+  // Member IDs are derived from URLs, so each founding member must use the URL by which the others know it.
   const isRenamed = source.kind === 'srv' && intent === 'found'
   const peerUrls = isRenamed ? [await ownSrvUrl(founders.flat(), options, systemDns)] : options.peerUrls
   if (source.kind !== 'list') {

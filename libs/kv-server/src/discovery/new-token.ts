@@ -10,7 +10,7 @@ export const newTokenPath = '/new'
 const methods = ['GET', 'PUT', 'POST']
 const registryKey = '/_etcd/registry'
 
-/** Whoever asks needs the right to write the key. */
+/** The client needs write permission for the new key. */
 export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): ApiPart {
   return (exchange, _path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())

@@ -1,4 +1,4 @@
-/** What a proxy, or a member before its log, remembers of its cluster: small JSON files in the data directory. */
+/** Small JSON files in the data directory, in which a proxy, or a member that has no log yet, remembers its cluster. */
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -8,7 +8,7 @@ import { KvServerError } from '../errors.ts'
 type Notes = {
   /** Name and form are etcd's. */
   readonly 'proxy/cluster': { readonly PeerURLs?: readonly string[] }
-  /** With a dot, because a log is made only in a directory that looks empty. */
+  /** A dot file, because a log is created only in a directory that looks empty. */
   readonly '.discovery': {
     readonly registeredAs?: string | undefined
     readonly founders?: readonly (readonly string[])[]

@@ -2,7 +2,7 @@
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 
-/** What a request wants to do, as far as rights matter (docs/rules/etcd-v2.md §4.2). */
+/** The access that a request needs (docs/rules/etcd-v2.md §4.2). */
 export type Access =
   | {
       readonly kind: 'key'
@@ -11,10 +11,10 @@ export type Access =
       readonly isWrite: boolean
       readonly isRecursive: boolean
     }
-  /** Only the role root may. */
+  /** Requires the role root. */
   | { readonly kind: 'root' }
 
-/** `unchecked`: nobody could say, because the password was not compared; the client should ask again. */
+/** `unchecked`: the server was too busy to check the password, and the client should retry. */
 export type Permission = 'allowed' | 'refused' | 'unchecked'
 
 export interface Authorizer {
@@ -27,9 +27,9 @@ export interface Authorizer {
    */
   check(exchange: Exchange, access: Access, decide: (permission: Permission) => void): void
   /**
-   * For an answer that goes on after `check` has allowed it: whether users, roles and the flag as they stand now still
-   * allow it. Ask in the turn of the check. Nothing is hashed: with another password the client has to ask again, and so
-   * it has to when it gave one while auth was disabled.
+   * For long-running answers: returns a function that tells whether the current users, roles and auth flag still allow
+   * the access. Call it in the same turn as `check`. It never hashes, so it returns false after a password change, and
+   * for a password that was sent while auth was disabled.
    */
   holdRights(exchange: Exchange, access: Access): () => boolean
 }

@@ -4,11 +4,11 @@ import { byteStringOf } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'
 import { respondMethodNotAllowed } from './plain-answers.ts'
 
-/** What only the process itself knows. */
+/** Facts about the process, supplied by the application. */
 export type ProcessFacts = {
   readonly commandLine: readonly string[]
   readonly fileDescriptorsMax: number
-  /** Figures in bytes by name (`HeapAlloc`, `Sys` …). */
+  /** Memory statistics in bytes, by Go's names (`HeapAlloc`, `Sys` …). */
   readonly memory: () => Readonly<Record<string, number>>
 }
 

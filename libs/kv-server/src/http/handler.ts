@@ -33,9 +33,9 @@ export type HandlerOptions = {
   readonly auth: ApiPart
   /** Name of this member. */
   readonly name: ByteString
-  /** All figures of the process. */
+  /** Renders all metrics of the process. */
   readonly renderMetrics: () => Promise<MetricsText>
-  /** Where requests are counted; the figures must be among those that `renderMetrics` shows. */
+  /** Counts requests. Its metrics must be among those that `renderMetrics` shows. */
   readonly meter?: Meter | undefined
   readonly setLogLevel: (level: LogLevel) => void
   readonly processFacts: ProcessFacts
@@ -106,7 +106,7 @@ export function createHandler({
   }
 
   const serve: ApiPart = (exchange, path, query) => {
-    // `/v2/keys` is nearly all there is: looked for first. 47 is the slash.
+    // Nearly all requests are for `/v2/keys`, so it is tested first. 47 is the slash.
     if (path.startsWith('/v2/keys') && (path.length === 8 || path.charCodeAt(8) === 47)) {
       keys(exchange, path.slice(8), query)
       return
@@ -139,7 +139,7 @@ export function createHandler({
   }
 }
 
-/** The decoded path; undefined: it is none. */
+/** The decoded path, or undefined if it is invalid. */
 export function decodePath(sent: ByteString): ByteString | undefined {
   if (sent === '*') return sent
   if (!sent.startsWith('/') || hasControlCharacter(sent)) return undefined

@@ -15,11 +15,11 @@ export type HealthOptions = {
   readonly timeoutMs?: number | undefined
 }
 
-/** Expires what is due since 1970: nothing. */
+/** A no-op: it expires the keys that were due in 1970. */
 const nothingToDo: Command = { kind: 'sync', timeMs: 0 }
 
 export function createHealth({ replica, timers, timeoutMs = 1000 }: HealthOptions): (exchange: Exchange) => void {
-  /** Who waits for the entry that is under way: many probes share one. */
+  /** The probes that wait for the pending entry. Concurrent probes share one. */
   let waiting: ((isHealthy: boolean) => void)[] | undefined
 
   const check = (decide: (isHealthy: boolean) => void): void => {

@@ -1,12 +1,12 @@
 /**
- * `/metrics`, and counters for requests to keys. Counting a request costs one addition; the meter gets the numbers only
- * when somebody asks for them.
+ * `/metrics`, and counters for keys requests. Counting a request costs one addition; the meter is updated only when the
+ * metrics are scraped.
  */
 import type { Exchange } from '@cluster/http'
 import type { Meter } from '@cluster/prelude'
 import type { KeysEvents } from '../v2/keys.ts'
 
-/** All figures of the process as text, and its type. */
+/** The rendered metrics and their content type. */
 export type MetricsText = { readonly contentType: string; readonly text: string }
 
 export type ApiMetrics = KeysEvents & {
@@ -41,7 +41,7 @@ export function createApiMetrics(meter: Meter): ApiMetrics {
 
 const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'] as const
 
-/** Answers with the figures; any method. */
+/** Answers with the metrics, for any method. */
 export function respondMetrics(exchange: Exchange, render: () => Promise<MetricsText>): void {
   render().then(
     ({ contentType, text }) => exchange.respond(200, `Content-Type: ${contentType}\r\n`, Buffer.from(text)),

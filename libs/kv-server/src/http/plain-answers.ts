@@ -29,7 +29,7 @@ export const respondText = (exchange: Exchange, status: number, text: ByteString
 export const respondPlainError = (exchange: Exchange, status: number, text: ByteString): void =>
   exchange.respond(status, plainError, text)
 
-/** JSON ready made. */
+/** Answers with JSON that is already rendered. */
 export const respondJson = (exchange: Exchange, status: number, body: ByteString): void =>
   exchange.respond(status, json, body)
 
@@ -37,7 +37,7 @@ export const respondJson = (exchange: Exchange, status: number, body: ByteString
 export const respondMessage = (exchange: Exchange, status: number, message: ByteString): void =>
   exchange.respond(status, json, `{"message":"${escapeGoJson(message)}"}`)
 
-/** 401 for who may not, as etcd says it; 503 where the server was too busy to find out. */
+/** 401 with etcd's text if access is refused; 503 if the server was too busy to check the password. */
 export function respondNoPermission(exchange: Exchange, permission: Exclude<Permission, 'allowed'>): void {
   if (permission === 'refused') respondMessage(exchange, 401, 'Insufficient credentials')
   else respondMessage(exchange, 503, 'The password could not be checked now, try again')

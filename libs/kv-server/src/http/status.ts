@@ -1,4 +1,4 @@
-/** `/status`, our addition: how this member is, and what is wrong. It answers at once, also without a leader. */
+/** `/status`, which etcd lacks: this member's state and problems. It answers at once, even without a leader. */
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'

@@ -2,18 +2,18 @@
 import type { Clock, Random } from '@cluster/prelude'
 
 export type Endpoints = {
-  /** Those that have not failed lately. */
+  /** The URLs that have not failed recently. */
   readonly available: () => readonly string[]
   /** A new list is shuffled, so that proxies spread over the members. Returns whether it is new. */
   readonly replace: (urls: readonly string[]) => boolean
-  /** It was slow, or dropped a request: the others come first. */
+  /** Moves a member that was slow, or dropped a request, to the end of the list. */
   readonly postpone: (url: string) => void
-  /** It takes no connections: it is left out for a while, and the others come first after that. */
+  /** Skips a member that refuses connections for a while, and moves it to the end of the list. */
   readonly suspend: (url: string) => void
 }
 
 export function createEndpoints(failureWaitMs: number, clock: Pick<Clock, 'monotonicMs'>, random: Random): Endpoints {
-  /** From when each one may be asked. The order of the map is the order of asking. */
+  /** For each URL, the time from which it may be tried. URLs are tried in the order of the map. */
   let fromMs = new Map<string, number>()
   const moveBack = (url: string, timeMs: number): void => {
     if (fromMs.delete(url)) fromMs.set(url, timeMs)

@@ -23,12 +23,12 @@ export type ForwardOptions = {
   readonly meter: Meter
 }
 
-/** Of all requests that wait for a member. */
+/** The limit for the bodies of all requests that wait for a member. */
 const waitingBytesMax = 64 * 1024 * 1024
 /** Requests up to this size always find room, and answers up to this size are passed on in one piece. */
 const smallBytes = 16 * 1024
 
-/** What belongs to one connection, and what this proxy decides itself: which web pages may ask. */
+/** Hop-by-hop headers, and the CORS headers, which the proxy sets itself. */
 const notPassedOn =
   /^(connection|keep-alive|proxy-.*|te|trailers?|transfer-encoding|upgrade|content-length|date|expect|host|x-forwarded-for|via|origin|sec-fetch-site|access-control-.*)$/i
 
@@ -43,7 +43,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
     respondMessage(exchange, status, `proxy: ${message}`)
   }
 
-  /** Undefined: there is no answer, and the client knows. */
+  /** Returns undefined if no member answered. The client has then been sent an error, or has gone. */
   const askInTurn = async (exchange: Exchange, signal: AbortSignal): Promise<FetchResponse | undefined> => {
     const { method, target } = exchange
     const isRead = method === 'GET' || method === 'HEAD'
@@ -69,7 +69,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
     return drop(exchange, 502, 'failed_getting_response', `unable to get response from ${tries} endpoint(s)`)
   }
 
-  /** A client can cause all failures but that of a connection; so only that one takes a member away from the others. */
+  /** Only a failure to connect suspends a member, because a client could provoke any other failure. */
   const noteFailure = (url: string, error: unknown): void => {
     if (!wasNotSent(error)) endpoints.postpone(url)
     else if (endpoints.available().includes(url)) {
@@ -115,7 +115,7 @@ function requestHeaders(exchange: Exchange, self: string): HttpHeaders {
   return [...passedOn(exchange.headers()), ...from, appended('Via', self)]
 }
 
-/** Rejects only while the client has got nothing. */
+/** Rejects only before anything was sent to the client. */
 async function passBack(
   { status, headers, body }: FetchResponse,
   exchange: Exchange,

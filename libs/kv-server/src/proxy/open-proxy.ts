@@ -32,36 +32,36 @@ export type ProxySettings = {
   readonly isReadOnly?: boolean
   /** How long a member is left out that takes no connection. Default 5 s. */
   readonly failureWaitMs?: number
-  /** How often it asks who the members are. Default 30 s. */
+  /** How often the member list is refreshed. Default 30 s. */
   readonly refreshMs?: number
   /** Default 1 s. */
   readonly dialTimeoutMs?: number
   /** For sending a request to a member. Default 5 s. */
   readonly writeTimeoutMs?: number
-  /** For the silence of a member; it also ends watches. Default 0. */
+  /** How long a member may be silent during an answer. It also ends watches. Default 0. */
   readonly readTimeoutMs?: number
 }
 
 export type ProxyOptions = ProxySettings &
   Pick<ServerOptions, 'directory' | 'listen' | 'corsOrigins' | 'access' | 'log' | 'meter' | 'renderMetrics'> & {
-    /** Of members; one that answers is enough. */
+    /** Peer URLs of members. One that answers is enough. */
     readonly peerUrls: readonly string[]
     /** For connections to members, at their peer URLs and their client URLs. */
     readonly peerTls?: ClientTls | undefined
   }
 
-/** A proxy at work. Disposing of it is `close` without grace. */
+/** A running proxy. Disposing of it is `close` without grace. */
 export interface StoreProxy extends AsyncDisposable {
   /** In the order of `listen`. */
   readonly listeners: readonly HttpListener[]
   readonly close: (graceMs: number) => Promise<void>
 }
 
-/** How often it asks who the members are while it can use none of them. */
+/** How often the member list is refreshed while no member is available. */
 const searchEveryMs = 1000
 
 /**
- * Asks once who the members are, then listens, whether it has found them or not.
+ * Tries once to get the member list, then listens whether or not that succeeded.
  *
  * @throws HttpError when an address cannot be listened on
  */
@@ -71,7 +71,7 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
   const client = createHttpClient({ tls: options.peerTls, log })
   const endpoints = createEndpoints(failureWaitMs, systemClock, systemRandom)
   const closed = new AbortController()
-  // Each peer URL that is asked listens to it; from eleven on Node would suspect a leak.
+  // Each request to a peer adds a listener, and Node warns of a leak above ten.
   setMaxListeners(0, closed.signal)
   const refresh = createRefresh(options, endpoints, client, closed.signal)
   const follow = async (): Promise<void> => {
@@ -114,7 +114,7 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
 
 const orNever = (ms: number): number => (ms === 0 || ms > timerMsMax ? Number.POSITIVE_INFINITY : ms)
 
-/** What asks who the members are. It never rejects: without an answer, the last one stands. */
+/** Returns the function that refreshes the member list. It never rejects: without an answer, the last list is kept. */
 function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: HttpClient, closed: AbortSignal) {
   const { directory, log = silentLogger } = options
   let { peerUrls } = options
@@ -125,7 +125,7 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
     const { members } = await askForMembers(url, client, closed)
     const clientUrls = members.flatMap((member) => member.clientUrls)
     if (clientUrls.length === 0) throw new Error(`${url} knows no member that has started`)
-    // One that catches up may list only members that are gone. So it stays on the list itself.
+    // A member that is catching up may list only removed members, so its own URL is kept too.
     return { clientUrls, peerUrls: [...new Set([url, ...members.flatMap((member) => member.peerUrls)])].sort() }
   }
   return async (): Promise<void> => {

@@ -17,7 +17,7 @@ export class NotCommitted extends KvServerError {
 }
 
 /**
- * What came of a command, once it has been applied here. Whoever awaits it sees the store as it is after it or later.
+ * Resolves with a command's outcome once it is applied on this member. The store may have advanced further by then.
  *
  * @throws NotCommitted
  */

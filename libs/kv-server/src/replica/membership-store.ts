@@ -29,7 +29,7 @@ export function createMembershipStore(store: Store): MembershipStore {
 
 const foundingCommand = ({ id, peerUrls }: Founder): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
 
-/** What the change does to the list of members in the store. */
+/** The store commands that apply a change to the member list. */
 function commandsOf(change: MembershipChange): readonly Command[] {
   switch (change.kind) {
     case 'add':
@@ -44,7 +44,7 @@ function commandsOf(change: MembershipChange): readonly Command[] {
   }
 }
 
-/** What an entry does to the store's list of members, if it founds the cluster or changes who belongs to it. */
+/** The store commands for entry 1 or a membership change. Empty for any other entry. */
 export function memberCommandsOf({
   index,
   kind,

@@ -5,7 +5,7 @@
 import type { Command, Outcome, Store } from '@cluster/kv-store/v2'
 import type { ReplicaPort, Settled as SettledWith } from '@cluster/replica/parts'
 
-/** What became of a proposal. A failed one may still be applied later (a 300 of the protocol says no more). */
+/** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */
 export type Settled = SettledWith<Outcome>
 
 /** Ids are hex, in the shortest form. Errors are `KvServerError`s. */

@@ -45,7 +45,10 @@ export const createCommandCodec = (codec: Latin1Codec = pureLatin1): InPlaceCode
   heldBytesOf,
 })
 
-/** All its texts: path and value to compare with may be long, too. 0 for what is no text: it is refused when it is encoded. */
+/**
+ * Sums all strings of a command, because the path and the comparison value may be long too. A field that is not a
+ * string counts as 0, and fails later during encoding.
+ */
 function heldBytesOf(command: Command): number {
   try {
     return encodedSizeMax(command) || 0
@@ -55,8 +58,8 @@ function heldBytesOf(command: Command): number {
 }
 
 /**
- * Let through are what makes room, what takes next to none, and what members say of themselves, or a store on a full disk
- * could not be started to delete anything from it.
+ * On a full disk, deletions, tiny commands and a member's own registration are still allowed. Otherwise the store could
+ * not be started to delete anything.
  */
 function takesRoom(command: Command): boolean {
   switch (command.kind) {

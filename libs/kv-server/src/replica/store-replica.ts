@@ -17,7 +17,7 @@ export type StoreReplicaOptions = Omit<
   readonly codec?: Latin1Codec
 }
 
-/** A replica of the store at work, and the way to end it. */
+/** A running replica of the store. */
 export type RunningReplica = Running<Command, Outcome> & Pick<Replica, 'store'>
 
 /**

@@ -1,4 +1,4 @@
-/** What the parts of the auth API share: reading records, and writing to the store below `/2`. */
+/** Shared by the handlers of the auth API: reading records, and writing to the store below `/2`. */
 import type { Command, Outcome, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
@@ -8,9 +8,9 @@ import type { Replica } from '../replica/replica.ts'
 
 export type AuthContext = {
   readonly replica: Replica
-  /** Reads that the stats do not see: of what a read through the log has just found. */
+  /** Reads that are not counted in the stats, for a record that `readThroughLog` has just counted. */
   readonly records: AuthRecords
-  /** Reads that the stats see. */
+  /** Reads that are counted in the stats. */
   readonly counted: AuthRecords
   readonly hasher: PasswordHasher
 }

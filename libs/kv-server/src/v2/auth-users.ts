@@ -46,7 +46,7 @@ export function serveUser(context: AuthContext, request: AuthRequest, name: Byte
   }
 }
 
-/** The first role that does not exist spoils the answer. */
+/** Fails at the first of the user's roles that does not exist. */
 async function showUser({ counted }: AuthContext, { query }: AuthRequest, name: ByteString): Promise<Answer> {
   const user = counted.userOf(name)
   if (user === undefined) return notFound(name)
@@ -96,7 +96,7 @@ async function changeUser(context: AuthContext, fields: UserFields): Promise<Ans
   return outcome.kind !== 'refused' ? answer(200, renderUser(updated.value)) : notFound(name)
 }
 
-/** For whoever starts the server, and has lost the password of root. False: there is no such user. */
+/** Sets root's password at start, to recover from a lost one. Returns false if the user root does not exist. */
 export async function resetRootPassword(context: AuthContext, password: ByteString): Promise<boolean> {
   const { status } = await changeUser(context, { user: rootName, password, roles: null, grant: [], revoke: [] })
   return status === 200

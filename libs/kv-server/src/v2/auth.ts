@@ -23,7 +23,7 @@ export type AuthPartOptions = {
   readonly authorizer: Authorizer
   readonly records: AuthRecords
   readonly hasher: PasswordHasher
-  /** Told what went wrong when 500 was answered. */
+  /** Called with the cause of each 500 answer. */
   readonly onFailure?: (error: unknown) => void
 }
 
@@ -65,7 +65,7 @@ export function createAuthPart(options: AuthPartOptions): ApiPart {
   }
 }
 
-/** A full disk is named, since etcd 2.3 has no word for it; all else is what etcd makes of it. */
+/** A full disk gets its own message, which etcd 2.3 lacks. All other failures are answered as in etcd. */
 const answerToFailure = (error: unknown): Answer =>
   error instanceof NotCommitted && error.failure === 'no-space'
     ? refuse(500, causeOfFailure(error.failure))
@@ -73,7 +73,7 @@ const answerToFailure = (error: unknown): Answer =>
 
 type Resource = {
   readonly methods: readonly string[]
-  /** Everybody may GET it. */
+  /** GET needs no permission. */
   readonly isOpenToRead: boolean
   readonly serve: (context: AuthContext, request: AuthRequest) => Promise<Answer>
 }
@@ -93,7 +93,7 @@ function resourceOf(path: ByteString): Resource | 'invalid' | undefined {
   return { methods, isOpenToRead: false, serve: (context, request) => serve(context, request, name) }
 }
 
-/** Changes one after the other: two at once could each undo what the other has granted or revoked. */
+/** Serializes changes, because two concurrent read-modify-writes could undo each other's grants. */
 function createTurns(): <Value>(task: () => Promise<Value>) => Promise<Value> {
   let last: Promise<unknown> = Promise.resolve()
   return (task) => {

@@ -55,7 +55,8 @@ export function causeOfFailure(failure: ProposalFailure): string {
       return 'etcdserver: request timed out, possibly due to connection lost'
     case 'stopped':
       return 'etcdserver: server stopped'
-    // Those below are words of etcd 3; 2.3 has no such limits. The code is the one that clients retry or report.
+    // The texts below are from etcd 3, because 2.3 has no such limits. The code stays 300, which clients retry or
+    // report.
     case 'no-space':
       return 'etcdserver: no space'
     case 'too-many':

@@ -1,6 +1,6 @@
 /**
- * The JSON of events, rendered when somebody needs it, and only once: the writer, all watchers and readers of the
- * history get the same text.
+ * Renders the JSON of events lazily, and only once: the writer, all watchers and readers of the history get the same
+ * text.
  */
 import type { StoreEvent } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
@@ -9,7 +9,7 @@ import { renderEvent } from './node-json.ts'
 export interface EventBodies {
   /** The body for one answer. */
   readonly textOf: (event: StoreEvent) => ByteString
-  /** The body for many: a long one is made into bytes once, and all who are told of it are sent the same memory. */
+  /** The body for many recipients. A long one is encoded once, and all share the same buffer. */
   readonly sharedOf: (event: StoreEvent) => ByteString | Uint8Array
 }
 
@@ -27,7 +27,7 @@ export function createEventBodies(longBytesMax = 32 * 2 ** 20): EventBodies {
   let longBytes = 0
 
   const textOf = (event: StoreEvent): ByteString => {
-    // Each index has one event, so each has its place for as long as it is of interest.
+    // Each index has one event, so a slot is reused only after its event has left the history.
     const place = event.index & (keptCount - 1)
     if (events[place] === event) return texts[place] ?? ''
     const text = renderEvent(event)

@@ -9,7 +9,7 @@ import { parseMediaType } from '../http/media-type.ts'
 import { serverLimits } from '../limits.ts'
 import { decodeEscapes } from './paths.ts'
 
-/** First value of each known field, undecided what it means; absent: undefined, `name` alone: empty. */
+/** The first value of each known field, not yet parsed. A field without `=` is empty. */
 export type Form = {
   value: ByteString | undefined
   ttl: ByteString | undefined
@@ -48,10 +48,10 @@ export const emptyForm = (): Form => ({
 /** What comes before `;` and parameters in nearly every PUT. */
 const formType = 'application/x-www-form-urlencoded'
 
-/** What the body of a PUT or POST is. */
+/** The classification of a PUT or POST body. */
 export type BodyForm =
   | { readonly kind: 'form'; readonly text: ByteString }
-  /** Of another type: not looked at. */
+  /** The body has another content type, and is not read. */
   | { readonly kind: 'ignored' }
   | { readonly kind: 'refused'; readonly cause: ByteString }
 

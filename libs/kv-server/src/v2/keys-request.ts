@@ -122,7 +122,7 @@ const newDeadline = (ttl: bigint | undefined, nowMs: number): DeadlineMs =>
 const changedDeadline = (ttl: bigint | undefined, nowMs: number): DeadlineMs =>
   ttl === undefined ? undefined : deadlineOf(ttl, nowMs, 'update')
 
-/** A boolean field; absent is false, undefined: it is none of the words that Go takes for one. */
+/** Parses a boolean field as Go does. Absent is false, and an invalid text gives undefined. */
 const isTrue = (text: ByteString | undefined): boolean | undefined =>
   text === undefined ? false : parseGoBoolean(text)
 
@@ -140,7 +140,7 @@ function parseUint64(text: ByteString): bigint | undefined {
 /** Without leading zeros. */
 const shortest = (digits: string): string => digits.replace(/^0+(?=.)/, '')
 
-/** An index field: 0 when absent, undefined when it is no number; one that no event can have stays as it is. */
+/** Parses an index field: 0 if absent, undefined if invalid, and a bigint if it is beyond the safe integers. */
 function indexOf(text: ByteString | undefined): number | bigint | undefined {
   if (text === undefined) return 0
   const value = parseUint64(text)
@@ -148,5 +148,5 @@ function indexOf(text: ByteString | undefined): number | bigint | undefined {
   return value > Number.MAX_SAFE_INTEGER ? value : Number(value)
 }
 
-/** Where a watch begins: no event ever has a larger index than the limit either. */
+/** Clamps the start index of a watch. No event ever has an index above the limit. */
 const watchable = (index: number | bigint): number => (typeof index === 'bigint' ? Number.MAX_SAFE_INTEGER : index)

@@ -30,7 +30,7 @@ export type KeysAnswers = {
   readonly errorHeadStart: string
 }
 
-/** What came of it, and where the log stands. */
+/** The outcome of a command, and the position of the log. */
 export type Applied = { readonly outcome: Outcome; readonly index: number; readonly term: number }
 
 export function createKeysAnswers({ replica, bodies, sliced }: KeysAnswersOptions): KeysAnswers {

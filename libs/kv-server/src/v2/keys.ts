@@ -29,11 +29,11 @@ export type KeysOptions = {
   readonly events: KeysEvents
 }
 
-/** What is counted of keys requests. */
+/** The callbacks that count keys requests. */
 export type KeysEvents = {
   /** A request that parsed and is allowed; watches are counted when they begin. */
   readonly received: (method: KeysMethod) => void
-  /** A command that the log did not take or finish: a 300. */
+  /** A proposal or quorum read has failed, and is answered with error 300. */
   readonly failed: (failure: ProposalFailure) => void
 }
 
@@ -62,7 +62,7 @@ export function createKeys({ replica, authorizer, gate, timers, events }: KeysOp
       refuse(exchange, { code: 300, cause: causeOfFailure(settled.failure) })
       return
     }
-    // A read is answered in the turn in which it was applied: what is shown is what the log says at its place.
+    // The answer is rendered in the same turn as the outcome, so it shows the state at that log position.
     answers.outcome(exchange, path, settled, () => {
       if (command.kind === 'get') read(exchange, path, command)
     })

@@ -21,7 +21,7 @@ type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boo
 export function openListingBody(listing: Listing, path: StorePath, nowMs: number): SlicedBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'
-  /** What stands behind a long value. */
+  /** The JSON that follows a long value. */
   let valueEnd = ''
   /** The beginning of a character whose rest comes with the next piece. */
   let unfinished = ''
@@ -84,7 +84,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
   }
 }
 
-/** Where the last character ends that is surely whole: one in UTF-8 has four bytes at most. */
+/** The end of the last character that is certainly complete. A UTF-8 character has at most four bytes. */
 function characterEnd(bytes: ByteString): number {
   for (let back = 1; back <= 4; back++) {
     const byte = bytes.charCodeAt(bytes.length - back)

@@ -32,7 +32,7 @@ export type MembersOptions = {
   readonly hasPeerPort?: boolean | undefined
   /** Refuses a change after which the members that have started would be no majority (docs/rules/etcd-v2.md §5.2). */
   readonly isStrict?: boolean | undefined
-  /** Told what went wrong when 500 was answered. */
+  /** Called with the cause of each 500 answer. */
   readonly onFailure?: (error: unknown) => void
 }
 
@@ -71,7 +71,7 @@ export function createMembersPart({
     const refusal = refusalToAdd(id, peerUrls.value)
     if (refusal !== undefined) return respondAnswer(exchange, refusal)
     const added = { id, name: '', peerUrls: peerUrls.value, clientUrls: [] }
-    // As in etcd, unless the client knows better: ours do.
+    // As in etcd, the member votes at once, unless the client asks for a learner, as kvctl and fleetctl do.
     const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
     replica.changeMembers({ kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }).then(
       () => exchange.respond(201, head('Content-Type: application/json\r\n'), `${renderMember(added)}\n`),
@@ -159,7 +159,7 @@ export function createMembersPart({
 
   return (exchange, path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
-    // Everybody may read who the members are.
+    // Reading the members needs no permission.
     if (exchange.method === 'GET') return serve(exchange, path, query)
     authorizer.check(exchange, { kind: 'root' }, (permission) => {
       if (permission === 'allowed') serve(exchange, path, query)
@@ -177,7 +177,7 @@ const internalError: Answer = { status: 500, message: 'Internal Server Error' }
 const peerUrlExists: Answer = { status: 409, message: 'etcdserver: peerURL exists' }
 const noSuchMember = (id: ByteString): Answer => ({ status: 404, message: `No such member: ${id}` })
 
-/** The URLs in the body, or why there are none; undefined: that has been answered. */
+/** The peer URLs in the body, or the error to answer with. Undefined if the request has been answered already. */
 function readPeerUrls(exchange: Exchange): Result<readonly ByteString[], Answer> | undefined {
   const type = exchange.header('content-type') ?? ''
   if (type !== 'application/json') {

@@ -7,8 +7,8 @@ import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 
 /**
- * Whether a path as sent is already what decoding and cleaning would make of it. Says no too often rather than too
- * rarely: a part that begins with a dot is left to the long way. Must be decided per request, so it is one plain loop.
+ * Whether a path needs neither decoding nor cleaning. It errs towards false: a segment that begins with a dot takes the
+ * slow path. It runs for every request, so it is one plain loop.
  */
 export function isPlainPath(path: ByteString): boolean {
   // 47 is `/`, 46 `.`, 37 `%`.

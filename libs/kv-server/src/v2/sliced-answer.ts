@@ -13,7 +13,7 @@ export type SlicedAnswersOptions = {
   readonly timers: Timers
   /** How many large reads are open at once; more wait. */
   readonly readsMax?: number
-  /** How long a client may read nothing, in milliseconds, and how long when others wait in line. */
+  /** How long a client may stall, in milliseconds: normally, and while other reads are queued. */
   readonly stallMs?: number
   readonly stallInLineMs?: number
 }
@@ -35,12 +35,12 @@ export function createSlicedAnswers({
   stallInLineMs = serverLimits.largeReadStallInLineMs,
 }: SlicedAnswersOptions): SlicedAnswers {
   let openCount = 0
-  /** Ends those whose clients have read nothing for long enough to give way, who has waited longest first. */
+  /** Functions that disconnect stalled clients to make room for queued reads, longest stall first. */
   const slow = new Set<() => void>()
   const line: (() => void)[] = []
 
   const admit = (): void => {
-    // One that is let in may turn out to be small or gone by now, and leaves room for the next.
+    // A dequeued read may have become small, or its client may have gone, which leaves room for the next.
     while (openCount < readsMax && line.length > 0) line.shift()?.()
   }
 

@@ -53,7 +53,7 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
   )
 }
 
-/** Of heartbeats, where etcd measures appends: docs/compatibility/etcd-v2.md. */
+/** These numbers describe heartbeats, whereas etcd measures appends: docs/compatibility/etcd-v2.md. */
 function renderFollower(figures: FollowerMetrics): string {
   return JSON.stringify({
     latency: {

@@ -36,7 +36,7 @@ export interface Watches {
 
 /** How many watchers are written to in one turn. */
 const watchersPerTurn = 500
-/** And how much: the kernel copies megabytes for each socket. */
+/** The byte limit for one turn, because the kernel may copy megabytes for each socket. */
 const bytesPerTurn = 4 * 2 ** 20
 
 /** After how many events within one turn queues are emptied, well before a queue's limit of 100. */
@@ -53,7 +53,7 @@ type Reader = {
   readonly watcher: Watcher
   readonly answer: ResponseStream
   readonly isStream: boolean
-  /** Of a batch: what a long poll from the next index would be answered with at once. */
+  /** For `batch=true`: the event with which a long poll from the next index would be answered at once. */
   readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined
   /** Whether rights that were changed since the start still allow it. */
   readonly mayRead: () => boolean
@@ -62,7 +62,7 @@ type Reader = {
   written: number
   /** The client has not read what was written: nothing more is taken until it has. */
   isBlocked: boolean
-  /** Stands in the line of those with something to write. */
+  /** Whether the reader is in the queue of those with events to write. */
   isInLine: boolean
   isClosed: boolean
 }
@@ -73,9 +73,9 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
   let line: Reader[] = []
   let next = 0
   let isScheduled = false
-  /** In this turn. */
+  /** Counts the bytes of the current turn. */
   let writtenBytes = 0
-  /** The store's index when the line was last empty or relieved. */
+  /** The store's index when the queue was last empty, or `relieve` last ran. */
   let relievedAt = 0
 
   const close = (reader: Reader): void => {
