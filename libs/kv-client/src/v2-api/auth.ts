@@ -3,9 +3,8 @@
  * @see docs/rules/etcd-v2.md §4.3
  */
 import * as v from 'valibot'
-import { optionalArray, optionalString, parseBody } from './json.ts'
+import { optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
 import type { V2Signal } from './keys.ts'
-import { plainRefusal } from './members.ts'
 import type { Requester, V2Call, V2Response } from './requester.ts'
 import { escapePath } from './target.ts'
 

@@ -1,6 +1,6 @@
 /** Parses the JSON bodies of the members, auth and health APIs. */
 import * as v from 'valibot'
-import { notEtcd } from './failure.ts'
+import { notEtcd, refused } from './failure.ts'
 
 /** A string; absent and `null` mean the empty string. */
 export const optionalString = v.nullish(v.string(), '')
@@ -30,6 +30,11 @@ export function tryParseBody<Schema extends v.GenericSchema>(
 /** The message of an error body; `undefined` if the body is not etcd's, such as a proxy's error page. */
 export const messageIn = (text: string): string | undefined =>
   tryParseBody(v.object({ message: v.string() }), text)?.message
+
+/** Creates the error for a response that has only a message, and no etcd error code. */
+export function plainRefusal({ status, text }: { readonly status: number; readonly text: string }) {
+  return refused({ kind: 'plain', status, message: messageIn(text) })
+}
 
 /** `undefined` for invalid JSON, and for an array, which valibot would accept as an object. */
 function parseJson(text: string): unknown {

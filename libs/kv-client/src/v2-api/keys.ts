@@ -6,8 +6,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcd, refused } from './failure.ts'
-import { messageIn } from './json.ts'
-import { plainRefusal } from './members.ts'
+import { messageIn, plainRefusal } from './json.ts'
 import type { Requester, V2Call, V2Response } from './requester.ts'
 import { encodeFields, type Fields, keyTarget, type V2Value } from './target.ts'
 

@@ -3,8 +3,7 @@
  * @see docs/rules/etcd-v2.md §3.1
  */
 import * as v from 'valibot'
-import { refused } from './failure.ts'
-import { messageIn, optionalArray, optionalString, parseBody } from './json.ts'
+import { optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import type { Requester, V2Response } from './requester.ts'
 import { escapePath } from './target.ts'
@@ -82,9 +81,4 @@ export function createV2Members(requester: Requester): V2Members {
 function expect(answer: V2Response, wanted: number): V2Response {
   if (answer.status === wanted) return answer
   throw plainRefusal(answer)
-}
-
-/** Creates the error for a response that has only a message, and no etcd error code. */
-export function plainRefusal({ status, text }: V2Response) {
-  return refused({ kind: 'plain', status, message: messageIn(text) })
 }
