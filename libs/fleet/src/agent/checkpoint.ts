@@ -3,6 +3,7 @@
  * machine key, the launched units and the orders taken. fleetd keeps the file in `/run`, which a reboot clears.
  */
 import { describeError, type Logger } from '@cluster/prelude'
+import * as v from 'valibot'
 
 /** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */
 export type RecordStore = {
@@ -96,41 +97,23 @@ export async function openCheckpointer(
   }
 }
 
+const textsSchema = v.record(v.string(), v.string())
+const checkpointSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({
+    machine: v.string(),
+    bootId: v.string(),
+    presenceRevision: v.optional(v.number()),
+    launched: textsSchema,
+    starting: v.array(v.string()),
+    orders: textsSchema,
+    kept: textsSchema,
+  }),
+)
+
 /** Returns `undefined` if the text is not a valid checkpoint. */
-export function decodeCheckpoint(text: string): Checkpoint | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    return undefined
-  }
-  if (typeof value !== 'object' || value === null) return undefined
-  const { machine, bootId, presenceRevision, launched, starting, orders, kept } = { ...noFields, ...value }
-  if (typeof machine !== 'string' || typeof bootId !== 'string') return undefined
-  if (typeof launched !== 'object' || launched === null) return undefined
-  return {
-    machine,
-    bootId,
-    launched: textsOf(launched),
-    // Earlier versions remembered none of these.
-    starting: Array.isArray(starting) ? starting.filter((unit) => typeof unit === 'string') : [],
-    orders: typeof orders === 'object' && orders !== null ? textsOf(orders) : {},
-    kept: typeof kept === 'object' && kept !== null ? textsOf(kept) : {},
-    ...(typeof presenceRevision === 'number' ? { presenceRevision } : {}),
-  }
-}
-
-const textsOf = (fields: object): Readonly<Record<string, string>> =>
-  Object.fromEntries(
-    Object.entries(fields).flatMap(([name, text]) => (typeof text === 'string' ? [[name, text] as const] : [])),
-  )
-
-const noFields: Readonly<Record<keyof Checkpoint, unknown>> = {
-  machine: undefined,
-  bootId: undefined,
-  presenceRevision: undefined,
-  launched: undefined,
-  starting: undefined,
-  orders: undefined,
-  kept: undefined,
+function decodeCheckpoint(text: string): Checkpoint | undefined {
+  const parsed = v.safeParse(checkpointSchema, text)
+  return parsed.success ? parsed.output : undefined
 }

@@ -5,17 +5,18 @@
  */
 import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import { type BrakePolicy, type BrakeReason, brakeText, type Policy } from '@cluster/scheduler'
+import type { BrakePolicy, Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type BrakeRecord, encodeBrakeRecord, engineVersion } from '../registry/codec.ts'
+import { engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { wakes } from '../registry/keys.ts'
 import type { StoreHealth } from '../store-health.ts'
 import { runYielding } from '../yielding.ts'
-import { type BrakeVerdict, createBrakeTracker } from './brake-tracker.ts'
+import { createBrakeReporter } from './brake-reporter.ts'
+import { createBrakeTracker } from './brake-tracker.ts'
 import { createChangeBuffer } from './change-buffer.ts'
 import { executeClusterTask } from './execute.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
@@ -70,12 +71,12 @@ export function createEngine(options: EngineOptions): Engine {
   let wasTooOld = false
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
   let bouncedBefore: ReadonlySet<string> = new Set()
-  let saidHeld = ''
 
   const wrote = (revision: Revision): void => {
     lastWrite = { revision, atMs: clock.monotonicMs() }
     observed.wrote(revision)
   }
+  const brakeReporter = createBrakeReporter({ registry, events, clock, onWrite: wrote })
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
@@ -98,7 +99,7 @@ export function createEngine(options: EngineOptions): Engine {
     if (standing === 'follows') {
       held.forget()
       brakes.forget()
-      saidHeld = ''
+      brakeReporter.reset()
       return intervalMs
     }
     if (!didLeadBefore) brakes.takeOver(view)
@@ -108,7 +109,7 @@ export function createEngine(options: EngineOptions): Engine {
 
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
-    const absent = absentMachines(view, placed.on, startedMs)
+    const absent = absentMachines(options, view, placed.on, startedMs)
     const verdict = brakes.evaluate({
       view,
       nowMs: startedMs,
@@ -118,7 +119,7 @@ export function createEngine(options: EngineOptions): Engine {
       preview: () => held.preview(new Set(absent.unconfirmed)),
     })
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
-    sayBrake(verdict)
+    brakeReporter.log(verdict)
     const tasks = await runYielding(held.plan(new Set([...absent.unconfirmed, ...verdict.withheld])))
     const bounced = new Set<string>()
     for (const task of tasks) {
@@ -140,52 +141,11 @@ export function createEngine(options: EngineOptions): Engine {
       await election.renew(signal)
     }
     bouncedBefore = bounced
-    await tellBrake(view, verdict, placed.on, signal)
+    if (!signal.aborted && election.holds()) await brakeReporter.publish(view, verdict, placed.on, signal)
     await collectGarbage(view, signal)
     events.engineRound({ seconds: (clock.monotonicMs() - startedMs) / 1000, tasks: tasks.length })
     return Math.min(intervalMs, absent.lookAgainInMs)
   }
-
-  const sayBrake = ({ state, wasReleased }: BrakeVerdict): void => {
-    if (state.kind === 'held') {
-      const machines = state.reason.lostMachines
-      const isNews = saidHeld !== machines.join()
-      saidHeld = machines.join()
-      events.brakeHolds({ text: brakeText(state.reason), machines, units: state.reason.wouldMove }, isNews)
-    } else if (state.kind === 'idle') {
-      if (saidHeld !== '') events.brakeEnds({ how: wasReleased ? 'somebody released it' : 'the machines are back' })
-      saidHeld = ''
-    }
-  }
-
-  /** Brings what the registry says of the brake up to date, for every API and for the next leader. */
-  const tellBrake = async (
-    view: ClusterView,
-    { state }: BrakeVerdict,
-    unitsOn: ReadonlyMap<string, number>,
-    signal: AbortSignal,
-  ): Promise<void> => {
-    if (signal.aborted || !election.holds()) return
-    if (state.kind !== 'as-before') {
-      const record = state.kind === 'held' ? recordOf(state.reason, view) : undefined
-      if (!isSameRecord(record, view.brake)) {
-        const revision = await registry.writeBrake(record, signal)
-        if (revision !== undefined) wrote(revision)
-      }
-    }
-    // A release is for the machines that were away then, and for as long as they are.
-    const release = view.brakeRelease
-    if (release === undefined) return
-    const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))
-    if (left.length > 0 && release.machines.every((id) => !view.machines.has(id))) return
-    const narrowed = await registry.narrowBrakeRelease(release, left, signal)
-    if (narrowed.ok) wrote(narrowed.value)
-  }
-
-  const recordOf = (reason: BrakeReason, { brake }: ClusterView): BrakeRecord => ({
-    ...reason,
-    sinceMs: brake?.sinceMs ?? clock.nowMs(),
-  })
 
   const campaign = async (view: ClusterView, signal: AbortSignal): Promise<'leads' | 'follows'> => {
     const isLost = (id: string): boolean =>
@@ -204,23 +164,6 @@ export function createEngine(options: EngineOptions): Engine {
       didLead = doesLead
     }
     return standing
-  }
-
-  /** The unregistered machines that still have units, split by whether their loss is confirmed. */
-  const absentMachines = (view: ClusterView, unitsOn: ReadonlyMap<string, number>, nowMs: number): AbsentMachines => {
-    const unconfirmed: string[] = []
-    const lost: string[] = []
-    let lookAgainInMs = Number.POSITIVE_INFINITY
-    for (const id of unitsOn.keys()) {
-      if (view.machines.has(id)) continue
-      const graceMs = policy.lossGrace === 'none' ? nowMs : observed.losses.confirmedAtMs(id, health.healthySinceMs())
-      if (graceMs !== undefined && graceMs <= nowMs) lost.push(id)
-      else {
-        unconfirmed.push(id)
-        if (graceMs !== undefined) lookAgainInMs = Math.min(lookAgainInMs, graceMs - nowMs)
-      }
-    }
-    return { unconfirmed, lost, lookAgainInMs }
   }
 
   const collectGarbage = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
@@ -248,5 +191,20 @@ type AbsentMachines = {
   readonly lookAgainInMs: number
 }
 
-const isSameRecord = (one: BrakeRecord | undefined, other: BrakeRecord | undefined): boolean =>
-  (one && encodeBrakeRecord(one)) === (other && encodeBrakeRecord(other))
+  /** The unregistered machines that still have units, split by whether their loss is confirmed. */
+  function absentMachines({ policy, observed, health }: EngineOptions, view: ClusterView, unitsOn: ReadonlyMap<string, number>, nowMs: number): AbsentMachines {
+    const unconfirmed: string[] = []
+    const lost: string[] = []
+    let lookAgainInMs = Number.POSITIVE_INFINITY
+    for (const id of unitsOn.keys()) {
+      if (view.machines.has(id)) continue
+      const graceMs = policy.lossGrace === 'none' ? nowMs : observed.losses.confirmedAtMs(id, health.healthySinceMs())
+      if (graceMs !== undefined && graceMs <= nowMs) lost.push(id)
+      else {
+        unconfirmed.push(id)
+        if (graceMs !== undefined) lookAgainInMs = Math.min(lookAgainInMs, graceMs - nowMs)
+      }
+    }
+    return { unconfirmed, lost, lookAgainInMs }
+  }
+
