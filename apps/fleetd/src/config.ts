@@ -22,7 +22,7 @@ import {
 } from '@cluster/daemon'
 import { defaultPrefix } from '@cluster/fleet'
 import { defaultConfigFile, defaultProcessDirectory } from '@cluster/fleet-api'
-import { type BrakePolicy, defaultBrakePolicy, metadataRemarks } from '@cluster/scheduler'
+import { type BrakePolicy, defaultBrakePolicy, metadataWarnings } from '@cluster/scheduler'
 import { parseNet4 } from '@cluster/subnet'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
@@ -106,7 +106,7 @@ const options = {
   metadata: mapFlag({
     help: 'properties that units can require, such as disk=ssd',
     default: new Map(),
-    warnings: metadataRemarks,
+    warnings: metadataWarnings,
   }),
   agentTtl: durationFlag({
     help: 'time without a heartbeat after which this machine counts as lost',

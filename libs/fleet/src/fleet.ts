@@ -204,7 +204,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     machine: id,
     log,
     losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
-    looseAfterMs: ttlMs,
+    stallTimeoutMs: ttlMs,
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
   const checkpointer = await openCheckpointer(

@@ -21,7 +21,7 @@ const observe = (kv: Kv, clock: ManualClock, log: Logger = silentLogger): Observ
     random: seededRandom(1),
     log,
     losses: { ttlMs: 6000, deletedGraceMs: 2000 },
-    looseAfterMs: 6000,
+    stallTimeoutMs: 6000,
   })
 
 it('a burst of own writes that all come back, each late, is no sign of a loose watch; one that stays away is', async () => {

@@ -50,7 +50,7 @@ export type ObservedClusterOptions = {
   readonly log: Logger
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
   /** How long a write by this process may be missing from the view before the watch is restarted. */
-  readonly looseAfterMs: number
+  readonly stallTimeoutMs: number
   /** If given, the view has only this machine's slice: these units, and those in the leader's assignment. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
 }
@@ -68,7 +68,7 @@ export function createObservedCluster({
   random,
   log,
   losses: lossTimes,
-  looseAfterMs,
+  stallTimeoutMs,
   loadedUnits,
 }: ObservedClusterOptions): ObservedCluster {
   const reader = createViewReader(keyspace)
@@ -150,11 +150,11 @@ export function createObservedCluster({
     const both = AbortSignal.any([signal, session.signal])
     const watchDog = async (): Promise<void> => {
       while (!both.aborted) {
-        await clock.sleep(looseAfterMs / 2, both)
+        await clock.sleep(stallTimeoutMs / 2, both)
         if (unseen === undefined || followedTo === undefined) continue
         const behindMs = clock.monotonicMs() - unseen.sinceMs
-        const isSilent = clock.monotonicMs() - heardAtMs >= looseAfterMs
-        if (behindMs < (isSilent ? looseAfterMs / 2 : looseAfterMs)) continue
+        const isSilent = clock.monotonicMs() - heardAtMs >= stallTimeoutMs
+        if (behindMs < (isSilent ? stallTimeoutMs / 2 : stallTimeoutMs)) continue
         log.warn('the watch of the store is behind, reading again', { behindMs })
         // Suspend stall detection until the resync is complete, however long it takes.
         followedTo = undefined

@@ -10,7 +10,7 @@ import type { JournalEntry } from '@cluster/unit-manager'
 import { FleetError } from './errors.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
-import { countOr, lineOr, objectOr, readFields } from './registry/stored-value.ts'
+import { asObject, readFields, sanitizeCount, sanitizeLine } from './registry/stored-value.ts'
 
 export type LogQuery = {
   readonly unit: string
@@ -85,8 +85,8 @@ export function createRemoteLogs({
     const fields = question === undefined ? undefined : readFields(question.value)
     if (fields?.ok !== true) return
     const [unit, lines, afterMs] = [
-      lineOr(fields.value.get('unit')),
-      countOr(fields.value.get('lines')),
+      sanitizeLine(fields.value.get('unit')),
+      sanitizeCount(fields.value.get('lines')),
       fields.value.get('afterms'),
     ]
     const after = typeof afterMs === 'number' ? afterMs : undefined
@@ -139,17 +139,17 @@ function readAnswer(value: string, unit: string, machine: string): readonly Flee
   const fields = readFields(value)
   const lines = fields.ok ? fields.value.get('lines') : undefined
   if (!Array.isArray(lines)) {
-    throw cannotRead(unit, machine, fields.ok ? lineOr(fields.value.get('problem')) : fields.error.message)
+    throw cannotRead(unit, machine, fields.ok ? sanitizeLine(fields.value.get('problem')) : fields.error.message)
   }
   // The reply is untrusted, like every value in the store.
   return lines.map((line: unknown) => {
-    const { timeMs, message, program, pid, priority } = objectOr(line)
+    const { timeMs, message, program, pid, priority } = asObject(line)
     return {
       timeMs: typeof timeMs === 'number' ? timeMs : 0,
       message: typeof message === 'string' ? message : '',
-      program: program === undefined ? undefined : lineOr(program),
-      pid: pid === undefined ? undefined : countOr(pid),
-      priority: priority === undefined ? undefined : countOr(priority),
+      program: program === undefined ? undefined : sanitizeLine(program),
+      pid: pid === undefined ? undefined : sanitizeCount(pid),
+      priority: priority === undefined ? undefined : sanitizeCount(priority),
     }
   })
 }

@@ -17,7 +17,7 @@ export type Replan = {
 }
 
 /** The result of a dry run. */
-export type Attempt = Replan & {
+export type DryRun = Replan & {
   /** Units that would get another machine, in task order. `from` is absent if the unit had none. */
   readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
   /**
@@ -32,7 +32,7 @@ export type Attempt = Replan & {
 }
 
 /** Plans the changes and restores the model afterwards. @param plan plans the model's current state */
-export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => Replan): Attempt {
+export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => Replan): DryRun {
   const { dirty, machines, stored, units } = model
   const { review } = dirty
   const orphans = [...stored.orphans]
@@ -51,7 +51,7 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   stored.noteChanges(storedBefore)
   const replan = plan()
   stored.noteChanges(undefined)
-  const moves: Attempt['moves'][number][] = []
+  const moves: DryRun['moves'][number][] = []
   for (const [name, from] of named) noteMove(moves, units.byName(name), from)
   for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(moves, entry, from)
   const answer = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
@@ -117,10 +117,10 @@ function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterCha
 export const unitWithMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
   unit.machine === storedMachine ? unit : { ...unit, machine: storedMachine }
 
-function changedLoads(notes: LoadChanges, { machines }: ClusterModel): Attempt['loads'] {
+function changedLoads(notes: LoadChanges, { machines }: ClusterModel): DryRun['loads'] {
   const left = new Set<string>()
   for (const [{ machine, isGone }, before] of notes) if (isGone && before !== undefined) left.add(machine.id)
-  const changed: Attempt['loads'][number][] = []
+  const changed: DryRun['loads'][number][] = []
   for (const [{ machine, isGone, load }, before] of notes) {
     // A machine that left and rejoined has a new entry with the same ID.
     if (before === undefined && (isGone || left.has(machine.id))) continue
@@ -130,7 +130,7 @@ function changedLoads(notes: LoadChanges, { machines }: ClusterModel): Attempt['
   return changed.sort((one, other) => compareText(one.machine, other.machine))
 }
 
-function noteMove(moves: Attempt['moves'][number][], entry: UnitEntry | undefined, from: string | undefined): void {
+function noteMove(moves: DryRun['moves'][number][], entry: UnitEntry | undefined, from: string | undefined): void {
   const to = entry?.storedMachine
   if (entry !== undefined && to !== undefined && to !== from) moves.push({ unit: entry.unit.name, from, to })
 }

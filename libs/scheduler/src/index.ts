@@ -6,17 +6,17 @@
  */
 
 export type { ClusterChange } from './change.ts'
-export type { Attempt, Replan } from './dry-run.ts'
+export type { DryRun, Replan } from './dry-run.ts'
 export { SchedulerError, type SchedulerErrorCode } from './errors.ts'
 export { explain } from './explain/explain.ts'
 export type { ExplainOptions, Explanation, MachineExplanation, PeerState, Situation } from './explain/explanation.ts'
-export { findRemedies, type Remedy, type RemedyLimits, type Repair, remedyText } from './explain/remedies.ts'
+export { findRemedies, type Remedy, type RemedyAction, type RemedyLimits, remedyText } from './explain/remedies.ts'
 export {
   explainUnplaced,
+  type LossOutcome,
+  type LossProgress,
   loseMachines,
   type MachineSets,
-  type SetOutcome,
-  type SetsProgress,
   whatIf,
   worstLoss,
 } from './explain/what-if.ts'
@@ -53,9 +53,9 @@ export {
   defaultBrakePolicy,
 } from './rules/brake.ts'
 export { checkPlacement, checkPlan, type PlanViolation } from './rules/check-plan.ts'
-export { drainMachines, isPlannedWith, withoutDrained } from './rules/drain.ts'
-export { type MissingMetadata, metadataRemarks } from './rules/metadata.ts'
+export { drainMachines, isNotDrained, withoutDrained } from './rules/drain.ts'
+export { type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export type { MachineVerdict, Verdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'
 export { type MachineTarget, type OwnMachine, targetUnits } from './rules/target-units.ts'
-export { createTriggerAffinity, withCompanions } from './rules/trigger-affinity.ts'
+export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

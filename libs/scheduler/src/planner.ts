@@ -4,7 +4,7 @@
  */
 
 import type { ClusterChange } from './change.ts'
-import { type Attempt, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
+import { type DryRun, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { byName } from './indexes/entries.ts'
 import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
@@ -28,7 +28,7 @@ export type Planner = {
   /** Like `apply` for several changes, with one plan after the last of them. */
   readonly applyAll: (changes: Iterable<ClusterChange>) => Replan
   /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
-  readonly attempt: (changes: readonly ClusterChange[]) => Attempt
+  readonly attempt: (changes: readonly ClusterChange[]) => DryRun
   /** Plans another round without any change, for policies that plan one round at a time. */
   readonly round: () => Replan
   /** The unit, with its machine after all planned tasks. */

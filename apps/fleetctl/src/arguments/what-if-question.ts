@@ -3,7 +3,7 @@
 import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import type { WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
-import { metadataRemarks } from '@cluster/scheduler'
+import { metadataWarnings } from '@cluster/scheduler'
 
 /** The flags of `what-if` that are part of the question. */
 export const questionFlags = {
@@ -124,7 +124,7 @@ function parseAddMachine(
     if (at < 1) return wrong(`--metadata takes KEY=VALUE, not ${pair}`, example)
     metadata.push([pair.slice(0, at), pair.slice(at + 1)])
   }
-  const [remark] = metadataRemarks(flags.metadata.join(','))
+  const [remark] = metadataWarnings(flags.metadata.join(','))
   if (remark !== undefined) return wrong(`--metadata: ${remark}`, example)
   return ok({ kind: 'add-machine', count, metadata: Object.fromEntries(metadata) })
 }

@@ -34,7 +34,7 @@ import {
   whatIfErrorLines,
 } from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
-import { createPlanner, type Planner, type SetOutcome, type SetsProgress, whatIfLost } from '@cluster/scheduler'
+import { createPlanner, type Planner, type LossOutcome, type LossProgress, whatIfLost } from '@cluster/scheduler'
 import { parseQuestion, questionFlags, type UnresolvedQuestion } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
@@ -188,7 +188,7 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   const { context, planner, snapshot, options } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
-  const each: SetOutcome[] = []
+  const each: LossOutcome[] = []
   const steps = whatIfLost(planner, sets)
   const { last, isComplete } = await runYielding(
     setNames(asking) === undefined ? steps : collectOutcomes(steps, each),
@@ -215,14 +215,14 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
 }
 
 /** Collects the outcome of every set into `each`. Used only with `--by`, which yields few sets. */
-function* collectOutcomes(steps: Iterable<SetsProgress>, each: SetOutcome[]): Generator<SetsProgress, void, undefined> {
+function* collectOutcomes(steps: Iterable<LossProgress>, each: LossOutcome[]): Generator<LossProgress, void, undefined> {
   for (const step of steps) {
     if (step.latest !== undefined) each.push(step.latest)
     yield step
   }
 }
 
-const progressText = ({ done, total, failing, worst }: SetsProgress): string => {
+const progressText = ({ done, total, failing, worst }: LossProgress): string => {
   const unplaced = worst?.outcome.newlyUnplaced.length ?? 0
   const so =
     failing === 0
@@ -232,9 +232,9 @@ const progressText = ({ done, total, failing, worst }: SetsProgress): string => 
 }
 
 type SetsAnswer = {
-  readonly last: SetsProgress
+  readonly last: LossProgress
   readonly isComplete: boolean
-  readonly each: readonly SetOutcome[]
+  readonly each: readonly LossOutcome[]
   readonly consequences: Consequences | undefined
 }
 
@@ -260,7 +260,7 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
 /** At most this many sets are shown, the worst first. */
 const shownMax = 20
 
-function setsTable(each: readonly SetOutcome[], nameOf: (machines: readonly string[]) => string, all: boolean): string {
+function setsTable(each: readonly LossOutcome[], nameOf: (machines: readonly string[]) => string, all: boolean): string {
   const sorted = [...each].sort(
     ({ outcome: one }, { outcome: other }) =>
       other.newlyUnplaced.length - one.newlyUnplaced.length || other.moves.length - one.moves.length,
@@ -277,7 +277,7 @@ function setsTable(each: readonly SetOutcome[], nameOf: (machines: readonly stri
   return renderTable([['  SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE'], ...rows]) + more
 }
 
-const plainSets = (each: readonly SetOutcome[], worst: SetOutcome | undefined): string =>
+const plainSets = (each: readonly LossOutcome[], worst: LossOutcome | undefined): string =>
   (each.length > 0 ? each : worst === undefined ? [] : [worst])
     .map(({ machines, outcome }) =>
       ['set', machines.join(','), outcome.moves.length, outcome.newlyUnplaced.length].join('\t'),
@@ -289,7 +289,7 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: S
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
-  const setJson = ({ machines, outcome }: SetOutcome) => ({
+  const setJson = ({ machines, outcome }: LossOutcome) => ({
     name: nameOf?.(machines) ?? null,
     machines,
     moves: outcome.moves.length,

@@ -1,5 +1,5 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
-import { type ClusterState, isTargetState, type Machine, type Unit, withCompanions } from '@cluster/scheduler'
+import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitRules } from '@cluster/unit-file'
 
 /** The fields of an API unit that explanations need. */
@@ -63,7 +63,7 @@ export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): Cluste
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
 export const plannedUnits = (units: readonly ListedUnit[]): readonly Unit[] =>
-  withCompanions(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
+  withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
 
 const plannedUnit = ({ name, options, targetState, machineId }: ListedUnit, rules?: UnitRules): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)

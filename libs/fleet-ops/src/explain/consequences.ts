@@ -2,14 +2,14 @@
  * Summarises the scheduler's plan for a set of changes: moves, loads, and why units would be left without a machine.
  */
 import {
-  type Attempt,
   type ClusterChange,
+  type DryRun,
   drainMachines,
   explain,
+  type LossOutcome,
   loseMachines,
   type Planner,
   plannerAfter,
-  type SetOutcome,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { sourcesIn, type UnitSource } from '../files/unit-source.ts'
@@ -32,7 +32,7 @@ export type LoadSummary = {
 }
 
 export type Consequences = {
-  readonly moves: Attempt['moves']
+  readonly moves: DryRun['moves']
   /** Moving units that have exited by themselves. They are not run again on their new machine. */
   readonly ended: readonly string[]
   /** Units that are scheduled now, or are new, and would be unschedulable. */
@@ -71,7 +71,7 @@ export function consequencesOf(
   planner: Planner,
   { changes, drained = [], sources = new Map() }: Scenario,
   snapshot: ClusterSnapshot,
-  given?: Attempt,
+  given?: DryRun,
 ): Consequences {
   const draining = drainingBeside(changes, snapshot)
   const attempt = given ?? planner.attempt([...drainMachines(draining), ...changes])
@@ -103,7 +103,7 @@ function drainingBeside(changes: readonly ClusterChange[], { state }: ClusterSna
 }
 
 /** Corrects the loads of drained machines: the planner treats them as empty, but units that do not move stay. */
-function loadsWithDrained(planner: Planner, { moves, loads }: Attempt, drained: readonly string[]): Attempt['loads'] {
+function loadsWithDrained(planner: Planner, { moves, loads }: DryRun, drained: readonly string[]): DryRun['loads'] {
   const leaving = new Map<string, number>()
   for (const { from } of moves) if (from !== undefined) leaving.set(from, (leaving.get(from) ?? 0) + 1)
   return loads.flatMap((load) => {
@@ -133,7 +133,7 @@ function explained(
   })
 }
 
-function summaries(planner: Planner, changed: Attempt['loads']): Pick<Consequences, 'before' | 'after'> {
+function summaries(planner: Planner, changed: DryRun['loads']): Pick<Consequences, 'before' | 'after'> {
   const before = new Map(planner.machines().map(({ id }) => [id, planner.loadOf(id) ?? 0]))
   const after = new Map(before)
   for (const { machine, after: load } of changed) {
@@ -156,6 +156,6 @@ function summaryOf(loads: ReadonlyMap<string, number>): LoadSummary {
 /** Predicts the effect of losing one set of machines from `whatIfLost`. */
 export const consequencesOfLoss = (
   planner: Planner,
-  { machines, outcome }: SetOutcome,
+  { machines, outcome }: LossOutcome,
   snapshot: ClusterSnapshot,
 ): Consequences => consequencesOf(planner, { changes: loseMachines(machines) }, snapshot, outcome)

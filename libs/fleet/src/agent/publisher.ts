@@ -187,11 +187,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
     let nextMs = Math.min(refreshMs, changesAtMs - nowMs)
     for (const [unit, last] of published) {
       if (last.state === undefined && last.heartbeatAtMs === undefined) published.delete(unit)
-      const oldestMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs)
-      nextMs = Math.min(nextMs, oldestMs + refreshMs - nowMs)
-      if (last.stoppedAtMs !== undefined) nextMs = Math.min(nextMs, last.stoppedAtMs + stopDelayMs - nowMs)
-      const changeAtMs = nextChangeAtMs(last)
-      if (changeAtMs > nowMs) nextMs = Math.min(nextMs, changeAtMs - nowMs)
+      nextMs = Math.min(nextMs, nextWriteAtMs(last, nowMs, refreshMs) - nowMs)
     }
     return didFail ? retryAfterMs : Math.max(50, nextMs)
   }
@@ -210,3 +206,11 @@ export function createPublisher(options: PublisherOptions): Publisher {
 }
 
 const textOfEnd = (end: EndedRun | undefined): string => (end === undefined ? '' : encodeEndedRun(end))
+
+/** When a unit may need its next write without any event: a refresh, a delayed stop, or a rate-limited change. */
+function nextWriteAtMs(last: Published, nowMs: number, refreshMs: number): number {
+  const refreshAtMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs) + refreshMs
+  const stopAtMs = (last.stoppedAtMs ?? Number.POSITIVE_INFINITY) + stopDelayMs
+  const changeAtMs = nextChangeAtMs(last)
+  return Math.min(refreshAtMs, stopAtMs, changeAtMs > nowMs ? changeAtMs : Number.POSITIVE_INFINITY)
+}

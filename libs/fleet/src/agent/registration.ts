@@ -152,15 +152,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
     const isAlive = nowMs > expiredMs + 1000
     if (isDisplaced || (!isFirst && !isAlive)) return
     isDisplaced = isAlive
-    const other = found === undefined ? undefined : decodeMachine(found.value)
-    const at = other?.ok === true && other.value.publicIp !== '' ? ` at ${other.value.publicIp}` : ''
-    const reason = isAlive
-      ? new FleetError('fleet/machine-id-in-use', `another live machine${at} uses the machine ID ${ownId}`, {
-          hint: 'give this machine an ID of its own: rm /etc/machine-id, systemd-machine-id-setup, reboot',
-        })
-      : new FleetError('fleet/machine-id-in-use', `a key of machine ${ownId}${at} stands in the registry`, {
-          hint: `if it is of an earlier run of this daemon it expires within ${Math.round((expiredMs - nowMs) / 1000)} s`,
-        })
+    const reason = idInUse(ownId, found, isAlive ? undefined : expiredMs - nowMs)
     lastError = reason
     events.registrationRefused({ machine: ownId, reason: `${reason.message}; ${reason.hint}` })
   }
@@ -207,4 +199,17 @@ export function createRegistration(options: RegistrationOptions): Registration {
     },
     deregister: (signal) => agent.removeMachine(ownId, signal),
   }
+}
+
+/** @param expiresInMs when the conflicting key should expire; `undefined` if a live machine is known to renew it */
+function idInUse(ownId: string, found: KvEntry | undefined, expiresInMs: number | undefined): FleetError {
+  const other = found === undefined ? undefined : decodeMachine(found.value)
+  const at = other?.ok === true && other.value.publicIp !== '' ? ` at ${other.value.publicIp}` : ''
+  return expiresInMs === undefined
+    ? new FleetError('fleet/machine-id-in-use', `another live machine${at} uses the machine ID ${ownId}`, {
+        hint: 'give this machine an ID of its own: rm /etc/machine-id, systemd-machine-id-setup, reboot',
+      })
+    : new FleetError('fleet/machine-id-in-use', `a key of machine ${ownId}${at} stands in the registry`, {
+        hint: `if it is of an earlier run of this daemon it expires within ${Math.round(expiresInMs / 1000)} s`,
+      })
 }

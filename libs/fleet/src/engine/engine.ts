@@ -70,7 +70,7 @@ export function createEngine(options: EngineOptions): Engine {
   let didLead = false
   let wasTooOld = false
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
-  let bouncedBefore: ReadonlySet<string> = new Set()
+  let conflictedBefore: ReadonlySet<string> = new Set()
 
   const wrote = (revision: Revision): void => {
     lastWrite = { revision, atMs: clock.monotonicMs() }
@@ -121,17 +121,17 @@ export function createEngine(options: EngineOptions): Engine {
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
     brakeReporter.log(verdict)
     const tasks = await runYielding(held.plan(new Set([...absent.unconfirmed, ...verdict.withheld])))
-    const bounced = new Set<string>()
+    const conflicted = new Set<string>()
     for (const task of tasks) {
       if (signal.aborted || !election.holds()) break
       const outcome = await executeClusterTask(registry, task, signal)
-      if (outcome.kind === 'bounced') {
+      if (outcome.kind === 'conflicted') {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
-        bounced.add(what)
+        conflicted.add(what)
         // A repeated conflict has a cause outside the view, such as a foreign directory. Skip this task and go on with
         // the others.
-        if (bouncedBefore.has(what)) continue
+        if (conflictedBefore.has(what)) continue
         break
       }
       wrote(outcome.revision)
@@ -140,7 +140,7 @@ export function createEngine(options: EngineOptions): Engine {
       // Thousands of tasks take longer than the lease TTL.
       await election.renew(signal)
     }
-    bouncedBefore = bounced
+    conflictedBefore = conflicted
     if (!signal.aborted && election.holds()) await brakeReporter.publish(view, verdict, placed.on, signal)
     await collectGarbage(view, signal)
     events.engineRound({ seconds: (clock.monotonicMs() - startedMs) / 1000, tasks: tasks.length })
@@ -191,20 +191,24 @@ type AbsentMachines = {
   readonly lookAgainInMs: number
 }
 
-  /** The unregistered machines that still have units, split by whether their loss is confirmed. */
-  function absentMachines({ policy, observed, health }: EngineOptions, view: ClusterView, unitsOn: ReadonlyMap<string, number>, nowMs: number): AbsentMachines {
-    const unconfirmed: string[] = []
-    const lost: string[] = []
-    let lookAgainInMs = Number.POSITIVE_INFINITY
-    for (const id of unitsOn.keys()) {
-      if (view.machines.has(id)) continue
-      const graceMs = policy.lossGrace === 'none' ? nowMs : observed.losses.confirmedAtMs(id, health.healthySinceMs())
-      if (graceMs !== undefined && graceMs <= nowMs) lost.push(id)
-      else {
-        unconfirmed.push(id)
-        if (graceMs !== undefined) lookAgainInMs = Math.min(lookAgainInMs, graceMs - nowMs)
-      }
+/** The unregistered machines that still have units, split by whether their loss is confirmed. */
+function absentMachines(
+  { policy, observed, health }: EngineOptions,
+  view: ClusterView,
+  unitsOn: ReadonlyMap<string, number>,
+  nowMs: number,
+): AbsentMachines {
+  const unconfirmed: string[] = []
+  const lost: string[] = []
+  let lookAgainInMs = Number.POSITIVE_INFINITY
+  for (const id of unitsOn.keys()) {
+    if (view.machines.has(id)) continue
+    const graceMs = policy.lossGrace === 'none' ? nowMs : observed.losses.confirmedAtMs(id, health.healthySinceMs())
+    if (graceMs !== undefined && graceMs <= nowMs) lost.push(id)
+    else {
+      unconfirmed.push(id)
+      if (graceMs !== undefined) lookAgainInMs = Math.min(lookAgainInMs, graceMs - nowMs)
     }
-    return { unconfirmed, lost, lookAgainInMs }
   }
-
+  return { unconfirmed, lost, lookAgainInMs }
+}

@@ -5,7 +5,7 @@ import type { EngineWrites } from '../registry/engine-writes.ts'
 export type TaskOutcome =
   | { readonly kind: 'done'; readonly revision: Revision }
   /** Another writer has changed the unit, so the rest of the plan is based on an outdated view. */
-  | { readonly kind: 'bounced' }
+  | { readonly kind: 'conflicted' }
 
 /** Executes one task of the engine as one compare-and-set. Errors of the store are thrown. */
 export async function executeClusterTask(
@@ -21,5 +21,5 @@ export async function executeClusterTask(
   // If the key already has the planned value, an earlier write with an unknown outcome has succeeded.
   const found = outcome.error.found
   if (kind === 'schedule' && found?.value === machine) return { kind: 'done', revision: found.revision }
-  return { kind: 'bounced' }
+  return { kind: 'conflicted' }
 }

@@ -4,11 +4,11 @@
  * collected only after a grace period without changes. Pure.
  */
 import type { Revision } from '@cluster/kv'
-import type { ClusterView, KeyAt } from '../registry/cluster-view.ts'
+import type { ClusterView, KeyRevision } from '../registry/cluster-view.ts'
 
 export type Garbage =
   | { readonly kind: 'text'; readonly hash: string; readonly revision: Revision }
-  | { readonly kind: 'leftovers'; readonly unit: string; readonly keys: readonly KeyAt[] }
+  | { readonly kind: 'leftovers'; readonly unit: string; readonly keys: readonly KeyRevision[] }
 
 export type GarbageCollector = {
   /** The garbage whose grace period is over. */

@@ -65,7 +65,7 @@ describe.each([
   ['ours', defaultPolicy],
   ["fleet's", fleetPolicy],
 ])('a held plan under %s rules', (_, policy) => {
-  it('is always that of planning from scratch, whatever was bounced, missed or done by others', () => {
+  it('is always that of planning from scratch, whatever writes failed, were missed or made by others', () => {
     fc.assert(
       fc.property(fc.array(look, { maxLength: 14 }), (history) => {
         const entries = new Map<Key, KvEntry>()

@@ -9,7 +9,7 @@ import {
   type ClusterState,
   type ClusterTask,
   createPlannerYielding,
-  isPlannedWith,
+  isNotDrained,
   type Machine,
   type Planner,
   type Policy,
@@ -81,7 +81,7 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
     const listed = now.machines.get(id)
     const machine = listed && plannedMachine(listed)
     const before = told.get(id)
-    if (machine !== undefined && isPlannedWith(machine)) {
+    if (machine !== undefined && isNotDrained(machine)) {
       return isSameMachine(before, machine) ? undefined : { kind: 'put-machine', machine }
     }
     if (listed === undefined && mayBeAlive.has(id)) {

@@ -46,7 +46,7 @@ export type RegistryMachine = MachineObject & {
 export type RegistryLease = EngineLease & { readonly revision: Revision; readonly ttlSeconds?: number | undefined }
 
 /** A key with the revision of its last write. */
-export type KeyAt = { readonly key: Key; readonly revision: Revision }
+export type KeyRevision = { readonly key: Key; readonly revision: Revision }
 
 export type RegistryProblem = { readonly key: Key; readonly problem: string }
 
@@ -55,7 +55,10 @@ export type ClusterView = {
   readonly units: ReadonlyMap<string, RegistryUnit>
   readonly unreadableUnits: ReadonlyMap<string, UnreadableUnit>
   /** For each unit name without an object, the keys that remain under `job/`. */
-  readonly leftovers: ReadonlyMap<string, { readonly machine?: string | undefined; readonly keys: readonly KeyAt[] }>
+  readonly leftovers: ReadonlyMap<
+    string,
+    { readonly machine?: string | undefined; readonly keys: readonly KeyRevision[] }
+  >
   readonly machines: ReadonlyMap<string, RegistryMachine>
   /** Metadata that was set through the API, also for unregistered machines. An empty value hides a configured one. */
   readonly dynamicMetadata: ReadonlyMap<string, Readonly<Record<string, string>>>

@@ -10,19 +10,19 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file'
 import {
-  countOr,
+  asObject,
   type DecodeError,
-  foldNames,
   isOrderId,
-  lineOr,
-  linesOr,
-  objectOr,
+  lowerCaseFields,
+  parseReport,
   readFields,
   registryLimits,
-  reportOr,
+  sanitizeCount,
+  sanitizeLine,
+  sanitizeLines,
   sanitizeReport,
+  sanitizeTime,
   textsOf,
-  timeOr,
 } from './stored-value.ts'
 
 export type JobObject = { readonly name: string /** 40 hex digits. */; readonly hash: string }
@@ -96,14 +96,14 @@ export function decodeAccess(value: string | undefined): AccessRules {
   if (value === undefined) return { isOn: false, users: new Map() }
   const fields = readFields(value)
   if (!fields.ok) return { isOn: true, users: new Map() }
-  const users = Object.entries(objectOr(fields.value.get('users'))).map(([name, stored]): [string, AccessUser] => {
-    const { roles, tokenHash, passwordId } = objectOr(stored)
+  const users = Object.entries(asObject(fields.value.get('users'))).map(([name, stored]): [string, AccessUser] => {
+    const { roles, tokenHash, passwordId } = asObject(stored)
     return [
       name,
       {
-        roles: linesOr(roles) ?? [],
+        roles: sanitizeLines(roles) ?? [],
         tokenHash: typeof tokenHash === 'string' ? tokenHash : undefined,
-        passwordId: /^[0-9a-f]{32}$/.exec(lineOr(passwordId))?.[0],
+        passwordId: /^[0-9a-f]{32}$/.exec(sanitizeLine(passwordId))?.[0],
       },
     ]
   })
@@ -169,16 +169,16 @@ export function decodeMachine(value: string): Result<MachineObject, DecodeError>
   if (!fields.ok) return fields
   const id = fields.value.get('id')
   if (typeof id !== 'string' || id === '') return err({ message: '"ID" is missing or no text' })
-  const hostName = lineOr(fields.value.get('hostname'))
+  const hostName = sanitizeLine(fields.value.get('hostname'))
   return ok({
     id,
     ...(hostName === '' ? {} : { hostName }),
     ...(fields.value.get('agent') === true ? { isAgent: true } : {}),
     ...(fields.value.get('seesslice') === true && { seesSlice: true }),
-    publicIp: lineOr(fields.value.get('publicip')),
+    publicIp: sanitizeLine(fields.value.get('publicip')),
     metadata: textsOf(fields.value.get('metadata')),
-    engineDisabled: objectOr(fields.value.get('capabilities'))['DISABLE_ENGINE'] === true,
-    version: lineOr(fields.value.get('version')),
+    engineDisabled: asObject(fields.value.get('capabilities'))['DISABLE_ENGINE'] === true,
+    version: sanitizeLine(fields.value.get('version')),
   })
 }
 
@@ -197,14 +197,14 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
 export function decodeUnitState(value: string): Result<UnitState, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
-  const machine = foldNames(objectOr(fields.value.get('machinestate'))).get('id')
-  const report = reportOr(fields.value.get('report'))
+  const machine = lowerCaseFields(asObject(fields.value.get('machinestate'))).get('id')
+  const report = parseReport(fields.value.get('report'))
   return ok({
-    loadState: lineOr(fields.value.get('loadstate')),
-    activeState: lineOr(fields.value.get('activestate')),
-    subState: lineOr(fields.value.get('substate')),
-    machine: lineOr(machine),
-    hash: lineOr(fields.value.get('unithash')),
+    loadState: sanitizeLine(fields.value.get('loadstate')),
+    activeState: sanitizeLine(fields.value.get('activestate')),
+    subState: sanitizeLine(fields.value.get('substate')),
+    machine: sanitizeLine(machine),
+    hash: sanitizeLine(fields.value.get('unithash')),
     report,
   })
 }
@@ -255,12 +255,12 @@ export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): 
 export function decodeEndedRun(value: string): Result<EndedRun, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
-  const hash = lineOr(fields.value.get('hash'))
+  const hash = sanitizeLine(fields.value.get('hash'))
   if (hash === '') return err({ message: '"hash" is missing or no text' })
-  const { reason, order } = reportOr(fields.value.get('report')) ?? {}
+  const { reason, order } = parseReport(fields.value.get('report')) ?? {}
   return ok({
-    machine: lineOr(fields.value.get('machine')),
-    bootId: lineOr(fields.value.get('bootid')),
+    machine: sanitizeLine(fields.value.get('machine')),
+    bootId: sanitizeLine(fields.value.get('bootid')),
     hash,
     reason,
     order,
@@ -280,8 +280,8 @@ export const encodeLease = ({ machine, version }: EngineLease): string =>
 /** A value that is no JSON object is the bare machine ID of an engine without a version. */
 export function decodeLease(value: string): EngineLease {
   const fields = readFields(value)
-  if (!fields.ok) return { machine: lineOr(value), version: 0 }
-  return { machine: lineOr(fields.value.get('machineid')), version: countOr(fields.value.get('version')) }
+  if (!fields.ok) return { machine: sanitizeLine(value), version: 0 }
+  return { machine: sanitizeLine(fields.value.get('machineid')), version: sanitizeCount(fields.value.get('version')) }
 }
 
 /** Marks a machine as unschedulable. Not in fleet. */
@@ -317,15 +317,15 @@ export const encodeBrakeRecord = ({
 export function decodeBrakeRecord(value: string): Result<BrakeRecord, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
-  const lostMachines = linesOr(fields.value.get('lostmachines'))
+  const lostMachines = sanitizeLines(fields.value.get('lostmachines'))
   if (lostMachines === undefined) return err({ message: '"lostMachines" is not a list of texts' })
   return ok({
     lostMachines,
-    wouldMove: countOr(fields.value.get('wouldmove')),
-    moved: countOr(fields.value.get('moved')),
-    allowed: countOr(fields.value.get('allowed')),
-    placedUnits: countOr(fields.value.get('placedunits')),
-    sinceMs: timeOr(fields.value.get('sincems')),
+    wouldMove: sanitizeCount(fields.value.get('wouldmove')),
+    moved: sanitizeCount(fields.value.get('moved')),
+    allowed: sanitizeCount(fields.value.get('allowed')),
+    placedUnits: sanitizeCount(fields.value.get('placedunits')),
+    sinceMs: sanitizeTime(fields.value.get('sincems')),
   })
 }
 
@@ -338,7 +338,7 @@ export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => render
 export function decodeBrakeRelease(value: string): Result<BrakeRelease, DecodeError> {
   const fields = readFields(value)
   if (!fields.ok) return fields
-  const machines = linesOr(fields.value.get('machines'))
+  const machines = sanitizeLines(fields.value.get('machines'))
   return machines === undefined ? err({ message: '"machines" is not a list of texts' }) : ok({ machines })
 }
 
@@ -356,9 +356,9 @@ export const encodeAssignment = ({ machine, units }: Assignment): string =>
 export function decodeAssignment(value: string): Assignment | undefined {
   const fields = readFields(value, registryLimits.unitLengthMax)
   if (!fields.ok) return undefined
-  const units = Object.entries(objectOr(fields.value.get('units'))).filter(([name]) => checkUnitName(name).ok)
+  const units = Object.entries(asObject(fields.value.get('units'))).filter(([name]) => checkUnitName(name).ok)
   return {
-    machine: countOr(fields.value.get('machine')),
-    units: new Map(units.map(([name, at]) => [name, countOr(at)])),
+    machine: sanitizeCount(fields.value.get('machine')),
+    units: new Map(units.map(([name, at]) => [name, sanitizeCount(at)])),
   }
 }

@@ -5,7 +5,7 @@
 import type { Conflict, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import { releaseTtlSeconds } from './api-writes.ts'
-import type { KeyAt, RegistryLease } from './cluster-view.ts'
+import type { KeyRevision, RegistryLease } from './cluster-view.ts'
 import { type BrakeRecord, type BrakeRelease, decodeLease, engineVersion } from './codec.ts'
 import { createKeyClient, type KeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -60,7 +60,7 @@ export type EngineWrites = {
    * Deletes keys that belong to no unit. A key that was written again meanwhile is kept, because its unit is being
    * created.
    */
-  readonly removeLeftovers: (keys: readonly KeyAt[], signal?: AbortSignal) => Promise<void>
+  readonly removeLeftovers: (keys: readonly KeyRevision[], signal?: AbortSignal) => Promise<void>
 }
 
 export function createEngineWrites(kv: Kv, keyspace: Keyspace): EngineWrites {

@@ -39,46 +39,46 @@ export function readFields(
     return err({ message: `no JSON: ${excerpt(value)}` })
   }
   return typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)
-    ? ok(foldNames(parsed))
+    ? ok(lowerCaseFields(parsed))
     : err({ message: `no JSON object: ${excerpt(value)}` })
 }
 
-export const foldNames = (value: object): StoredFields =>
+export const lowerCaseFields = (value: object): StoredFields =>
   new Map(Object.entries(value).map(([name, field]) => [name.toLowerCase(), field]))
 
 /** The value as one line of limited length with visible control characters; `''` if it is not a string. */
-export function lineOr(value: unknown): string {
+export function sanitizeLine(value: unknown): string {
   if (typeof value !== 'string') return ''
   return visibleControls(value.length > lineLengthMax ? `${value.slice(0, lineLengthMax - 1)}…` : value)
 }
 
 /** The value if it is a non-negative safe integer, otherwise 0. */
-export const countOr = (value: unknown): number =>
+export const sanitizeCount = (value: unknown): number =>
   typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : 0
 
 /** The value as milliseconds since 1970; 0 if it is outside the range of `Date`. */
-export const timeOr = (value: unknown): number => (countOr(value) <= 8.64e15 ? countOr(value) : 0)
+export const sanitizeTime = (value: unknown): number => (sanitizeCount(value) <= 8.64e15 ? sanitizeCount(value) : 0)
 
-export const objectOr = (value: unknown): Readonly<Record<string, unknown>> =>
+export const asObject = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : {}
 
 /** The string fields of an object, sanitized. Other fields are dropped. */
 export const textsOf = (value: unknown): Readonly<Record<string, string>> =>
   Object.fromEntries(
-    Object.entries(objectOr(value))
+    Object.entries(asObject(value))
       .filter(([, text]) => typeof text === 'string')
       .slice(0, entriesMax)
-      .map(([name, text]) => [lineOr(name), lineOr(text)]),
+      .map(([name, text]) => [sanitizeLine(name), sanitizeLine(text)]),
   )
 
 /** The value as a list of sanitized lines; `undefined` if it is not an array of strings. */
-export const linesOr = (value: unknown): readonly string[] | undefined =>
+export const sanitizeLines = (value: unknown): readonly string[] | undefined =>
   Array.isArray(value) && value.length <= entriesMax && value.every((each) => typeof each === 'string')
-    ? value.map(lineOr)
+    ? value.map(sanitizeLine)
     : undefined
 
 /** The value as a sanitized unit report; `undefined` if it is not one. */
-export function reportOr(value: unknown): UnitReport | undefined {
+export function parseReport(value: unknown): UnitReport | undefined {
   const report = decodeReport(value)
   return report && sanitizeReport(report)
 }
@@ -86,7 +86,7 @@ export function reportOr(value: unknown): UnitReport | undefined {
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
 export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
   invocation: lineOf(invocation),
-  job: job && { kind: job.kind, result: lineOr(job.result) },
+  job: job && { kind: job.kind, result: sanitizeLine(job.result) },
   order: order !== undefined && isOrderId(order) ? order : undefined,
   hasEnded,
   reason: reason && sanitizeReason(reason),
@@ -98,15 +98,15 @@ export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start
 })
 
 const sanitizeReason = (reason: UnitReason): UnitReason => ({
-  kind: lineOr(reason.kind),
-  text: lineOr(reason.text),
+  kind: sanitizeLine(reason.kind),
+  text: sanitizeLine(reason.text),
   about: lineOf(reason.about),
   line: lineOf(reason.line),
   hint: lineOf(reason.hint),
-  log: reason.log?.slice(0, logLinesMax).map(lineOr),
+  log: reason.log?.slice(0, logLinesMax).map(sanitizeLine),
 })
 
-const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : lineOr(text))
+const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : sanitizeLine(text))
 
 /** The IDs of orders are times in milliseconds since 1970. */
 export const isOrderId = (id: string): boolean => /^\d{1,13}$/.test(id)

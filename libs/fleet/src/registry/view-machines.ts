@@ -6,7 +6,7 @@ import { type ClusterView, overlayMetadata, type RegistryMachine } from './clust
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
-import { lineOr } from './stored-value.ts'
+import { sanitizeLine } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
 export type MachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
@@ -28,7 +28,7 @@ export function createViewMachines({ report, usable }: ViewProblems): ViewMachin
 
   const takeMetadata = (machine: string, name: string, entry: KvEntry | undefined): void => {
     const { [name]: _, ...others } = dynamicMetadata.get(machine) ?? {}
-    const values = entry === undefined ? others : { ...others, [name]: lineOr(entry.value) }
+    const values = entry === undefined ? others : { ...others, [name]: sanitizeLine(entry.value) }
     if (Object.keys(values).length === 0) dynamicMetadata.delete(machine)
     else dynamicMetadata.set(machine, values)
   }

@@ -4,7 +4,7 @@
  */
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
-import type { ClusterView, KeyAt } from './cluster-view.ts'
+import type { ClusterView, KeyRevision } from './cluster-view.ts'
 import { decodeLease } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createViewMachines } from './view-machines.ts'
@@ -97,7 +97,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
 
   /** Revisions are looked up in `entries`, because rewriting a key with the same value changes only its revision. */
   const viewOf = (entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView => {
-    const at = (key: Key): KeyAt => ({ key, revision: entries.get(key)?.revision ?? revision })
+    const at = (key: Key): KeyRevision => ({ key, revision: entries.get(key)?.revision ?? revision })
     const stored = records.snapshot()
     const lease = entries.get(keyspace.engineLease)
     return {

@@ -7,11 +7,11 @@ import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import { createTriggerAffinity, type TargetState } from '@cluster/scheduler'
 import { checkUnitName, parseFleetName, readOptions, readRequirements, type UnitOption } from '@cluster/unit-file'
 import { forEachYielding, type Yielding } from '../yielding.ts'
-import type { ClusterView, KeyAt, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
+import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeEndedRun, decodeJobObject, decodeUnitText } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
-import { type DecodeError, lineOr } from './stored-value.ts'
+import { type DecodeError, sanitizeLine } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
 /** The kinds of keys in a unit's directory that are garbage if the unit has no object. */
@@ -28,7 +28,7 @@ export type ViewUnits = {
   readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
   readonly snapshot: () => Pick<ClusterView, 'units' | 'unreadableUnits'>
   /** Keys of units that have no object. */
-  readonly leftovers: (at: (key: Key) => KeyAt) => ClusterView['leftovers']
+  readonly leftovers: (at: (key: Key) => KeyRevision) => ClusterView['leftovers']
   /** Hashes of texts that no unit refers to. */
   readonly unusedTexts: () => ReadonlySet<string>
 }
@@ -107,7 +107,7 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,
-      cameFrom: cameFrom && lineOr(cameFrom.value),
+      cameFrom: cameFrom && sanitizeLine(cameFrom.value),
       ended: ended?.hash === object.hash ? ended : undefined,
     }
   }
@@ -213,5 +213,5 @@ const targetStateOf = (text: string): TargetState | undefined =>
 function readTargetState(text: string | undefined): Pick<RegistryUnit, 'targetState' | 'unknownTargetState'> {
   if (text === undefined) return {}
   const targetState = targetStateOf(text)
-  return targetState === undefined ? { unknownTargetState: lineOr(text) } : { targetState }
+  return targetState === undefined ? { unknownTargetState: sanitizeLine(text) } : { targetState }
 }

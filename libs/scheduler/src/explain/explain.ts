@@ -4,7 +4,7 @@ import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import { isConflict } from '../rules/conflict.ts'
-import { isPlannedWith, withoutDrained } from '../rules/drain.ts'
+import { isNotDrained, withoutDrained } from '../rules/drain.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineVerdict, Verdict } from '../rules/placement-rules.ts'
 import { isWanted } from '../rules/target-state.ts'
@@ -29,7 +29,7 @@ export function explain(
   const isGlobal = before?.requirements.global === true
   // The engine plans without drained machines; global units stay on them.
   const drained =
-    isHeld || isGlobal || before === undefined ? [] : cluster.machines.filter((machine) => !isPlannedWith(machine))
+    isHeld || isGlobal || before === undefined ? [] : cluster.machines.filter((machine) => !isNotDrained(machine))
   const planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrained(cluster), policy)
   const { unitByName } = planner
   const unit = unitByName(unitName)

@@ -1,14 +1,14 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 import { matchGlob } from '@cluster/unit-file'
 import type { ClusterChange } from '../change.ts'
-import type { Attempt } from '../dry-run.ts'
+import type { DryRun } from '../dry-run.ts'
 import type { Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import type { MachineVerdict } from '../rules/placement-rules.ts'
 
 /** A suggested action. `remedyText` renders it. */
-export type Repair =
+export type RemedyAction =
   | { readonly kind: 'uncordon'; readonly machine: string }
   /** Adds the missing `metadata` to the machine. */
   | { readonly kind: 'relabel'; readonly machine: string; readonly metadata: Machine['metadata'] }
@@ -27,13 +27,13 @@ export type Repair =
   | { readonly kind: 'add-machine'; readonly machine?: string | undefined; readonly metadata: Machine['metadata'] }
 
 /** A suggested action that a dry run has shown to place the unit. */
-export type Remedy = Repair & {
+export type Remedy = RemedyAction & {
   /** The size of the change: the number of labels for `relabel`, otherwise 1. */
   readonly size: number
   /** The action as a change for the planner. The ID of an added machine is a placeholder. */
   readonly change: ClusterChange
   /** The result of the dry run. The unit is among its moves. */
-  readonly outcome: Attempt
+  readonly outcome: DryRun
 }
 
 /** Limits of the search for remedies. */
@@ -66,7 +66,7 @@ export function findRemedies(
 }
 
 /** Renders a remedy: `relabel m3 disk=ssd`. */
-export function remedyText(repair: Repair): string {
+export function remedyText(repair: RemedyAction): string {
   switch (repair.kind) {
     case 'uncordon':
       return `uncordon ${repair.machine}`
@@ -97,7 +97,7 @@ export function remedyText(repair: Repair): string {
 const labelsOf = (metadata: Machine['metadata']): readonly string[] =>
   Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
 
-type Idea = Repair & Pick<Remedy, 'size' | 'change'>
+type Idea = RemedyAction & Pick<Remedy, 'size' | 'change'>
 
 const order = [
   'uncordon',

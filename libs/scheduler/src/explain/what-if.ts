@@ -1,7 +1,7 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 import { assert } from '@cluster/prelude'
 import type { ClusterChange } from '../change.ts'
-import type { Attempt } from '../dry-run.ts'
+import type { DryRun } from '../dry-run.ts'
 import type { ClusterState, Machine } from '../model.ts'
 import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
@@ -14,7 +14,7 @@ import type { ExplainOptions, Explanation } from './explanation.ts'
  * several questions about one state, `createPlanner(state).attempt` avoids planning it again.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
-export const whatIf = (state: ClusterState, changes: readonly ClusterChange[], policy?: Policy): Attempt =>
+export const whatIf = (state: ClusterState, changes: readonly ClusterChange[], policy?: Policy): DryRun =>
   createPlanner(state, policy).attempt(changes)
 
 /**
@@ -70,16 +70,16 @@ export function machineSets(
 }
 
 /** The predicted effect of losing one set of machines. */
-export type SetOutcome = { readonly machines: readonly string[]; readonly outcome: Attempt }
+export type LossOutcome = { readonly machines: readonly string[]; readonly outcome: DryRun }
 
 /** Progress and interim result of `whatIfLost`. */
-export type SetsProgress = {
+export type LossProgress = {
   readonly done: number
   readonly total: number
   /** The set that was simulated last. */
-  readonly latest: SetOutcome | undefined
+  readonly latest: LossOutcome | undefined
   /** The worst set so far: by unplaced units, then moves, then highest load. The first one wins a tie. */
-  readonly worst: SetOutcome | undefined
+  readonly worst: LossOutcome | undefined
   /** Number of sets so far whose loss leaves a unit without a machine. */
   readonly failing: number
   /** Units that are unplaced even with all machines up. They do not make a set count as failing. */
@@ -93,10 +93,10 @@ export type SetsProgress = {
 export function* whatIfLost(
   planner: Planner,
   { total, sets }: ReturnType<typeof machineSets>,
-): Generator<SetsProgress, void, undefined> {
+): Generator<LossProgress, void, undefined> {
   let done = 0
   let failing = 0
-  let worst: SetOutcome | undefined
+  let worst: LossOutcome | undefined
   const unplacedBefore = planner.unplaced()
   for (const machines of sets) {
     const outcome = planner.attempt(loseMachines(machines))
@@ -110,21 +110,21 @@ export function* whatIfLost(
 }
 
 /** The final result of `whatIfLost`: `worstLoss(planner, { kind: 'any', count: 1 })`. */
-export function worstLoss(planner: Planner, which: MachineSets): SetsProgress {
-  let last: SetsProgress | undefined
+export function worstLoss(planner: Planner, which: MachineSets): LossProgress {
+  let last: LossProgress | undefined
   for (const step of whatIfLost(planner, machineSets(planner.machines(), which))) last = step
   assert(last !== undefined, 'there is an answer even without any set')
   return last
 }
 
-function isWorse(one: Attempt, other: Attempt): boolean {
+function isWorse(one: DryRun, other: DryRun): boolean {
   const unplaced = one.newlyUnplaced.length - other.newlyUnplaced.length
   if (unplaced !== 0) return unplaced > 0
   const moves = one.moves.length - other.moves.length
   return moves !== 0 ? moves > 0 : highestLoad(one) > highestLoad(other)
 }
 
-const highestLoad = ({ loads }: Attempt): number => loads.reduce((most, { after = 0 }) => Math.max(most, after), 0)
+const highestLoad = ({ loads }: DryRun): number => loads.reduce((most, { after = 0 }) => Math.max(most, after), 0)
 
 /** All combinations of `count` items, in lexicographic order. */
 function* choose(items: readonly string[], count: number): Generator<readonly string[], void, undefined> {

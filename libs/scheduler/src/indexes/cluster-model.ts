@@ -77,12 +77,7 @@ export function createClusterModel(
 
   /** Changes a unit's shape, and updates every index that is keyed by shape. */
   function reshape(entry: UnitEntry, before: Shape, change: () => void): void {
-    const homes =
-      entry.role === 'global'
-        ? machines.inOrder.filter((machine) => machine.units.has(entry))
-        : entry.liveMachine === undefined
-          ? []
-          : [entry.liveMachine]
+    const homes = machinesWith(entry, machines)
     for (const machine of homes) machine.units.remove(entry)
     if (entry.role === 'scheduled' && entry.machine === undefined) waiting.reshape(entry, before, change)
     else change()
@@ -182,23 +177,39 @@ export function createClusterModel(
     hasMetadata: (entry, machine) => machines.meets(machine, entry.shape.metadata),
     move,
     store: stored.set,
-    apply(change) {
-      switch (change.kind) {
-        case 'put-unit': {
-          const { unit } = change
-          const orphan = stored.orphans.get(unit.name)
-          stored.orphans.delete(unit.name)
-          return putUnit(orphan === undefined ? unit : { ...unit, machine: unit.machine ?? orphan })
-        }
-        case 'remove-unit':
-          return removeUnit(change.unit)
-        case 'put-machine':
-          return putMachine(change.machine)
-        case 'remove-machine':
-          return removeMachine(change.machine, change.mayBeAlive === true)
-        default:
-          return change satisfies never
-      }
-    },
+    apply: (change) => applyChange(change, stored.orphans, { putUnit, removeUnit, putMachine, removeMachine }),
+  }
+}
+
+/** The live machines that list the unit: any number for a global unit, otherwise at most one. */
+function machinesWith(entry: UnitEntry, { inOrder }: MachineTable): readonly MachineEntry[] {
+  if (entry.role === 'global') return inOrder.filter((machine) => machine.units.has(entry))
+  return entry.liveMachine === undefined ? [] : [entry.liveMachine]
+}
+
+type ChangeHandlers = {
+  readonly putUnit: (unit: Unit) => void
+  readonly removeUnit: (name: string) => void
+  readonly putMachine: (machine: Machine) => void
+  readonly removeMachine: (id: string, mayBeAlive: boolean) => void
+}
+
+function applyChange(change: ClusterChange, orphans: Map<string, string>, handlers: ChangeHandlers): undefined {
+  switch (change.kind) {
+    case 'put-unit': {
+      // A new unit takes over an orphaned target of the same name.
+      const { unit } = change
+      const orphan = orphans.get(unit.name)
+      orphans.delete(unit.name)
+      return void handlers.putUnit(orphan === undefined ? unit : { ...unit, machine: unit.machine ?? orphan })
+    }
+    case 'remove-unit':
+      return void handlers.removeUnit(change.unit)
+    case 'put-machine':
+      return void handlers.putMachine(change.machine)
+    case 'remove-machine':
+      return void handlers.removeMachine(change.machine, change.mayBeAlive === true)
+    default:
+      return change satisfies never
   }
 }

@@ -6,12 +6,12 @@ import type { ClusterChange } from '../change.ts'
 import type { ClusterState, Machine } from '../model.ts'
 
 /** Whether the planner is given this machine, which it is unless the machine is drained. */
-export const isPlannedWith = ({ isDrained }: Machine): boolean => isDrained !== true
+export const isNotDrained = ({ isDrained }: Machine): boolean => isDrained !== true
 
 /** The cluster state without its drained machines, as the engine plans it. */
 export const withoutDrained = (state: ClusterState): ClusterState => ({
   ...state,
-  machines: state.machines.filter(isPlannedWith),
+  machines: state.machines.filter(isNotDrained),
 })
 
 /** The planner changes for draining these machines. */

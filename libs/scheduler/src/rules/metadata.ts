@@ -36,7 +36,7 @@ export function hasMetadata(required: FleetRequirements['metadata'], metadata: M
  * Returns warnings about a machine's metadata setting (`key=value,key=value`): pairs that no unit can match, and
  * repeated keys.
  */
-export function metadataRemarks(text: string): readonly string[] {
+export function metadataWarnings(text: string): readonly string[] {
   const seen = new Map<string, string>()
   return text.split(',').flatMap((item): readonly string[] => {
     const at = item.indexOf('=')

@@ -67,7 +67,7 @@ export function createTriggerAffinity(): TriggerAffinity {
 }
 
 /** Returns the units with the implicit `MachineOf=` of sockets, timers, paths and automounts added. */
-export function withCompanions<Given extends Unit & WrittenUnit>(units: readonly Given[]): readonly Given[] {
+export function withTriggerAffinity<Given extends Unit & WrittenUnit>(units: readonly Given[]): readonly Given[] {
   const affinity = createTriggerAffinity()
   for (const unit of units) affinity.take(unit.name, unit)
   return units.map((unit) => ({
