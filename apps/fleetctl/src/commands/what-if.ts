@@ -34,7 +34,7 @@ import {
   whatIfErrorLines,
 } from '@cluster/fleet-ops'
 import { nearestWords, ok, type Result } from '@cluster/prelude'
-import { createPlanner, type Planner, type LossOutcome, type LossProgress, whatIfLost } from '@cluster/scheduler'
+import { createPlanner, type LossOutcome, type LossProgress, type Planner, whatIfLost } from '@cluster/scheduler'
 import { parseQuestion, questionFlags, type UnresolvedQuestion } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
@@ -215,7 +215,10 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
 }
 
 /** Collects the outcome of every set into `each`. Used only with `--by`, which yields few sets. */
-function* collectOutcomes(steps: Iterable<LossProgress>, each: LossOutcome[]): Generator<LossProgress, void, undefined> {
+function* collectOutcomes(
+  steps: Iterable<LossProgress>,
+  each: LossOutcome[],
+): Generator<LossProgress, void, undefined> {
   for (const step of steps) {
     if (step.latest !== undefined) each.push(step.latest)
     yield step
@@ -260,7 +263,11 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
 /** At most this many sets are shown, the worst first. */
 const shownMax = 20
 
-function setsTable(each: readonly LossOutcome[], nameOf: (machines: readonly string[]) => string, all: boolean): string {
+function setsTable(
+  each: readonly LossOutcome[],
+  nameOf: (machines: readonly string[]) => string,
+  all: boolean,
+): string {
   const sorted = [...each].sort(
     ({ outcome: one }, { outcome: other }) =>
       other.newlyUnplaced.length - one.newlyUnplaced.length || other.moves.length - one.moves.length,

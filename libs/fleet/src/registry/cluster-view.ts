@@ -16,7 +16,7 @@ import type {
   StoredOrder,
   UnitState,
 } from './codec.ts'
-import type { Records } from './view-records.ts'
+import type { Records } from './keys.ts'
 
 /** The scheduler's `Unit`, with its text and its other keys from the registry. */
 export type RegistryUnit = Unit & {

@@ -272,6 +272,16 @@ export type RegistryKeys = typeof registryKeys
 /** The decoded value of a kind of key. */
 export type ValueOf<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
 
+/**
+ * For each `isRecord` kind, its values by the names in their path, joined with `/`. A path without placeholders has its value
+ * under `''`. A value that cannot be decoded is left out, and listed in `ClusterView.problems`.
+ */
+export type Records = {
+  readonly [Name in keyof RegistryKeys as RegistryKeys[Name] extends { readonly isRecord: true }
+    ? Name
+    : never]: ReadonlyMap<string, ValueOf<Name>>
+}
+
 /** The entries of the table, without their literal types. */
 export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])[] = Object.entries(registryKeys)
 

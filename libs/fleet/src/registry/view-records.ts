@@ -1,19 +1,9 @@
 /** The decoded values of all keys that are declared with `isRecord`. Such a key needs no code of its own in the view. */
 import type { KvEntry } from '@cluster/kv'
-import { keyDeclarations, type RegistryKeys, type ValueOf } from './keys.ts'
+import { keyDeclarations, type Records } from './keys.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
 import type { ViewProblems } from './view-problems.ts'
-
-/**
- * For each such kind, its values by the names in their path, joined with `/`. A path without placeholders has its value
- * under `''`. A value that cannot be decoded is left out, and listed in `ClusterView.problems`.
- */
-export type Records = {
-  readonly [Name in keyof RegistryKeys as RegistryKeys[Name] extends { readonly isRecord: true }
-    ? Name
-    : never]: ReadonlyMap<string, ValueOf<Name>>
-}
 
 export type ViewRecords = {
   /** Applies the current entry of a key; `undefined` means deleted. Ignores kinds that are no records. */
