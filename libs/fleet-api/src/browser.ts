@@ -7,6 +7,7 @@ import { FleetApiError } from './errors.ts'
 import { decodeWarnings } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
+export { defaultConfigFile } from './defaults.ts'
 export { FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
 export { hasTakenOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'

@@ -1,5 +1,5 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
-import { defaultConfigFile } from '@cluster/fleet-api'
+import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { pluralize } from '../explain/machine-reasons.ts'
 import { checkNetwork } from './check-network.ts'

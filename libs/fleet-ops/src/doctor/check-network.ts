@@ -1,5 +1,5 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
-import { defaultConfigFile } from '@cluster/fleet-api'
+import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import type { HostCheck, HostProbe, ProbeTls } from './host-probe.ts'
 
