@@ -11,7 +11,8 @@ export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetConfig, type FleetMachine, type FleetOptions } from './fleet.ts'
 export { agentRights } from './registry/agent-rights.ts'
 export type { ClusterView, RegistryMachine, RegistryUnit } from './registry/cluster-view.ts'
-export { createKeyspace, defaultPrefix, type Keyspace } from './registry/keyspace.ts'
+export { defaultPrefix } from './registry/default-prefix.ts'
+export { createKeyspace, type Keyspace } from './registry/keyspace.ts'
 export { createRegistry, type Registry } from './registry/registry.ts'
 
 // For fleetd, fleetctl, kvctl and the benches.

@@ -1,11 +1,10 @@
 /** Builds and parses the keys that `keys.ts` declares, under a given prefix. */
+
 import type { Key } from '@cluster/kv'
+import { defaultPrefix } from './default-prefix.ts'
 import { compileKey, compileMatcher, type PathArgs, type PathParams } from './key-path.ts'
 import { keyDeclarations, type RegistryKeys, registryDirectories, registryKeys } from './keys.ts'
 import { isPlainName } from './stored-value.ts'
-
-/** The default of fleet's `etcd_key_prefix`. */
-export const defaultPrefix = '/_coreos.com/fleet'
 
 type Parsed<Declaration> = Declaration extends { readonly kind: infer Kind; readonly path: `/${infer Path}` }
   ? { readonly kind: Kind } & PathParams<Path>
