@@ -40,3 +40,12 @@ it('a verdict on another text, or from before the order, is ignored', () => {
 it('a unit that has crashed since its successful start is not up', () => {
   expect(createStartChecker(expected)({ ...up, activeState: 'failed' }, 0)).toEqual({ kind: 'failed' })
 })
+
+it('keeps waiting while the agent retries a timer whose service arrived after it', () => {
+  const check = createStartChecker({ targetState: 'launched', options: [], originalTimeoutMs: 0, together: ['a.service'] })
+  const reason = { kind: 'missing-trigger', text: 'a.service is not on this machine', about: 'a.service' }
+  const states = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+  const timer = { name: 'a.timer', hash: '', machineId: 'm1', ...states }
+  expect(check({ ...timer, report: { start: { status: 'failed', reason } } }, 0)).toBeUndefined()
+  expect(check({ ...timer, report: { start: { status: 'succeeded' } } }, 100)).toEqual({ kind: 'up' })
+})

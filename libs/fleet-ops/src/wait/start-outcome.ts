@@ -54,7 +54,8 @@ export function createStartChecker(expected: ExpectedStart): StartChecker {
     // An agent takes no order for a unit that it cannot load.
     if (order !== undefined && !hasTakenOrder(report, order))
       return loadState === 'loaded' || elapsedMs < staleStateMs ? undefined : { kind: 'failed' }
-    const blocker = report.reason?.about
+    // While the agent's retry is running, the report has no reason, but the start still has the one of its failure.
+    const blocker = (report.reason ?? report.start?.reason)?.about
     if (blocker !== undefined && together.includes(blocker)) {
       blockedSinceMs ??= elapsedMs
       if (elapsedMs - blockedSinceMs < dependencyGraceMs) return undefined
