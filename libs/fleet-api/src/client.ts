@@ -103,7 +103,7 @@ export function createFleetClient(
     putUnit: (name, change, signal) => putUnit(caller, name, change, signal),
     setTargetState: (name, targetState, signal) => setTargetState(caller, name, targetState, signal),
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
-    // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (trap 14).
+    // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (docs/rules/fleet.md trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
     cordon: ({ machineId, drain }, signal) => methods.cordon(machineId, { drain }, signal),
     async setRoles(user, roles, signal) {

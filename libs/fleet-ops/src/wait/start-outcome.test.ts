@@ -42,7 +42,12 @@ it('a unit that has crashed since its successful start is not up', () => {
 })
 
 it('keeps waiting while the agent retries a timer whose service arrived after it', () => {
-  const check = createStartChecker({ targetState: 'launched', options: [], originalTimeoutMs: 0, together: ['a.service'] })
+  const check = createStartChecker({
+    targetState: 'launched',
+    options: [],
+    originalTimeoutMs: 0,
+    together: ['a.service'],
+  })
   const reason = { kind: 'missing-trigger', text: 'a.service is not on this machine', about: 'a.service' }
   const states = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
   const timer = { name: 'a.timer', hash: '', machineId: 'm1', ...states }
