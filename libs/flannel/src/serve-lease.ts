@@ -53,9 +53,7 @@ export async function createService(
   const own: Net4 = lease.subnet.v4 ?? network
   let takesOver = membership.takesOver
   let isReady = false
-
   const book = createPeerCache({ network, backend }, events)
-
   const link = createExternalFollower({
     first: firstExternal,
     findExternal,
@@ -114,12 +112,10 @@ export async function createService(
 
   async function checkLink(external: ExternalInterface, signal: AbortSignal): Promise<void> {
     const state = kernel.known() ?? (await kernel.observe(ownership(), signal))
-    const problem =
+    requireUsable(
       backend.problemWith(external) ??
-      networkProblem(state, { network, external, devices: local().devices }, storeAddresses())
-    if (problem !== undefined) {
-      throw new FlannelError('flannel/unusable-backend', problem.message, { hint: problem.hint })
-    }
+        networkProblem(state, { network, external, devices: local().devices }, storeAddresses()),
+    )
   }
 
   async function useLink(external: ExternalInterface, before: ExternalInterface, signal: AbortSignal): Promise<void> {
@@ -266,4 +262,9 @@ async function openTunnel(
     random,
     events,
   })
+}
+
+/** @throws FlannelError `flannel/unusable-backend` if the external interface has a problem */
+function requireUsable(problem: { readonly message: string; readonly hint?: string | undefined } | undefined): void {
+  if (problem !== undefined) throw new FlannelError('flannel/unusable-backend', problem.message, { hint: problem.hint })
 }

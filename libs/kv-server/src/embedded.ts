@@ -73,45 +73,7 @@ export function createEmbeddedKv({
     if (closed.aborted) throw storeClosed(failure())
   }
 
-  const find = (key: Key): KvEntry | 'directory' | undefined => {
-    const reading = replica.store.read(pathOf(key), { isRecursive: false, isSorted: false })
-    if (reading.kind === 'file') return entryOf(key, reading.node, replica.nowMs())
-    if (reading.kind === 'listing') {
-      if (reading.isDirectory) {
-        reading.close()
-        return 'directory'
-      }
-      const found = createCollector(key, replica.nowMs())
-      while (!reading.isComplete) found.add(reading.next())
-      return found.entries[0]
-    }
-    if (isNothingThere(reading)) return undefined
-    throw refusedBy(reading)
-  }
-
-  const readEntry = (key: Key): KvEntry | undefined => {
-    const found = find(key)
-    return found === 'directory' ? undefined : found
-  }
-
-  /** Proposes a command. `found` is read in the same turn in which the command is applied. */
-  const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
-    new Promise((resolve, reject) => {
-      const onAbort = (): void => reject(aborted())
-      signal?.addEventListener('abort', onAbort, { once: true })
-      replica.propose(command, (settled) => {
-        signal?.removeEventListener('abort', onAbort)
-        if (settled.kind === 'failed') return reject(failedWith(settled.failure))
-        const { outcome } = settled
-        if (outcome.kind === 'changed') return resolve(outcome)
-        try {
-          assert(outcome.kind === 'refused', 'a write changes something or is refused')
-          resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
-        } catch (error) {
-          reject(error)
-        }
-      })
-    })
+  const { find, readEntry, propose } = createKeyAccess(replica)
 
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, ttlSeconds, signal } = options
@@ -236,6 +198,51 @@ export function createEmbeddedKv({
     },
     watch: (prefix, after, signal) => watch({ replica, closed, failure, prefix, after, signal }),
   }
+}
+
+/** Reads and proposals of single keys. */
+function createKeyAccess(replica: EmbeddedKvOptions['replica']) {
+  const find = (key: Key): KvEntry | 'directory' | undefined => {
+    const reading = replica.store.read(pathOf(key), { isRecursive: false, isSorted: false })
+    if (reading.kind === 'file') return entryOf(key, reading.node, replica.nowMs())
+    if (reading.kind === 'listing') {
+      if (reading.isDirectory) {
+        reading.close()
+        return 'directory'
+      }
+      const found = createCollector(key, replica.nowMs())
+      while (!reading.isComplete) found.add(reading.next())
+      return found.entries[0]
+    }
+    if (isNothingThere(reading)) return undefined
+    throw refusedBy(reading)
+  }
+
+  const readEntry = (key: Key): KvEntry | undefined => {
+    const found = find(key)
+    return found === 'directory' ? undefined : found
+  }
+
+  /** Proposes a command. `found` is read in the same turn in which the command is applied. */
+  const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
+    new Promise((resolve, reject) => {
+      const onAbort = (): void => reject(aborted())
+      signal?.addEventListener('abort', onAbort, { once: true })
+      replica.propose(command, (settled) => {
+        signal?.removeEventListener('abort', onAbort)
+        if (settled.kind === 'failed') return reject(failedWith(settled.failure))
+        const { outcome } = settled
+        if (outcome.kind === 'changed') return resolve(outcome)
+        try {
+          assert(outcome.kind === 'refused', 'a write changes something or is refused')
+          resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
+        } catch (error) {
+          reject(error)
+        }
+      })
+    })
+
+  return { find, readEntry, propose }
 }
 
 type Applied =
