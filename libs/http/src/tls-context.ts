@@ -109,10 +109,13 @@ export class TlsContext {
     })
     // A pinned certificate, which is itself in the CA file, is accepted for any purpose.
     const isPinned = this.#authorities.some(({ fingerprint }) => fingerprint === certificate.fingerprint)
+    const hasPolicyRule = [...shown, ...this.#authorities].some(({ extensions }) =>
+      extensions.unknownCritical.some((oid) => unenforcedPolicyOids.includes(oid)),
+    )
     const [worst] = findings
       .filter(({ severity, kind }) => severity === 'error' && !(isPinned && kind === 'wrong-purpose'))
       // OpenSSL understands more critical extensions than `check`. If it accepted the chain, it has enforced them.
-      .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined)
+      .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined || hasPolicyRule)
       .toSorted(byImportance)
     if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }
     if (opensslError !== undefined) return refused('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
@@ -241,3 +244,9 @@ export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false 
     },
   }
 }
+
+/**
+ * policyMappings, policyConstraints and inhibitAnyPolicy. OpenSSL accepts them as critical, but enforces them only with a
+ * policy check, which Node does not request.
+ */
+const unenforcedPolicyOids = ['2.5.29.33', '2.5.29.36', '2.5.29.54']

@@ -4,7 +4,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { unusualChains } from '@cluster/testing/support/openssl-chains'
+import { chainWithExtension, unusualChains } from '@cluster/testing/support/openssl-chains'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import {
@@ -70,6 +70,21 @@ describe('a listener with TLS', () => {
     toStop.push(() => listener.close(0))
     expect(await ask(listener.url, { tls })).toBe('safe\n')
     await expect(ask(listener.url, { tls: { ...tls, ...visitor } })).rejects.toThrow()
+  })
+
+  it('and its client refuse a critical policy constraint, which OpenSSL would not enforce', async () => {
+    const tls = chainWithExtension('policyConstraints = critical, requireExplicitPolicy:0')
+    const listener = await serve(() => textResponse(200, 'safe'), { listen, tls })
+    toStop.push(() => listener.close(0))
+    await expect(ask(listener.url, { tls })).rejects.toThrow()
+  })
+
+  it('and its client do not take a leaf in the CA file for a trust anchor', async () => {
+    const chain = chainWithExtension('')
+    const tls = { cert: chain.cert, key: chain.key, ca: `${visitor.cert}${chain.cert}` }
+    const listener = await serve(() => textResponse(200, 'safe'), { listen, tls })
+    toStop.push(() => listener.close(0))
+    await expect(ask(listener.url, { tls })).rejects.toThrow()
   })
 
   it('does not answer plain HTTP', async () => {

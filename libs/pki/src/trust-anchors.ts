@@ -5,11 +5,13 @@ import { purposeOids } from './extensions.ts'
 import { renderPem } from './pem.ts'
 
 /**
- * Whether a chain ends at this certificate of a CA file: it is a root, or its issuer is not in the file. If the issuer is in
- * the file, the chain continues, so that the issuer's CRL and constraints still apply.
+ * Whether a chain ends at this certificate of a CA file: it is a root, or a CA whose issuer is not in the file. If the
+ * issuer is in the file, the chain continues, so that the issuer's CRL and constraints still apply.
  */
 export const isTrustAnchor = (certificate: Certificate, authorities: readonly Certificate[]): boolean =>
-  isSelfIssued(certificate) || !authorities.some((other) => hasIssuerName(certificate, other))
+  isSelfIssued(certificate) ||
+  (certificate.extensions.basicConstraints !== undefined &&
+    !authorities.some((other) => hasIssuerName(certificate, other)))
 
 /**
  * The `ca` option for `node:tls` with which OpenSSL has the same trust anchors as `check`. OpenSSL ends a chain at an

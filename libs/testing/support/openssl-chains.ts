@@ -20,7 +20,7 @@ extendedKeyUsage = serverAuth, clientAuth
 subjectAltName = IP:127.0.0.1
 `
 
-function makeChain(issuer: 'root' | 'intermediate', keyOptions: string, signOptions = ''): Chain {
+function makeChain(issuer: 'root' | 'intermediate', keyOptions: string, signOptions = '', leafExtension = ''): Chain {
   const cwd = mkdtempSync(join(tmpdir(), 'openssl-chain-'))
   const openssl = (line: string): string =>
     execFileSync('openssl', line.trim().split(' '), { cwd, encoding: 'utf8', stdio: 'pipe' })
@@ -33,7 +33,7 @@ function makeChain(issuer: 'root' | 'intermediate', keyOptions: string, signOpti
   }
   const read = (file: string): string => readFileSync(join(cwd, file), 'utf8')
   try {
-    writeFileSync(join(cwd, 'conf'), config)
+    writeFileSync(join(cwd, 'conf'), `${config}${leafExtension}\n`)
     writeFileSync(join(cwd, 'index.txt'), '')
     issue('root', 'authority', 'root')
     if (issuer === 'intermediate') issue('intermediate', 'authority', 'root')
@@ -50,3 +50,7 @@ export const unusualChains: readonly (readonly [title: string, make: () => Chain
   ['RSA-PSS keys', () => makeChain('root', 'rsa-pss -pkeyopt rsa_keygen_bits:2048')],
   ['an intermediate as the trust anchor', () => makeChain('intermediate', 'ec -pkeyopt ec_paramgen_curve:P-256')],
 ]
+
+/** A chain whose leaf has one more line of OpenSSL's extension configuration. */
+export const chainWithExtension = (line: string): Chain =>
+  makeChain('root', 'ec -pkeyopt ec_paramgen_curve:P-256', '', line)

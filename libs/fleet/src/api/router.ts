@@ -25,6 +25,7 @@ import {
 } from './access.ts'
 import type { ApiContext, Guard, RouteCall } from './context.ts'
 import { handlers } from './handlers.ts'
+import { foldFields } from './fold-fields.ts'
 import { readFirstJson } from './read-json.ts'
 import { errorReply, errorResponse, responseOf } from './reply.ts'
 
@@ -157,7 +158,7 @@ async function decodeInput(
   if (body === undefined || isOriginal === true) return ok(undefined)
   const text = await readText(request.body, { sizeBytesMax: bodyBytesMax })
   const json = readFirstJson(text.trim() === '' ? '{}' : text)
-  return json.ok ? decodeWire(body, json.value) : err(json.error.message)
+  return json.ok ? decodeWire(body, foldFields(body, json.value)) : err(json.error.message)
 }
 
 function failed(error: unknown, { method, path }: HttpRequest, events: ApiContext['events']): HttpResponse {
