@@ -19,7 +19,8 @@ export async function checkClusterIsLost(view: MembershipView, tls: PeerTls | un
     .flatMap(({ id, peerUrls }) => peerUrls.map((url) => askStatus(client, id, url, clusterId)))
   const answers = (await Promise.all(asked)).filter((answer) => answer !== undefined)
   const running = [...new Set(answers.map(({ id }) => id))]
-  const hasLeader = answers.some(({ leader }) => leader !== undefined && leader !== self)
+  // Only the leader's own answer counts: a learner never campaigns, so it keeps naming a leader that is long gone.
+  const hasLeader = answers.some(({ id, leader }) => leader === id)
   const hasQuorum = 2 * configuration.voters.filter((id) => running.includes(id)).length > configuration.voters.length
   if (!hasLeader && !hasQuorum) return
   throw new ReplicaError(
