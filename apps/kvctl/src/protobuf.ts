@@ -39,7 +39,7 @@ export function bigintIn(message: Message, field: number): bigint {
   return typeof value === 'bigint' ? value : 0n
 }
 
-/** Bytes; absent is none. */
+/** Reads a bytes field; empty if the field is absent. */
 export function bytesIn(message: Message, field: number): Uint8Array {
   const value = message.get(field)
   return value instanceof Uint8Array ? value : new Uint8Array(0)

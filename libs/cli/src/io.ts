@@ -17,7 +17,7 @@ export type Sink = {
    */
   readonly clear?: (() => void) | undefined
   readonly isTerminal: boolean
-  /** Width in characters; absent when this is no terminal. */
+  /** Width in characters; absent if the stream is not a terminal. */
   readonly columns?: number | undefined
 }
 

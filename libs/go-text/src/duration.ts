@@ -14,7 +14,7 @@ const unitsMs: Readonly<Record<string, number>> = {
 
 const part = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
 
-/** `time.ParseDuration`: `0` is the only number that needs no unit; `undefined` for a text that is none. */
+/** Parses as Go's `time.ParseDuration`: only `0` needs no unit. Returns `undefined` for an invalid duration. */
 export function parseGoDuration(text: string): number | undefined {
   const [, sign = '', size = ''] = /^([+-]?)(.*)$/s.exec(text) ?? []
   if (size === '0') return 0

@@ -70,7 +70,8 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
 }
 
 /**
- * Writes what is missing and publishes: three indexes on a fresh store, one at a restart.
+ * Writes the missing cluster records and publishes this member. Uses three store indexes on a new store, and one on a
+ * restart.
  *
  * @throws KvServerError `kv-server/start-failed`
  */
@@ -107,7 +108,8 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   const isPatient = (): boolean => replica.members.length > 1 && signal?.aborted !== true
   await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }), isPatient)
   if (clusterVersionOf(store) !== undefined) return
-  // Each of several founders tries, and the first one wins: the first leader may be gone before it gets here.
+  // Every founding member tries to set the cluster version, and the first write wins. Leaving it to the first leader is
+  // not enough, because that member may fail before it gets here.
   const version = clusterVersionCommand(settings.clusterVersion)
   if (replica.members.length === 1) await write(replica, version)
   else await commit(replica, { ...version, kind: 'create' })

@@ -1,7 +1,7 @@
 /** Reads and writes byte strings in memory with the native functions of `Buffer`. */
 import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 
-/** Below this many bytes the call costs more than the loop. */
+/** For fewer bytes than this, a JavaScript loop is faster than a call to `Buffer`'s native code. */
 const nativeFrom = 24
 
 /**

@@ -51,7 +51,7 @@ export type EmbeddedKvOptions = {
   readonly failure: () => Error | undefined
   /** The size limit of a log entry. Longer values are refused up front. */
   readonly entryBytesMax: number
-  /** Runs something in a later turn of the event loop. */
+  /** Runs a task in a later turn of the event loop. */
   readonly schedule?: (task: () => void) => void
 }
 
@@ -79,7 +79,7 @@ export function createEmbeddedKv({
     const { onlyIf, ttlSeconds, signal } = options
     if (onlyIf?.kind === 'revision' && onlyIf.revision === 0) return conflict(key, readEntry(key))
     if (onlyIf?.kind === 'present' || (onlyIf?.kind === 'value' && onlyIf.value === '')) {
-      // An update of a directory would change its time to live; an empty value cannot be compared with.
+      // Checked first: an update of a directory would change its TTL, and v2 cannot compare with an empty value.
       const found = find(key)
       if (found === 'directory') throw namesDirectory(key)
       if (onlyIf.kind === 'value') {
@@ -136,7 +136,7 @@ export function createEmbeddedKv({
     const applied = await propose(command, key, signal)
     if (applied.kind === 'changed') return ok(toRevision(applied.event.index))
     const { refusal } = applied
-    // 102: a directory, which is no entry.
+    // Error 102: the key is a directory, which `Kv` does not treat as an entry.
     if (isNothingThere(refusal) || refusal.code === 101 || refusal.code === 102) return conflict(key, applied.found)
     throw refusedBy(refusal)
   }
@@ -279,7 +279,7 @@ async function* watch({
    */
   const take = (watcher: Watcher): void => {
     for (const event of watcher.take()) {
-      // A watcher of a node that is removed itself is told twice.
+      // When the watched node itself is removed, the store delivers the event twice.
       if (event.index <= last) continue
       last = event.index
       pending.push(event)
@@ -386,9 +386,9 @@ const entryOf = (key: Key, node: StoreNode, nowMs: number, value = node.value ??
 /** Collects the entries below `top`, or `top` itself if it is a value. */
 function createCollector(top: Key, nowMs: number) {
   const entries: KvEntry[] = []
-  /** Paths of the directories on the way to the node that came last, by depth. */
+  /** The paths of the ancestors of the most recent node, indexed by depth. */
   const directories: string[] = []
-  /** A long value whose pieces have not all come. */
+  /** A long value that arrives in pieces and is not complete yet. */
   let open: { readonly key: Key; readonly node: StoreNode; value: ByteString } | undefined
   const addOne = (one: ListedNode | ListedPart): void => {
     if ('more' in one) {
@@ -416,19 +416,19 @@ function eventOf({ action, path, node, previous, index, timeMs }: StoreEvent, pr
     if (previous?.value !== undefined)
       return isBelow(prefix, key) ? { type: 'delete', key, revision, expired } : undefined
     if (isBelow(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
-    // History also gives directories whose path is only a string prefix of ours (/d for /dx).
+    // The history also returns directories whose path is only a string prefix of the watched one (/d for /dx).
     const isAbove = key === prefix || isBelow(key, prefix)
     return isAbove ? { type: 'delete-prefix', key: prefix, revision, expired } : undefined
   }
   if (!isBelow(prefix, key)) return undefined
   if (node.value === undefined) {
-    // A directory that is made or gets another time to live says nothing about values, unless it took a value's place.
+    // Creating a directory or changing its TTL affects no value, unless the directory replaced one.
     return previous?.value === undefined ? undefined : { type: 'delete', key, revision, expired: false }
   }
   return { type: 'put', key, value: textOf(node.value), revision, ...ttlOf(node.deadlineMs, timeMs) }
 }
 
-/** 100: nothing at the key or on the way; 104: a value on the way. Either way no entry is there. */
+/** Whether the error means that the key has no entry. 100: key not found; 104: an ancestor is not a directory. */
 const isNothingThere = ({ code }: StoreRefusal): boolean => code === 100 || code === 104
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>

@@ -8,13 +8,13 @@ export type KvServerErrorCode =
   | 'kv-server/unknown-snapshot'
   /** A log entry was written by a newer version, or by another program. */
   | 'kv-server/unknown-entry'
-  /** The data directory belongs to another member or cluster than asked for. */
+  /** The data directory belongs to a different member or cluster than the configured one. */
   | 'kv-server/wrong-identity'
-  /** The data directory is a copy of that of another member of the same cluster. */
+  /** The data directory is a copy from another member of the same cluster. */
   | 'kv-server/other-member'
-  /** The state of this member has another hash than that of the majority. */
+  /** This member's state hash differs from the majority's. */
   | 'kv-server/wrong-state'
-  /** A thread of the store ended: nothing more is acknowledged. */
+  /** A worker thread of the store has exited, so no more writes are acknowledged. */
   | 'kv-server/thread-died'
   /** The file of the worker threads cannot be started. */
   | 'kv-server/no-worker'
@@ -30,9 +30,9 @@ export type KvServerErrorCode =
   | 'kv-server/removed'
   /** The store did not come up: its first entries were not committed. */
   | 'kv-server/start-failed'
-  /** A write of the server's own (users, roles, members) was not committed in time; it may still be applied. */
+  /** An internal write (users, roles, members) was not committed in time; it may still be applied. */
   | 'kv-server/not-committed'
-  /** More passwords than the limit wait to be hashed. */
+  /** The queue of passwords to hash is full. */
   | 'kv-server/too-many-passwords'
   /** The store has been closed. */
   | 'kv-server/closed'

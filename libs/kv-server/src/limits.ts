@@ -3,9 +3,12 @@
  * ms.
  */
 export const serverLimits = {
-  /** The largest form: Go's limit, which is etcd's. */
+  /** The maximum size of a form body, as in Go and therefore in etcd. */
   formSizeBytesMax: 10 * 2 ** 20,
-  /** Writes that wait for the disk; a power of two. Beyond either: 300 `too many requests`. */
+  /**
+   * Limits on the writes that wait for the disk; the count is a power of two. Further writes get error 300, `too many
+   * requests`.
+   */
   waitingWritesMax: 16_384,
   waitingBytesMax: 64 * 2 ** 20,
   /**

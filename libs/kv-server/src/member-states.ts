@@ -5,16 +5,16 @@ import type { MemberStatus } from '@cluster/replica/parts'
 export type ListedMember = {
   /** Hex, shortest form. */
   readonly id: string
-  /** Empty: it has not started yet. */
+  /** Empty if the member has not started yet. */
   readonly name: string
   readonly peerUrls: readonly string[]
 }
 
 export type MemberState = ListedMember & {
-  /** A new member has no vote until it has nearly the whole log. */
+  /** False for a learner: a new member does not vote until it has nearly caught up with the log. */
   readonly votes: boolean
   readonly leads: boolean
-  /** How many entries it lacks. Absent: it does not answer. */
+  /** How many log entries the member lags behind. Absent if it does not answer. */
   readonly behind?: number | undefined
   /** The problems that the member reports, if any. */
   readonly problems?: readonly string[] | undefined

@@ -7,7 +7,7 @@ import { escapeGoJson, goString, goStrings, parseGoJson, readGoFields } from '@c
 import type { Command, Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
-/** Ids are lower-case hex in its shortest form; texts are bytes, one character each. */
+/** A member's record. IDs are lower-case hex without leading zeros; texts are byte strings. */
 export type Member = {
   readonly id: string
   /** Empty: the member has not started yet. */
@@ -22,8 +22,8 @@ const removedPath = '/0/removed_members'
 const versionPath = '/0/version'
 
 /**
- * The id of a member. `clusterToken` is that of the bootstrap, empty for a member that is added at run time;
- * `addedSeconds` the Unix time at which it is added, absent for one of the bootstrap.
+ * Derives the ID of a member. A founding member has a `clusterToken` and no `addedSeconds`. A member that is added at
+ * run time has an empty token, and the Unix time of its addition in `addedSeconds`.
  *
  * @param peerUrls in any order
  */
@@ -53,13 +53,13 @@ export function parseMemberId(text: ByteString): string | undefined {
 
 const shortHex = (hex: string): string => hex.replace(/^0+(?=.)/, '')
 
-/** Ids in the order of the numbers they stand for. */
+/** Compares IDs numerically. */
 function compareIds(left: string, right: string): number {
   const [padded, other] = [left.padStart(16, '0'), right.padStart(16, '0')]
   return padded < other ? -1 : padded > other ? 1 : 0
 }
 
-/** Makes a member known: one index. At bootstrap one of these for each member comes first in the log. */
+/** Creates a member's record, using one store index. A new cluster begins with one such command per member. */
 export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
   kind: 'create',
   path: `${membersPath}/${id}/raftAttributes`,
@@ -68,7 +68,7 @@ export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): C
   deadlineMs: undefined,
 })
 
-/** Gives a member other peer URLs: one index, also when they are the same. */
+/** Sets a member's peer URLs. Uses one store index, even if they are unchanged. */
 export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
   kind: 'update',
   path: `${membersPath}/${id}/raftAttributes`,
@@ -77,7 +77,7 @@ export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[])
   isRefresh: false,
 })
 
-/** Deletes a member's record: one index. The ID may return, because a new cluster may reuse its URLs. */
+/** Deletes a member's record, using one store index. The ID may return, because a new cluster may reuse its URLs. */
 export const removeMemberCommand = (id: string): Command => ({
   kind: 'delete',
   path: `${membersPath}/${id}`,
@@ -85,7 +85,7 @@ export const removeMemberCommand = (id: string): Command => ({
   isRecursive: true,
 })
 
-/** Writes the tombstone of a removed member, so that its ID is never used again. One index. */
+/** Writes the tombstone of a removed member, so that its ID is never used again. Uses one store index. */
 export const buryMemberCommand = (id: string): Command => ({
   kind: 'create',
   path: `${removedPath}/${id}`,
@@ -94,21 +94,21 @@ export const buryMemberCommand = (id: string): Command => ({
   deadlineMs: undefined,
 })
 
-/** Publishes a member's name and client URLs at each start: one index. */
+/** Publishes a member's name and client URLs at each start. Uses one store index. */
 export const publishMemberCommand = (
   id: string,
   { name, clientUrls }: { readonly name: ByteString; readonly clientUrls: readonly ByteString[] },
 ): Command =>
   setCommand(
     `${membersPath}/${id}/attributes`,
-    // Go leaves out what is empty.
+    // Empty fields are omitted, as with Go's `omitempty`.
     `{${[
       ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
       ...(clientUrls.length === 0 ? [] : [`"clientURLs":${renderTexts(clientUrls)}`]),
     ].join()}}`,
   )
 
-/** The version that all members can speak, set once: one index. */
+/** Sets the cluster version, which all members support. Written once, using one store index. */
 export const clusterVersionCommand = (version: string) => setCommand(versionPath, version)
 
 const setCommand = (path: StorePath, value: ByteString): Extract<Command, { kind: 'set' }> => ({
@@ -128,7 +128,7 @@ const renderTexts = (texts: readonly ByteString[]): ByteString =>
 /** The cluster's version, undefined before it has been decided. */
 export const clusterVersionOf = (store: Store): ByteString | undefined => store.valueOf(versionPath)
 
-/** All members, in the order of their numbers. Reads are not counted in the stats. */
+/** All members, sorted numerically by ID. The reads are not counted in the stats. */
 export function readMembers(store: Store): readonly Member[] {
   const ids = [...(store.childrenOf(membersPath) ?? [])].sort(compareIds)
   return ids.flatMap((id) => readMember(store, id) ?? [])
@@ -148,7 +148,10 @@ export const isRemovedMember = (store: Store, id: string): boolean =>
 
 export const readRemovedMembers = (store: Store): readonly string[] => store.childrenOf(removedPath) ?? []
 
-/** etcd reads all members and all removed ones through the store before each change of them: the stats show it. */
+/**
+ * Counts the reads of the current and removed members that etcd makes before each membership change, so that the
+ * store's stats match etcd's.
+ */
 export function countMembershipReads(store: Store): void {
   store.countRead(store.childrenOf(membersPath) !== undefined)
   store.countRead(store.childrenOf(removedPath) !== undefined)
@@ -177,6 +180,8 @@ function readAttributes(json: ByteString): Partial<Member> {
 export const renderMember = ({ id, name, peerUrls, clientUrls }: Member): ByteString =>
   `{"id":"${id}","name":"${escapeGoJson(name)}","peerURLs":${renderTexts(peerUrls)},"clientURLs":${renderTexts(clientUrls)}}`
 
-/** All members as the peer port shows them: etcd's ids are numbers there, beyond what JSON numbers of JavaScript hold. */
+/**
+ * Renders the member list for the peer port. As in etcd, IDs are JSON numbers there, too large for a JavaScript number.
+ */
 export const renderMembersForPeers = (members: readonly Member[]): string =>
   `[${members.map((member) => renderMember(member).replace(/^{"id":"[^"]*"/, `{"id":${BigInt(`0x${member.id}`)}`)).join()}]\n`

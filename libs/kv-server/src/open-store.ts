@@ -1,4 +1,4 @@
-/** A durable store in this process, as a `Kv`; with the etcd v2 API for others, if you ask for it. */
+/** A durable store in this process, as a `Kv`. It can also serve the etcd v2 API to other processes. */
 import type { HttpListener, ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { byteStringOf, isClusterError, textOf } from '@cluster/prelude'
@@ -9,11 +9,11 @@ import type { Replica } from './replica/replica.ts'
 import { openServer, type Server, type ServerOptions } from './server.ts'
 
 export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
-  /** The data directory; made when it does not exist. Its parent must. One process at a time. */
+  /** The data directory, created if missing. Its parent must exist. Only one process can use it at a time. */
   readonly dir: string
-  /** Serves the v2 API there as well, for other processes; port 0 finds a free one. */
+  /** The address on which to serve the v2 API to other processes; port 0 picks a free port. */
   readonly serve?: ListenAddress | undefined
-  /** Serves it as HTTPS. With `ca`, clients must show a certificate signed by it. */
+  /** Serves the API over HTTPS. With `ca`, clients must present a certificate signed by that CA. */
   readonly tls?: ServerTls | undefined
 }
 
@@ -28,16 +28,19 @@ export type EmbeddedMembers = {
   readonly remove: (id: string) => Promise<void>
 }
 
-/** The store and the way to end it; disposing of it is `close` with one second of grace. */
+/** An open store. Disposing of it calls `close` with a grace period of one second. */
 export interface EmbeddedStore extends Kv, AsyncDisposable {
   /** As in `Kv`; without a revision it starts now. Ends when the signal fires or the store is closed. */
   watch(prefix: Key, after?: Revision, signal?: AbortSignal): AsyncIterable<readonly KvEvent[]>
-  /** The base of the v2 API for clients on this machine; undefined when it is not served. */
+  /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
   readonly url: string | undefined
   readonly members: EmbeddedMembers
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
-  /** Lets what is under way finish for `graceMs`, by default a second. An open store keeps its process alive. */
+  /**
+   * Closes the store, after waiting up to `graceMs` (default 1 s) for pending requests. An open store keeps its process
+   * alive.
+   */
   readonly close: (graceMs?: number) => Promise<void>
 }
 
@@ -47,7 +50,7 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
 const smallSegmentBytes = 16 * 1024 * 1024
 
 /**
- * Opens the store in a directory, or makes one there. What a write has answered is durable. Errors as `openServer`.
+ * Opens or creates the store in a directory. Acknowledged writes are durable. Throws as `openServer`.
  *
  * ```ts
  * const store = await openStore({ dir: 'my-store' })

@@ -63,22 +63,22 @@ import { resetRootPassword } from './v2/auth-users.ts'
 import { createMembersPart } from './v2/members.ts'
 
 export type ServerOptions = {
-  /** The data directory; made when it does not exist. Its parent must. */
+  /** The data directory, created if missing. Its parent must exist. */
   readonly directory: string
   /** Where to listen; may be empty: then the store is only for this process. */
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: ServerTls | undefined }[]
   /** Default: name `default`, etcd's default peer URLs and token, client URLs as listened on. */
   readonly member?: Partial<MemberSettings> | undefined
-  /** Where to listen for other members. Without it, the member is alone and stays so. */
+  /** Where to listen for other members. Without it, the cluster cannot have more than this member. */
   readonly peerPort?: PeerPort | undefined
-  /** Gives up opening: a member may wait long for the others. Once the server is open, use `close`. */
+  /** Aborts the start, which may wait a long time for the other members. Once the server is open, use `close`. */
   readonly signal?: AbortSignal | undefined
-  /** Refuses changes of members after which those that have started would be no majority. Default: they are made. */
+  /** Refuses membership changes that would leave fewer started members than a quorum. Default: false. */
   readonly isStrictReconfiguration?: boolean | undefined
   readonly timing?: ElectionTiming | undefined
   /**
-   * `workers`: consensus and log have a thread each. `none`: everything in this one, where a flush stops the event loop
-   * while it lasts. Default: `workers` where the worker's file is found, else `none`, with a line in the log.
+   * `workers`: consensus and the log each run in a worker thread. `none`: everything runs in this thread, and each disk
+   * flush blocks the event loop. Default: `workers` if the worker file is found; otherwise `none`, which is logged.
    */
   readonly threads?: 'workers' | 'none' | undefined
   /** The built file of the worker; default: `worker.js` beside this module's built file. Bundled apps give theirs. */
@@ -90,7 +90,7 @@ export type ServerOptions = {
   readonly proposalTimeoutMs?: number | undefined
   /** Sets root's password before any client is served, to recover from a lost password. */
   readonly newRootPassword?: string | undefined
-  /** Origins that browsers may ask from; `*` for all. Default: none. */
+  /** Allowed CORS origins; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
   /** Names by which clients may call this server, beside those in its client URLs, IP addresses and localhost. */
   readonly access?: Omit<BrowserAccess, 'origins'> | undefined
@@ -112,7 +112,7 @@ export type ServerOptions = {
   readonly onFatal?: (error: Error) => void
 }
 
-/** A running server. Disposing of it is `close` with one second of grace. */
+/** A running server. Disposing of it calls `close` with a grace period of one second. */
 export interface Server extends AsyncDisposable {
   readonly replica: Replica
   /** The store for this process. */
@@ -136,10 +136,10 @@ const defaultMember = {
 const prepareAfterMs = 1000
 
 /**
- * Opens the data directory, reads what is there, makes the member known and listens.
+ * Opens the data directory, restores the store, publishes the member and starts listening.
  *
- * @throws WalError when the log cannot be opened (`wal/in-use`, `wal/corrupt`, `wal/not-a-log`, …); KvServerError; HttpError
- *   when an address cannot be listened on. Then everything is closed again.
+ * @throws WalError when the log cannot be opened (`wal/in-use`, `wal/corrupt`, `wal/not-a-log`, …); KvServerError;
+ *   HttpError when an address cannot be listened on. Everything that was opened is closed first.
  */
 export async function openServer(given: ServerOptions): Promise<Server> {
   const { log = silentLogger, meter = silentMeter, clock = systemClock, onFatal = () => undefined } = given
@@ -363,7 +363,7 @@ function createLoopDelay(): { readonly takeSeconds: () => number; readonly stop:
   delay.enable()
   return {
     takeSeconds: () => {
-      // The timer that measures is itself late by its resolution.
+      // Subtracts the sampling interval, which every measured delay includes.
       const seconds = Math.max(0, delay.max / 1e9 - 0.02)
       delay.reset()
       return seconds

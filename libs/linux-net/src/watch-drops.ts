@@ -8,7 +8,8 @@ import type { PacketDrops } from './state/kernel.ts'
 const watchMs = 1000
 
 /**
- * What was dropped within a second; `undefined` without nstat, which some distributions leave out of iproute2.
+ * Counts the packets dropped during one second. Returns `undefined` without nstat, which some distributions leave out
+ * of iproute2.
  *
  * @throws LinuxNetError `linux-net/observation`, `linux-net/timeout`
  */

@@ -38,7 +38,7 @@ export type SubnetRequest = {
   readonly only?: Subnet | undefined
 }
 
-/** What to do, in this order: the deletions, then `outcome`. */
+/** The steps of an allocation. The caller performs the deletions first, then `outcome`. */
 export type AllocationPlan<Listed extends ListedLease = ListedLease> = {
   /** This machine's obsolete leases. */
   readonly deletions: readonly { readonly lease: Listed; readonly reason: string }[]

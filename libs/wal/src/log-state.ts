@@ -54,7 +54,7 @@ export class TermRuns {
     return this.termOf(index) === term
   }
 
-  /** Forgets entries up to `index`; what is asked about them later is unknown. */
+  /** Drops entries up to `index`. Later lookups treat them as unknown. */
   dropBefore(index: number): void {
     while (this.#starts.length > 1 && (this.#starts[1] ?? 0) <= index) {
       this.#starts.shift()

@@ -93,7 +93,7 @@ export function createNodeDisk(): Disk {
     },
     list: (path) => readdirSync(path).sort(),
     stat: (path) => {
-      // Not `throwIfNoEntry`: newer versions of Node then also hide that a part of the path is no directory.
+      // `throwIfNoEntry` is not used, because in newer versions of Node it also hides ENOTDIR.
       try {
         return toEntry(statSync(path))
       } catch (error) {

@@ -92,7 +92,7 @@ export class SpareSegment {
     return true
   }
 
-  /** Opens the spare to become a segment; from then on there is none. */
+  /** Opens the spare file for use as a segment, which leaves no spare. */
   take(): { readonly file: DiskFile; readonly path: string; readonly isRecycled: boolean } {
     const isRecycled = this.#state.kind === 'ready' && this.#state.isRecycled
     const file = this.#disk.open(this.#path, 'write')

@@ -1,6 +1,4 @@
-/**
- * What would change in the kernel? The difference between the desired and the observed state, as lines to read. Pure.
- */
+/** The difference between the desired and the observed kernel state, as readable lines. Pure. */
 
 export type Plan = {
   /** Shell commands such as `ip route replace 10.5.34.0/24 …`. Empty if the kernel is up to date. */

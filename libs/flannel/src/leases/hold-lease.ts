@@ -65,7 +65,7 @@ const restoreApartMs = 60_000
 const clockCheckMs = 30_000
 const clockDriftMaxMs = 10_000
 
-/** What is to be done next about the lease. */
+/** The next action for the lease. */
 type Next =
   | { readonly kind: 'wait'; readonly ms: number }
   /** Read the lease from the store. */

@@ -47,7 +47,10 @@ export type ClusterStatus =
       /** Absent if the store is external or has a single member. */
       readonly store: FleetStore | undefined
       readonly machines: MachinesById
-      /** ID of the machine whose engine leads; absent if there is none, or fleetd is an original. */
+      /**
+       * The ID of the machine whose engine is the leader; absent if there is no leader, or the server is the original
+       * fleetd.
+       */
       readonly engine: string | undefined
       /** Certificates of the machines that are up. */
       readonly certificates: readonly FleetCertificate[]

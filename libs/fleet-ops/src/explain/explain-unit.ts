@@ -1,4 +1,6 @@
-/** Answers `why` for a unit name: of the stored unit, or else of its local file as if it were started. */
+/**
+ * Answers `why` for a unit name. Explains the stored unit or, if there is none, the local file as if it were started.
+ */
 import { orUnsupported } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'

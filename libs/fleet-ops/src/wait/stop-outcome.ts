@@ -56,7 +56,10 @@ const startedAgain: UnitReason = { kind: 'started-again', text: 'it has ended, a
 const hasDoneStop = ({ report }: FleetUnitState): boolean =>
   report?.job?.kind === 'stop' && report.job.result === 'done'
 
-/** The outcome on one machine. An original agent counts as done; `checkStop` then goes by fleet's current state. */
+/**
+ * The outcome on one machine. An agent of the original fleet counts as done; `checkStop` then uses fleet's current
+ * state.
+ */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {
   const { report } = state
   if (report === undefined || !isActive(state)) return 'stopped'

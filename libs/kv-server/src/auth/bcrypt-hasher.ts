@@ -11,7 +11,7 @@ export function hashPassword(password: ByteString, cost: number = bcryptCost): s
   return hashSync(utf8Of(password), genSaltSync(cost).replace(/^\$2b\$/, '$2a$'))
 }
 
-/** Whether the hash (`$2a$`, `$2b$`, `$2y$`) is one of this password. */
+/** Whether the password matches the hash (`$2a$`, `$2b$`, `$2y$`). */
 export function verifyPassword(password: ByteString, hash: string): boolean {
   const text = utf8Of(password)
   // bcryptjs takes strings. Passwords are set through JSON, so bytes that are not valid UTF-8 cannot match any hash.
@@ -21,7 +21,7 @@ export function verifyPassword(password: ByteString, hash: string): boolean {
 
 const utf8Of = (bytes: ByteString): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
-/** A hasher that holds the event loop while it hashes: for tests and tools. */
+/** A hasher that blocks the event loop while it hashes: for tests and tools. */
 export const createBlockingHasher = ({ cost = bcryptCost }: { readonly cost?: number } = {}): PasswordHasher => ({
   hash: async (password) => hashPassword(password, cost),
   verify: async (password, hash) => verifyPassword(password, hash),

@@ -21,7 +21,7 @@ export const valuesIn =
   (key: ByteString): ByteString | undefined =>
     store.valueOf(`/1${key}`)
 
-/** @param command undefined: a read or a watch */
+/** @param command undefined for a read or a watch */
 export function describeRequest(
   store: Store,
   path: StorePath,
@@ -46,7 +46,9 @@ export function describeRequest(
   }
 }
 
-/** A comparison that must fail replaces nothing: a client that has lost a race is told of the conflict, and is not refused. */
+/**
+ * A write whose comparison will fail replaces no value, so a client that lost a race gets a conflict, not a refusal.
+ */
 function replacedAt(store: Store, path: StorePath, compare: Compare | undefined): ByteString | undefined {
   if (compare?.value !== undefined) return compare.value
   const value = store.valueOf(path)

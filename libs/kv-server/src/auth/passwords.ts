@@ -1,10 +1,10 @@
 /**
  * Passwords and their bcrypt hashes. Hashing takes about 60 ms of processor time, so it runs in its own thread. A
- * correct password is remembered until its hash changes.
+ * correct password is cached until its hash changes.
  *
- * A stranger can cause only little hashing, and cannot find out who has an account: for each user, at most four
- * passwords at once from one address; addresses take turns; an unknown name causes no hashing, and is refused as late
- * as a known one.
+ * An unauthenticated client can cause only little hashing, and cannot find out which users exist. One address may have
+ * at most four pending checks per user, and addresses are served round-robin. An unknown user name causes no hashing,
+ * and is refused after the same delay as a known one.
  */
 import { hash as digestOf } from 'node:crypto'
 import type { Exchange } from '@cluster/http'
@@ -33,9 +33,9 @@ export type PasswordSource = Pick<Exchange, 'peer'>
 
 export interface PasswordChecker {
   /**
-   * Calls back exactly once: in the same turn when the password is known to be right, else when it has been hashed.
+   * Calls back exactly once: in the same turn if the password is cached as correct, otherwise after the check.
    *
-   * @param hash undefined: there is no such user
+   * @param hash undefined if the user does not exist
    */
   check(
     user: ByteString,
@@ -50,23 +50,23 @@ export type PasswordCheckerOptions = {
   readonly hasher: PasswordHasher
   /** A random key for this process, so that the cached digests are useless elsewhere. */
   readonly digestKey: Uint8Array
-  /** For how many users the right password is remembered. */
+  /** The maximum number of users whose correct password is cached. */
   readonly usersMax?: number
   readonly timers?: Pick<Timers, 'after'>
   readonly monotonicMs?: () => number
-  /** Told of each password that was wrong or not compared because too many wait. */
+  /** Called for each password that was wrong, or was not checked because too many checks are pending. */
   readonly onRefusal?: (finding: Exclude<PasswordFinding, 'right'>, address: string) => void
-  /** Told why a password could not be compared. */
+  /** Called with the error when a password could not be checked. */
   readonly onFailure?: (error: unknown) => void
 }
 
-/** Different passwords of one user at once from one address. */
+/** The maximum number of different passwords that one address may have pending for one user. */
 const atOnceMax = 4
 
 /** Just enough to keep the thread busy. Hashing a user's new password waits behind only these. */
 const comparedAtOnce = 2
 
-/** How long a refusal takes at least: longer than a hash, shorter than clients wait. */
+/** Bounds for the delay of a refusal: longer than a hash takes, shorter than client timeouts. */
 const refusalMs = { min: 300, max: 800 }
 
 type Check = {

@@ -85,7 +85,7 @@ export function countedReads(records: AuthRecords, store: Store): AuthRecords {
   }
 }
 
-/** Reads the flag again only when the store's index has moved: it is asked for with every request. */
+/** Caches the auth flag until the store's index changes, because every request needs it. */
 function createFlag(store: Store): () => ByteString | undefined {
   let readAtIndex = -1
   let value: ByteString | undefined
@@ -118,7 +118,7 @@ function createCache<Value>(
       return cached.value
     }
     const value = decode(json)
-    // The oldest goes first.
+    // Evicts the oldest cached record.
     if (cached === undefined && cache.size >= cachedMax)
       for (const [oldest] of [...cache].slice(0, 1)) cache.delete(oldest)
     cache.set(name, { readAtIndex: store.index, json, value })

@@ -3,7 +3,7 @@ import { lookup, resolveSrv } from 'node:dns/promises'
 import { errnoOf, hostOf } from '@cluster/http'
 import { KvServerError } from '../errors.ts'
 
-/** Both reject when they find nothing. */
+/** DNS lookups. Both functions reject if they find no record. */
 export type Dns = {
   readonly services: (name: string) => Promise<readonly { readonly name: string; readonly port: number }[]>
   readonly addresses: (host: string) => Promise<readonly { readonly address: string }[]>
@@ -14,7 +14,8 @@ export const systemDns: Dns = { services: (name) => resolveSrv(name), addresses:
 const services = { https: '_etcd-server-ssl._tcp', http: '_etcd-server._tcp' }
 
 /**
- * The peer URL of each member. They are sorted: DNS gives each client another order, and founders need the same.
+ * Returns the peer URL of each member. The URLs are sorted, because DNS answers in varying order and all founding
+ * members need the same list.
  *
  * @throws KvServerError `kv-server/discovery-failed`
  */
@@ -39,7 +40,7 @@ export async function discoverBySrv(domain: string, dns: Dns): Promise<readonly 
 }
 
 /**
- * The one of `urls` that has the scheme, address and port of one of the member's peer URLs.
+ * Finds this member among the discovered `urls`, by comparing scheme, address and port with its peer URLs.
  *
  * @throws KvServerError `kv-server/discovery-failed`
  */
@@ -50,7 +51,7 @@ export async function ownSrvUrl(
 ): Promise<string> {
   const placesOf = async (url: string): Promise<readonly string[]> => {
     const { protocol, port } = new URL(url)
-    // The name of another member may get its address later.
+    // A failed lookup is ignored, because another member's name may not resolve yet.
     const found = await dns.addresses(hostOf(url)).catch(() => [])
     return [hostOf(url), ...found.map(({ address }) => address)].map((host) => `${protocol} ${host} ${port}`)
   }

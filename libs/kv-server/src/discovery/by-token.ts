@@ -28,7 +28,7 @@ type Candidate = {
 }
 
 export type Discovered = {
-  /** The peer URLs of each founder, in the same order for all who ask. */
+  /** The peer URLs of each founding member. Every member gets them in the same order. */
   readonly founders: readonly (readonly string[])[]
   readonly isFounder: boolean
 }
@@ -138,7 +138,7 @@ async function insist(options: TokenOptions, rest: string, value?: string): Prom
   }
 }
 
-/** Reads; with a value, writes. */
+/** Sends a request to the registry: a write if `value` is given, otherwise a read. */
 async function ask({ url, client, signal }: TokenOptions, rest: string, value?: string): Promise<Answer> {
   const write = value !== undefined && {
     method: 'PUT',

@@ -36,7 +36,7 @@ export type RoleOptions = {
   readonly intent: 'found' | 'join' | 'proxy'
   readonly peerTls?: ClientTls | undefined
   readonly log?: Logger | undefined
-  /** Gives up waiting for the other members. */
+  /** Aborts the wait for the other members. */
   readonly signal: AbortSignal
 }
 

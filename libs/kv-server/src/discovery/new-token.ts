@@ -1,4 +1,4 @@
-/** `/new?size=N`, as on discovery.etcd.io: makes a directory in which N members can meet, and answers with its URL. */
+/** `/new?size=N`, as on discovery.etcd.io: creates a discovery directory for N members, and answers with its URL. */
 import { randomBytes } from 'node:crypto'
 import type { ApiPart, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'

@@ -6,7 +6,7 @@ import { writeFileAtomicSync } from '@cluster/fs'
 import { KvServerError } from '../errors.ts'
 
 type Notes = {
-  /** Name and form are etcd's. */
+  /** The same file name and format as in etcd. */
   readonly 'proxy/cluster': { readonly PeerURLs?: readonly string[] }
   /** A dot file, because a log is created only in a directory that looks empty. */
   readonly '.discovery': {
@@ -20,7 +20,7 @@ export const hasLog = (directory: string): boolean => existsSync(join(directory,
 
 export const hasProxyFolder = (directory: string): boolean => existsSync(join(directory, 'proxy'))
 
-/** Undefined: there is none. @throws KvServerError `kv-server/data-directory` */
+/** Returns undefined if the file does not exist. @throws KvServerError `kv-server/data-directory` */
 export function readNote<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
   const path = join(directory, name)
   try {
@@ -31,7 +31,7 @@ export function readNote<Name extends keyof Notes>(directory: string, name: Name
   }
 }
 
-/** After a power cut the file is the old one or the new one. @throws KvServerError `kv-server/data-directory` */
+/** Replaces the file atomically, even across a power failure. @throws KvServerError `kv-server/data-directory` */
 export function writeNote<Name extends keyof Notes>(directory: string, name: Name, note: Notes[Name]): void {
   const path = join(directory, name)
   try {

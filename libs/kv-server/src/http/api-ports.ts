@@ -34,5 +34,5 @@ export interface Authorizer {
   holdRights(exchange: Exchange, access: Access): () => boolean
 }
 
-/** One part of the API: `path` is decoded and cleaned, one character a byte; `query` as sent, without `?`. */
+/** A handler for one part of the API. `path` is a decoded and cleaned byte string; `query` is raw, without `?`. */
 export type ApiPart = (exchange: Exchange, path: ByteString, query: string) => void

@@ -27,7 +27,7 @@ export type HandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
   readonly gate?: Gate | undefined
-  /** Serves `/v2/members` and what is below. */
+  /** Serves `/v2/members` and its subpaths. */
   readonly members: ApiPart
   /** Serves `/v2/auth/enable`, `/v2/auth/users`, `/v2/auth/roles` and what is below the last two. */
   readonly auth: ApiPart
@@ -39,13 +39,13 @@ export type HandlerOptions = {
   readonly meter?: Meter | undefined
   readonly setLogLevel: (level: LogLevel) => void
   readonly processFacts: ProcessFacts
-  /** Origins that browsers may ask from; `*` for all. */
+  /** Allowed CORS origins; `*` allows all. */
   readonly corsOrigins?: readonly string[] | undefined
-  /** What `/version` says this server is. */
+  /** The server version that `/version` reports. */
   readonly serverVersion?: string | undefined
   /** Minutes by which local time is ahead of UTC; for the times in `/v2/stats/self`. */
   readonly utcOffsetMinutes?: (timeMs: number) => number
-  /** How long `/health` waits for its entry. */
+  /** How long `/health` waits for its no-op log entry to be applied. */
   readonly healthTimeoutMs?: number | undefined
   readonly timers?: Timers | undefined
 }

@@ -11,7 +11,7 @@ import { respondMethodNotAllowed, respondPlainError, respondText } from './plain
 export type HealthOptions = {
   readonly replica: Replica
   readonly timers: Timers
-  /** How long the entry may take, in milliseconds. */
+  /** How long the probe's no-op log entry may take to be applied, in milliseconds. */
   readonly timeoutMs?: number | undefined
 }
 

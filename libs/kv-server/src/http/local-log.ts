@@ -1,14 +1,14 @@
-/** `/config/local/log`: sets how much this member logs. Needs no rights, as in etcd: see docs/compatibility. */
+/** `/config/local/log`: sets this member's log level. Needs no permission, as in etcd: see docs/compatibility. */
 import { goString, parseFirstGoJson, readGoFields } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import { respondMessage, respondMethodNotAllowed } from './plain-answers.ts'
 import { bodyText } from './request-body.ts'
 
-/** etcd's levels, from few lines to many. */
+/** etcd's log levels, from least to most verbose. */
 export type LogLevel = 'critical' | 'error' | 'warning' | 'notice' | 'info' | 'debug' | 'trace'
 
-/** The words for each level; a digit is one too. */
+/** The accepted spellings of each level, including digits. */
 const levels: Readonly<Record<string, LogLevel>> = {
   CRITICAL: 'critical',
   C: 'critical',
@@ -32,7 +32,7 @@ const levels: Readonly<Record<string, LogLevel>> = {
   '5': 'trace',
 }
 
-/** Reads `{"Level":"INFO"}` and hands the level on. */
+/** Parses `{"Level":"INFO"}` and passes the level to `setLevel`. */
 export function respondLocalLog(exchange: Exchange, setLevel: (level: LogLevel) => void): void {
   if (exchange.method !== 'PUT') {
     respondMethodNotAllowed(exchange, 'PUT')

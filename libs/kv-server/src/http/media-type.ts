@@ -4,9 +4,9 @@
  */
 
 export type MediaType = {
-  /** Lower case, without parameters; empty when the type itself is wrong. */
+  /** Lower case, without parameters; empty if the type itself is invalid. */
   readonly type: string
-  /** What Go says is wrong; undefined: nothing. */
+  /** Go's error message; undefined if the header is valid. */
   readonly error: string | undefined
 }
 
@@ -18,7 +18,7 @@ const takeToken = (text: string): string => tokenStart.exec(text)?.[0] ?? ''
 const trimStart = (text: string): string => text.replace(/^[\t\n\v\f\r ]+/, '')
 const trim = (text: string): string => trimStart(text).replace(/[\t\n\v\f\r ]+$/, '')
 
-/** A content type and its first error, in the order in which Go finds them. */
+/** Parses a `Content-Type` header. If it has several errors, reports the one that Go finds first. */
 export function parseMediaType(header: string): MediaType {
   const semicolon = header.indexOf(';')
   const type = trim((semicolon === -1 ? header : header.slice(0, semicolon)).toLowerCase())
@@ -43,7 +43,7 @@ function parseParameters(type: string, text: string): MediaType {
   for (let rest = trimStart(text); rest !== ''; rest = trimStart(rest)) {
     const parameter = takeParameter(rest)
     if (parameter === undefined) {
-      // One semicolon at the end is no error.
+      // One trailing semicolon is allowed.
       return trim(rest) === ';' ? { type, error: undefined } : { type, error: 'mime: invalid media parameter' }
     }
     if (seen.has(parameter.name)) return { type: '', error: 'mime: duplicate parameter name' }
@@ -66,7 +66,10 @@ function takeParameter(text: string): Parameter | undefined {
   return size === 0 ? undefined : { name: name.toLowerCase(), rest: start.slice(size) }
 }
 
-/** How much of the text a quoted string takes; 0: it does not end. A backslash only escapes what no token could hold. */
+/**
+ * The length of the quoted string at the start of `text`; 0 if it is unterminated. A backslash escapes only characters
+ * that are not allowed in a token.
+ */
 function quotedSize(text: string): number {
   for (let at = 1; at < text.length; at += 1) {
     const character = text.charAt(at)

@@ -10,7 +10,7 @@ import type { KeysEvents } from '../v2/keys.ts'
 export type MetricsText = { readonly contentType: string; readonly text: string }
 
 export type ApiMetrics = KeysEvents & {
-  /** Hands what was counted since the last time to the meter. */
+  /** Adds the counts since the last flush to the meter. */
   readonly flush: () => void
 }
 

@@ -21,7 +21,7 @@ export const respondNotFound = (exchange: Exchange): void => exchange.respond(40
 export const respondMethodNotAllowed = (exchange: Exchange, allow: string): void =>
   exchange.respond(405, `Allow: ${allow}\r\n${plainError}`, 'Method Not Allowed\n')
 
-/** Text as it is, no newline added. */
+/** Answers with plain text, without adding a newline. */
 export const respondText = (exchange: Exchange, status: number, text: ByteString): void =>
   exchange.respond(status, plainText, text)
 
@@ -33,7 +33,7 @@ export const respondPlainError = (exchange: Exchange, status: number, text: Byte
 export const respondJson = (exchange: Exchange, status: number, body: ByteString): void =>
   exchange.respond(status, json, body)
 
-/** `{"message":…}` without a newline, as everything outside the keys answers errors. */
+/** Answers with `{"message":…}` and no newline: the error format of all endpoints except `/v2/keys`. */
 export const respondMessage = (exchange: Exchange, status: number, message: ByteString): void =>
   exchange.respond(status, json, `{"message":"${escapeGoJson(message)}"}`)
 

@@ -1,9 +1,9 @@
-/** Request bodies of everything except keys: JSON, as bytes with one character each. */
+/** Reads the JSON request bodies of all endpoints except `/v2/keys`, as byte strings. */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import { respondMessage } from './plain-answers.ts'
 
-/** The whole body; undefined: it was longer than the listener's limit, and that has been answered. */
+/** Returns the whole body. If it exceeds the listener's limit, answers with an error and returns undefined. */
 export function bodyText(exchange: Exchange): ByteString | undefined {
   if (exchange.isBodyCut) {
     respondMessage(exchange, 413, 'request body too large')

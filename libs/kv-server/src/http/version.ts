@@ -5,7 +5,7 @@ import type { Store } from '@cluster/kv-store/v2'
 import { clusterVersionOf } from '../membership.ts'
 import { respondJson, respondMethodNotAllowed } from './plain-answers.ts'
 
-/** The release of etcd whose API this is; clients compare it with what they need. */
+/** The etcd release whose API this server implements. Clients check it for compatibility. */
 export const etcdVersion = '2.3.8'
 
 export function respondVersion(exchange: Exchange, store: Store, serverVersion: string): void {

@@ -61,7 +61,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
       } catch (error) {
         noteFailure(url, error)
         if (signal.aborted) return undefined
-        // A write that may have arrived would be made twice.
+        // A write that may have reached the member is not retried, because it could be applied twice.
         if (!isRead && !wasNotSent(error)) break
       }
     }

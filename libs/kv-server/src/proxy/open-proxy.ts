@@ -26,17 +26,17 @@ import { hasControlCharacter, respondMoved } from '../v2/paths.ts'
 import { createEndpoints, type Endpoints } from './endpoints.ts'
 import { createForwarder } from './forward.ts'
 
-/** A timeout of 0 is none. */
+/** A timeout of 0 disables that timeout. */
 export type ProxySettings = {
-  /** Passes on only GET. */
+  /** Forwards only GET requests. */
   readonly isReadOnly?: boolean
-  /** How long a member is left out that takes no connection. Default 5 s. */
+  /** How long a member is skipped after a failed connection attempt. Default 5 s. */
   readonly failureWaitMs?: number
   /** How often the member list is refreshed. Default 30 s. */
   readonly refreshMs?: number
   /** Default 1 s. */
   readonly dialTimeoutMs?: number
-  /** For sending a request to a member. Default 5 s. */
+  /** The timeout for sending a request to a member. Default 5 s. */
   readonly writeTimeoutMs?: number
   /** How long a member may be silent during an answer. It also ends watches. Default 0. */
   readonly readTimeoutMs?: number
@@ -133,7 +133,7 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
       const found = await Promise.any(peerUrls.map(ask))
       peerUrls = found.peerUrls
       if (endpoints.replace(found.clientUrls)) log.info(`proxy: endpoints found ${found.clientUrls.join()}`)
-      // Only URLs that have worked are kept: a typing error in the settings must not outlive its repair.
+      // Only URLs that have worked are saved, so that a typo in the settings has no effect once it is corrected.
       if (saved !== peerUrls.join()) writeNote(directory, 'proxy/cluster', { PeerURLs: peerUrls })
       saved = peerUrls.join()
       toldFailure = ''

@@ -4,7 +4,7 @@ import type { ProposalFailure } from '@cluster/replica/parts'
 import { KvServerError } from '../errors.ts'
 import type { Replica } from './replica.ts'
 
-/** A write of the server's own was not committed in time; it may still be applied. */
+/** An internal write (users, roles, members) was not committed in time; it may still be applied. */
 export class NotCommitted extends KvServerError {
   readonly failure: ProposalFailure
 

@@ -14,7 +14,7 @@ import {
 import { type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
 
-/** @param options those that `store` was made with */
+/** @param options the options with which `store` was created */
 export const createStoreMachine = (store: Store, options: StoreOptions): StateMachine<Command, Outcome> => ({
   apply: (command, at) => store.apply(command, at),
   snapshot: () => eachPart(() => store.snapshot()),

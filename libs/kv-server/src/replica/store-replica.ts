@@ -21,9 +21,9 @@ export type StoreReplicaOptions = Omit<
 export type RunningReplica = Running<Command, Outcome> & Pick<Replica, 'store'>
 
 /**
- * Resolves when the store has everything that was committed before.
+ * Starts the replica. Resolves when the store has applied all previously committed entries.
  *
- * @throws KvServerError, and what opening the log threw
+ * @throws KvServerError, or the error from opening the log
  */
 export async function startStoreReplica({
   storeOptions = {},

@@ -10,13 +10,13 @@ export const answer = (status: number, json: ByteString): Answer => ({ status, b
 /** A success without a body. */
 export const emptyAnswer: Answer = { status: 200, body: '' }
 
-/** An error that the HTTP border found. */
+/** An error in the HTTP request itself. */
 export const refuse = (status: number, message: ByteString): Answer => ({
   status,
   body: `{"message":"${escapeGoJson(message)}"}`,
 })
 
-/** An error of the rules of auth: its message says so. */
+/** An error from the auth rules. Its message gets the prefix `auth: `. */
 export const refuseAuth = (status: number, message: ByteString): Answer => refuse(status, `auth: ${message}`)
 
 export const invalidJson = refuse(400, 'Invalid JSON in request body.')

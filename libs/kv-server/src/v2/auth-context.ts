@@ -18,20 +18,23 @@ export type AuthContext = {
 /** One request of the auth API. `query` as sent; `body` as bytes, one character each. */
 export type AuthRequest = { readonly method: string; readonly query: string; readonly body: ByteString }
 
-/** Waits until everything that was committed before is applied here, as etcd does by reading the record in the log. */
+/**
+ * Waits until all previously committed entries are applied on this member. etcd does so by reading the record through
+ * the log.
+ */
 export async function readThroughLog({ replica }: AuthContext, path: StorePath): Promise<void> {
   await commit(replica, { kind: 'get', path, isRecursive: false, isSorted: false })
 }
 
-/** Makes a file that must not exist. */
+/** Creates a record, which must not exist yet. */
 export const createRecord = (context: AuthContext, path: StorePath, value: ByteString): Promise<Outcome> =>
   write(context, createCommand(path, value, false))
 
-/** Changes a file that must exist. */
+/** Updates a record, which must exist. */
 export const updateRecord = (context: AuthContext, path: StorePath, value: ByteString): Promise<Outcome> =>
   write(context, { kind: 'update', path, value, deadlineMs: undefined, isRefresh: false })
 
-/** Removes a file that must exist. */
+/** Deletes a record, which must exist. */
 export const deleteRecord = (context: AuthContext, path: StorePath): Promise<Outcome> =>
   write(context, { kind: 'delete', path, isDirectory: false, isRecursive: false })
 
@@ -41,7 +44,7 @@ async function write(context: AuthContext, command: Command): Promise<Outcome> {
 }
 
 /**
- * The first write of all, also one that is refused, makes the directories and the flag: four indexes
+ * The first auth write, even a refused one, creates the directories and the auth flag. That uses four store indexes
  * (docs/rules/etcd-v2.md §2.1).
  */
 async function ensureDirectories({ replica }: AuthContext): Promise<void> {

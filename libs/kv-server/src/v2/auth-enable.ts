@@ -6,7 +6,8 @@ import { type AuthContext, type AuthRequest, createRecord, readThroughLog, updat
 
 /** GET, PUT and DELETE. */
 export async function serveEnable(context: AuthContext, { method }: AuthRequest): Promise<Answer> {
-  // etcd reads the flag here whatever comes next, and once more for a change: the stats show it.
+  // etcd reads the flag for every method, and once more for a change. The same reads are counted here, so that the
+  // stats match.
   const { isEnabled } = context.counted
   switch (method) {
     case 'GET':

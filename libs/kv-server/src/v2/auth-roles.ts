@@ -47,7 +47,8 @@ async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteSt
   const role = parseRole(body)
   if (role === undefined) return invalidJson
   if (role.name !== name) return refuse(400, 'Role JSON name does not match the name in the URL')
-  // An empty grant or revoke counts as none: a create, which keeps it as sent.
+  // Without patterns to grant or revoke, the request creates the role. Empty `grant` and `revoke` fields are stored as
+  // sent.
   if (hasNoPatterns(role.grant) && hasNoPatterns(role.revoke)) return createRole(context, role)
   if (!hasNoPatterns(role.permissions)) return refuse(400, 'Role JSON contains both permissions and grant/revoke')
   return changeRole(context, role)

@@ -69,7 +69,8 @@ async function putUser(context: AuthContext, { body }: AuthRequest, name: ByteSt
     if (hasRoles) return refuse(400, 'User JSON contains both roles and grant/revoke')
     return changeUser(context, fields)
   }
-  // With roles only a create can be meant, and it is answered 200: tools/vectors/sets/etcd-v2/auth-users.json
+  // A request with `roles` always creates the user, and is answered with 200:
+  // tools/vectors/sets/etcd-v2/auth-users.json
   if (hasRoles) return createUser(context, fields, 200)
   const existing = await readUser(context, name)
   return existing === undefined ? createUser(context, fields, 201) : changeUser(context, fields)
@@ -120,7 +121,7 @@ async function deleteUser(context: AuthContext, name: ByteString): Promise<Answe
     return refuseAuth(403, 'Cannot delete root user while auth is enabled.')
   }
   const outcome = await deleteRecord(context, userPath(name))
-  // Without a full stop, unlike a read: tools/vectors/sets/etcd-v2/auth-users.json
+  // Unlike the message for a read, this one has no full stop: tools/vectors/sets/etcd-v2/auth-users.json
   return outcome.kind !== 'refused' ? emptyAnswer : refuseAuth(404, `User ${name} does not exist`)
 }
 

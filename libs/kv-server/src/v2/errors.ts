@@ -5,7 +5,10 @@ import type { StoreErrorCode } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/parts'
 
-/** Refusals of the API in front of the store: fields, rights, the log. */
+/**
+ * The error codes that come from the API layer instead of the store: invalid fields, missing permission, failed
+ * proposals.
+ */
 export type ApiErrorCode = 110 | 201 | 202 | 203 | 209 | 210 | 211 | 212 | 300
 
 /** Why a request is refused before it reaches the store. */
@@ -70,7 +73,7 @@ export function causeOfFailure(failure: ProposalFailure): string {
   }
 }
 
-/** Answers with an error of the table; `headStart` are the header lines of every keys answer up to the index. */
+/** Answers with a v2 error. `headStart` holds the header lines that all keys answers share, up to the index. */
 export function respondError(
   exchange: Exchange,
   headStart: string,

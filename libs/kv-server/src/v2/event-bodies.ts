@@ -13,12 +13,15 @@ export interface EventBodies {
   readonly sharedOf: (event: StoreEvent) => ByteString | Uint8Array
 }
 
-/** The events of about as many indexes as the history holds; a power of two. */
+/** The number of cached bodies: about the size of the event history, and a power of two. */
 const keptCount = 1024
-/** Longer ones are not kept as text. */
+/** Bodies longer than this are cached as shared buffers instead of strings. */
 const sharedFromBytes = 16 * 1024
 
-/** @param longBytesMax what long bodies may take together, beside those that sockets still send: JSON can be six times its value */
+/**
+ * @param longBytesMax the total size of cached long bodies, not counting those that sockets are still sending. JSON
+ *   escaping can make a body six times as long as its value.
+ */
 export function createEventBodies(longBytesMax = 32 * 2 ** 20): EventBodies {
   const events = new Array<StoreEvent | undefined>(keptCount).fill(undefined)
   const texts = new Array<ByteString>(keptCount).fill('')

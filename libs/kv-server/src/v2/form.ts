@@ -45,7 +45,7 @@ export const emptyForm = (): Form => ({
   batch: undefined,
 })
 
-/** What comes before `;` and parameters in nearly every PUT. */
+/** The media type of nearly every PUT, without parameters. */
 const formType = 'application/x-www-form-urlencoded'
 
 /** The classification of a PUT or POST body. */
@@ -74,8 +74,8 @@ const isTooLarge = (exchange: Exchange): boolean =>
   exchange.isBodyCut || exchange.body.length > serverLimits.formSizeBytesMax
 
 /**
- * The value of a form that is nothing but `value=…` without escapes: the usual one, read without taking it apart.
- * Undefined: read it with `addFields`.
+ * Fast path for the usual form, a single `value=…` without escapes: returns the value. Returns undefined for any other
+ * form, which the caller parses with `addFields`.
  */
 export function soleValueOf(text: ByteString): ByteString | undefined {
   if (!text.startsWith('value=')) return undefined
@@ -85,9 +85,10 @@ export function soleValueOf(text: ByteString): ByteString | undefined {
 }
 
 /**
- * Reads `name=value` pairs into the form; fields it has already stay. All pairs are checked, also of unknown names.
+ * Adds `name=value` pairs to the form, without overwriting fields that are set. Pairs with unknown names are validated
+ * too.
  *
- * @returns what is wrong with it in Go's words; undefined: nothing. A semicolon beats whatever else is wrong.
+ * @returns Go's error message, or undefined if the text is valid. A semicolon takes precedence over other errors.
  */
 export function addFields(form: Form, text: ByteString): ByteString | undefined {
   if (text.indexOf(';') !== -1) return 'invalid semicolon separator in query'

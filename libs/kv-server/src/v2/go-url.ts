@@ -5,7 +5,7 @@
 import { goQuoteBytes } from '@cluster/go-text'
 import { type ByteString, err, ok, type Result } from '@cluster/prelude'
 
-/** URLs for members: parsed, as Go writes them, sorted; or what is wrong with the first bad one. */
+/** Parses member URLs. Returns them sorted and formatted as Go does, or the error for the first invalid one. */
 export function parseMemberUrls(texts: readonly ByteString[]): Result<readonly ByteString[], ByteString> {
   if (texts.length === 0) return err('no valid URLs given')
   const urls: ByteString[] = []
@@ -28,7 +28,7 @@ function parseMemberUrl(text: ByteString): Result<ByteString, ByteString> {
 }
 
 type GoUrl = {
-  /** Lower case; empty: there is none. */
+  /** Lower case; empty if the URL has no scheme. */
   readonly scheme: string
   /** User and password with their `@`, as sent. */
   readonly user: ByteString
@@ -60,7 +60,7 @@ function parseParts(text: ByteString): Result<GoUrl, ByteString> {
   const tail = question < 0 ? '' : afterScheme.slice(question)
   const none = { scheme: scheme.toLowerCase(), user: '', host: '', tail }
   if (!rest.startsWith('/')) {
-    // With a scheme this is an opaque URL: no host, and nothing of it is looked at.
+    // With a scheme, this is an opaque URL: it has no host, and the rest is not validated.
     if (scheme !== '') return ok({ ...none, path: '' })
     if (/^[^/]*:/.test(rest)) return err('first path segment in URL cannot contain colon')
   }
@@ -88,7 +88,7 @@ function parseHost(host: ByteString): Result<ByteString, ByteString> {
   if (!/^(:[0-9]*)?$/.test(port)) return err(`invalid port ${goQuoteBytes(port)} after host`)
   const wrong = badEscape(host)
   if (wrong !== undefined) return err(wrong)
-  // In a host only what is not ASCII may be escaped, and the percent sign itself.
+  // In a host, only non-ASCII bytes and the percent sign may be escaped.
   const ascii = /%(?!25)[0-7]./.exec(host)?.[0]
   if (ascii !== undefined) return err(`invalid URL escape ${goQuoteBytes(ascii)}`)
   const bad = /[^A-Za-z0-9\-_.~!$&'()*+,;=:[\]<>"%\x80-\xff]/.exec(host)?.[0]
@@ -101,7 +101,7 @@ function badEscape(text: ByteString): ByteString | undefined {
   return at < 0 ? undefined : `invalid URL escape ${goQuoteBytes(text.slice(at, at + 3))}`
 }
 
-/** Whether Go's net.SplitHostPort takes it. */
+/** Whether Go's net.SplitHostPort accepts the text. */
 function isHostPort(host: ByteString): boolean {
   return /^(\[[^[\]]*\]|[^[\]:]*):[^[\]:]*$/.test(host)
 }
@@ -110,7 +110,7 @@ const escapeHost = (host: ByteString): ByteString => host.replace(/[^A-Za-z0-9\-
 
 const percent = (byte: string): string => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 
-/** Go's Unicode spaces at both ends, in UTF-8. */
+/** Trims UTF-8 whitespace from both ends, as Go defines it. */
 function trimGo(text: ByteString): ByteString {
   const space =
     '(?:[\\t\\n\\v\\f\\r ]|\\xc2[\\x85\\xa0]|\\xe1\\x9a\\x80|\\xe2\\x80[\\x80-\\x8a\\xa8\\xa9\\xaf]|\\xe2\\x81\\x9f|\\xe3\\x80\\x80)'

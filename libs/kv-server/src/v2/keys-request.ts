@@ -17,15 +17,15 @@ export type KeysRequest =
       readonly kind: 'watch'
       readonly isRecursive: boolean
       readonly isStream: boolean
-      /** `batch=true`, which etcd ignores: a long poll ends with all events that there are, not only with the first. */
+      /** `batch=true`, which etcd ignores: a long poll returns all available events instead of only the first. */
       readonly isBatch: boolean
-      /** 0: from now on. */
+      /** The first index to watch; 0 watches only future events. */
       readonly fromIndex: number
     }
   | {
       readonly kind: 'propose'
       readonly command: Command
-      /** `recursive`, which matters for rights on every method. */
+      /** The `recursive` field, which affects the permission check of every method. */
       readonly isRecursive: boolean
     }
   | Refusal
@@ -137,7 +137,7 @@ function parseUint64(text: ByteString): bigint | undefined {
   return value > uint64Max ? undefined : value
 }
 
-/** Without leading zeros. */
+/** Strips leading zeros. */
 const shortest = (digits: string): string => digits.replace(/^0+(?=.)/, '')
 
 /** Parses an index field: 0 if absent, undefined if invalid, and a bigint if it is beyond the safe integers. */

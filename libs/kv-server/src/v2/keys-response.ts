@@ -16,14 +16,14 @@ export type KeysAnswersOptions = {
   readonly sliced: SlicedAnswers
 }
 
-/** The answers of one server: its cluster id is in all of them. */
+/** Writes the keys answers of one server. Each includes the cluster ID. */
 export type KeysAnswers = {
   /** Header lines of a success: store index, then index and term of the log. */
   readonly headOf: (index: number, raftIndex: number, raftTerm: number) => string
   /**
-   * Answers with what came of a command or read, in the turn in which it was applied.
+   * Answers with the outcome of a command or read, in the turn in which it was applied.
    *
-   * @param readAgain reads once more and answers, when a large answer has to wait
+   * @param readAgain repeats the read and answers; called if a large answer had to be queued
    */
   readonly outcome: (exchange: Exchange, path: StorePath, applied: Applied, readAgain: () => void) => void
   /** Header lines up to the number of X-Etcd-Index, for errors. */

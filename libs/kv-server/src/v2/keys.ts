@@ -31,20 +31,20 @@ export type KeysOptions = {
 
 /** The callbacks that count keys requests. */
 export type KeysEvents = {
-  /** A request that parsed and is allowed; watches are counted when they begin. */
+  /** Called for each valid and authorized request. A watch is counted when it begins. */
   readonly received: (method: KeysMethod) => void
   /** A proposal or quorum read has failed, and is answered with error 300. */
   readonly failed: (failure: ProposalFailure) => void
 }
 
-/** Answers requests below `/v2/keys`; `key` is the path behind it: empty, or beginning with a slash. */
+/** Answers requests below `/v2/keys`. `key` is the rest of the path: empty, or beginning with a slash. */
 export type KeysHandler = (exchange: Exchange, key: ByteString, query: string) => void
 
 const plainRead: KeysRequest = { kind: 'read', isRecursive: false, isSorted: false }
 
 const endsWithSlash = (key: ByteString): boolean => key.charCodeAt(key.length - 1) === 47
 
-/** The key in the store for a path behind `/v2/keys`, which is clean but for a trailing slash. */
+/** Converts the path after `/v2/keys` to a store path. The input is already clean, except for a trailing slash. */
 const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${key.slice(0, -1)}` : `/1${key}`)
 
 export function createKeys({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
@@ -75,15 +75,17 @@ export function createKeys({ replica, authorizer, gate, timers, events }: KeysOp
   }
 
   const watch = (exchange: Exchange, key: ByteString, path: StorePath, request: WatchRequest): void => {
-    // Made from the path, which the watch keeps anyway: the key as sent would keep the whole head of the request.
+    // Derived from `path`, which the watch retains anyway. `key` is a slice of the request head, and would keep all of
+    // it in memory.
     const held = key === '/' || (request.isRecursive && endsWithSlash(key)) ? `${path.slice(2)}/` : path.slice(2)
     const access = { kind: 'key', key: held, isWrite: false, isRecursive: request.isRecursive } as const
     watches.begin(exchange, path, request, authorizer.holdRights(exchange, access))
   }
 
   /**
-   * `/a/` stands for what is below `/a`, and a right to `/a/*` is enough for it, as in etcd. It is not for `/a` itself, which
-   * is used by a PUT, by a watch that tells of nothing below it, and by everything where `/a` is a file.
+   * Whether a request for `/a/` also needs permission for `/a`. As in etcd, `/a/` means the keys below `/a`, so a
+   * permission for `/a/*` is normally enough. But a PUT, a non-recursive watch, and any request while `/a` is a file
+   * access `/a` itself.
    */
   const usesKeyItself = (key: ByteString, path: StorePath, method: KeysMethod, request: KeysRequest): boolean => {
     if (!endsWithSlash(key) || key === '/' || !authorizer.isEnabled) return false
@@ -181,7 +183,7 @@ function requestOf(
       }
       if (value !== undefined) form.value = value
       else {
-        // The body's error comes before the query's, whatever is wrong there.
+        // An error in the body takes precedence over any error in the query.
         const cause = addFields(form, body.text)
         if (cause !== undefined) return { kind: 'refused', code: 210, cause }
       }

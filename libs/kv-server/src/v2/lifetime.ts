@@ -6,14 +6,14 @@ import type { ByteString } from '@cluster/prelude'
 /** The longest difference of two times in signed 64-bit nanoseconds. */
 const differenceMaxMs = 9_223_372_036_854.775
 
-/** The members `expiration` and `ttl` of a node with a comma in front of each, nothing for a permanent one. */
+/** Renders a node's `expiration` and `ttl` fields, each with a leading comma. Empty for a node without a TTL. */
 export function renderLifetime(deadlineMs: DeadlineMs, nowMs: number): ByteString {
   if (deadlineMs === undefined) return ''
   const ttl = secondsLeft(deadlineMs, nowMs)
   return `,"expiration":"${renderGoTime(deadlineMs, 0)}"${ttl === 0 ? '' : `,"ttl":${ttl}`}`
 }
 
-/** Seconds left, rounded up; of what is over, rounded toward zero. */
+/** The remaining seconds, rounded up. After the deadline, the result is rounded toward zero. */
 function secondsLeft(deadlineMs: number, nowMs: number): number {
   const leftMs = Math.max(-differenceMaxMs, Math.min(differenceMaxMs, deadlineMs - nowMs))
   return leftMs > 0 ? Math.ceil(leftMs / 1000) : Math.trunc(leftMs / 1000)

@@ -7,9 +7,9 @@ import { renderIndexes, renderNode, renderNodeStart, shownKey } from './node-jso
 
 /** The body of an answer that may be too large for one turn. */
 export interface SlicedBody {
-  /** True: `next` has given everything. */
+  /** Whether `next` has returned the whole body. */
   readonly isComplete: boolean
-  /** A few milliseconds of work; may be empty. */
+  /** Renders the next slice, which takes a few milliseconds. The result may be empty. */
   readonly next: () => ByteString
   readonly close: () => void
 }
@@ -23,7 +23,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
   let text = '{"action":"get","node":'
   /** The JSON that follows a long value. */
   let valueEnd = ''
-  /** The beginning of a character whose rest comes with the next piece. */
+  /** The first bytes of a UTF-8 character that continues in the next piece. */
   let unfinished = ''
 
   const leave = (depth: number): void => {

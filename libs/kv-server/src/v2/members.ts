@@ -28,9 +28,9 @@ const prefix = '/v2/members'
 export type MembersOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
-  /** Whether there can be other members: it listens for them. */
+  /** Whether this server listens for peers. Without a peer port, it cannot have other members. */
   readonly hasPeerPort?: boolean | undefined
-  /** Refuses a change after which the members that have started would be no majority (docs/rules/etcd-v2.md §5.2). */
+  /** Refuses a change that would leave fewer started members than a quorum (docs/rules/etcd-v2.md §5.2). */
   readonly isStrict?: boolean | undefined
   /** Called with the cause of each 500 answer. */
   readonly onFailure?: (error: unknown) => void
@@ -38,7 +38,7 @@ export type MembersOptions = {
 
 type Answer = { readonly status: number; readonly message: ByteString }
 
-/** Serves `/v2/members` and what is below. */
+/** Serves `/v2/members` and its subpaths. */
 export function createMembersPart({
   replica,
   authorizer,

@@ -23,7 +23,7 @@ export function isPlainPath(path: ByteString): boolean {
   return true
 }
 
-/** Whether a target holds what Go's URL parser refuses: ASCII control characters. */
+/** Whether a request target contains ASCII control characters, which Go's URL parser rejects. */
 export const hasControlCharacter = (text: ByteString): boolean => /[\x00-\x1f\x7f]/.test(text)
 
 const hexValue = (code: number): number => {
@@ -34,10 +34,10 @@ const hexValue = (code: number): number => {
 }
 
 /**
- * Percent escapes to bytes.
+ * Decodes percent escapes.
  *
- * @param isForm in forms and queries a plus is a space; in paths it is a plus
- * @returns the text, or where the first bad escape begins
+ * @param isForm whether `+` decodes to a space, as in forms and queries but not in paths
+ * @returns the decoded text, or the offset of the first invalid escape
  */
 export function decodeEscapes(text: ByteString, isForm: boolean): ByteString | number {
   if (text.indexOf('%') === -1) return isForm && text.indexOf('+') !== -1 ? text.replaceAll('+', ' ') : text
@@ -57,14 +57,14 @@ export function decodeEscapes(text: ByteString, isForm: boolean): ByteString | n
   return bytes.toString('latin1', 0, size)
 }
 
-/** A path as Go writes it into a URL: letters, digits and ``-_.~$&+,/:;=@`` stand, every other byte is `%XX`. */
+/** Percent-encodes a path as Go does: every byte except letters, digits and ``-_.~$&+,/:;=@`` becomes `%XX`. */
 export const encodePath = (path: ByteString): string =>
   path.replace(
     /[^A-Za-z0-9\-_.~$&+,/:;=@]/g,
     (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
   )
 
-/** 301 to the clean path, the query kept as sent. Only GET and HEAD get a page. */
+/** Redirects (301) to the clean path, and keeps the query as sent. Only GET and HEAD get an HTML body. */
 export function respondMoved(exchange: Exchange, path: ByteString, query: string): void {
   const place = query === '' ? encodePath(path) : `${encodePath(path)}?${query}`
   const header = place.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`)

@@ -6,7 +6,7 @@ import { goStrings, parseGoJson, readGoFields, renderUnmarshalTypeError } from '
 import { type ByteString, err, type Result } from '@cluster/prelude'
 import { parseMemberUrls } from './go-url.ts'
 
-/** The URLs in a body, sorted, or what is wrong with it in etcd's words. */
+/** Returns the sorted peer URLs in a body, or etcd's error message. */
 export function decodePeerUrls(body: ByteString): Result<readonly ByteString[], ByteString> {
   const parsed = parseGoJson(body)
   if (!parsed.ok) return parsed

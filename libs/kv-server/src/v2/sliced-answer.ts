@@ -20,10 +20,10 @@ export type SlicedAnswersOptions = {
 
 export interface SlicedAnswers {
   /**
-   * Answers at once with what fits into one turn; else begins the answer, or puts it in line and reads again when its turn
-   * comes.
+   * Answers at once if the body can be rendered in one turn. Otherwise starts streaming it, or queues the request if
+   * too many large reads are open.
    *
-   * @param readAgain reads once more and answers; may call `send` again
+   * @param readAgain repeats the read when a queued request is served; may call `send` again
    */
   send(exchange: Exchange, body: SlicedBody, head: string, readAgain: () => void): void
 }
@@ -99,7 +99,8 @@ export function createSlicedAnswers({
         return
       }
       if (exchange.method === 'HEAD') {
-        // The length is not known without rendering it all; etcd names none for large answers either.
+        // The length is unknown without rendering the whole body. etcd sends no `Content-Length` for large answers
+        // either.
         body.close()
         exchange.stream(200, head).end()
         return

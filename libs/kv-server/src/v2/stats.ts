@@ -48,7 +48,7 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
   return (
     `{"name":"${escapeGoJson(name)}","id":"${memberId}","state":"State${isLeader ? 'Leader' : 'Follower'}",` +
     `"startTime":"${local(startedMs)}","leaderInfo":${leaderInfo},` +
-    // Not counted; rates are left out when they are 0.
+    // Append requests are not counted. Rates of 0 are omitted.
     '"recvAppendRequestCnt":0,"sendAppendRequestCnt":0}'
   )
 }

@@ -25,11 +25,13 @@ export type WatchesOptions = {
 }
 
 export interface Watches {
-  /** Answers with the events at `path`; ends when one comes that the client may no longer see. */
+  /**
+   * Answers with the events at `path`. The answer ends if an event arrives after the client has lost read permission.
+   */
   begin(exchange: Exchange, path: string, request: WatchRequest, mayRead: () => boolean): void
   /**
-   * Must be called after each applied command (or a small number of them): takes events from watchers whose queue would
-   * overrun only because this turn of the loop applies so many. Costs a comparison when there is nothing to do.
+   * Drains watcher queues that would otherwise overflow only because one turn of the event loop applies many commands.
+   * Must be called after each applied command, or every few. Costs one comparison if there is nothing to do.
    */
   relieve(): void
 }
@@ -39,28 +41,31 @@ const watchersPerTurn = 500
 /** The byte limit for one turn, because the kernel may copy megabytes for each socket. */
 const bytesPerTurn = 4 * 2 ** 20
 
-/** After how many events within one turn queues are emptied, well before a queue's limit of 100. */
+/** The queues are drained after this many events in one turn, well before their limit of 100. */
 const eventsPerRelief = 50
 
-/** How many events may wait here for a turn, beyond the watcher's own queue; then the reader counts as fallen behind. */
+/**
+ * The limit for a reader's unwritten events, in addition to the watcher's own queue. A reader above it has fallen
+ * behind.
+ */
 const pendingMax = 1000
 
-/** A batch has no further event once it is this long. */
+/** No more events are added to a batch once it has this size. */
 const batchBytes = 256 * 1024
 
-/** One open answer. */
+/** The state of one open watch request. */
 type Reader = {
   readonly watcher: Watcher
   readonly answer: ResponseStream
   readonly isStream: boolean
   /** For `batch=true`: the event with which a long poll from the next index would be answered at once. */
   readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined
-  /** Whether rights that were changed since the start still allow it. */
+  /** Whether the client still has read permission, which may have changed since the watch began. */
   readonly mayRead: () => boolean
-  /** Taken from the watcher, not written yet: from `written` on. */
+  /** Events taken from the watcher. Those from position `written` on have not been sent yet. */
   pending: readonly StoreEvent[]
   written: number
-  /** The client has not read what was written: nothing more is taken until it has. */
+  /** Backpressure: no more events are taken from the watcher until the client has read the previous ones. */
   isBlocked: boolean
   /** Whether the reader is in the queue of those with events to write. */
   isInLine: boolean
@@ -98,7 +103,7 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
     reader.written = 0
   }
 
-  /** Ends a long poll. In a batch, each event is a line; a long one stays alone, as its memory is shared. */
+  /** Ends a long poll. A batch has one event per line. A long event is sent alone, because its buffer is shared. */
   const answerWith = (reader: Reader, first: StoreEvent): void => {
     close(reader)
     let body = bodies.sharedOf(first)
@@ -139,7 +144,7 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
     }
     reader.pending = nothingPending
     reader.written = 0
-    // A stream that had its event from the history stays open and silent, as etcd's does: §2.5.
+    // As in etcd, a stream whose first event came from the history stays open but gets no more events: §2.5.
     if (reader.watcher.isOverrun) finish(reader)
   }
 
@@ -184,7 +189,7 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
         return
       }
       const { watcher } = watching
-      // The head leaves before any event: clients wait for it to know that they are subscribed.
+      // The response head is sent before any event, because clients wait for it to know that the watch is established.
       const head = answers.headOf(watcher.startIndex, replica.appliedIndex, replica.appliedTerm)
       const eventAfter = ({ index }: StoreEvent): StoreEvent | undefined => {
         const past = replica.store.watch(path, { isRecursive, isStream: false, fromIndex: index + 1 }, () => undefined)

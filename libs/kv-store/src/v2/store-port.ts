@@ -92,7 +92,10 @@ export interface Store {
   valueOf(path: StorePath): ByteString | undefined
   /** When the node expires; undefined if it has no TTL or does not exist. Not counted in the stats. */
   deadlineOf(path: StorePath): DeadlineMs
-  /** For the server's own use: names of the children (hidden ones too) in byte order, undefined when it is no directory. Not counted. */
+  /**
+   * For the server's own use: the names of the children, including hidden ones, in byte order. Undefined if the path is
+   * not a directory. Not counted in the stats.
+   */
   childrenOf(path: StorePath): readonly ByteString[] | undefined
   /** `wake` may be called before `watch` returns only for a hit in the history. */
   watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): WatchResult

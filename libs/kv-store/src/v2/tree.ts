@@ -346,12 +346,12 @@ export class Tree {
     if (at >= 0) this.#openEpochs.splice(at, 1)
   }
 
-  /** The first child that an epoch shows, 0 when there is none. */
+  /** The first child that is visible in an epoch; 0 if there is none. */
   firstChild(directory: Slot, epoch: number): Slot {
     return this.#visible(this.slots.get(directory, field.firstChild), epoch)
   }
 
-  /** The next sibling that an epoch shows, 0 when there is none. */
+  /** The next sibling that is visible in an epoch; 0 if there is none. */
   nextSibling(slot: Slot, epoch: number): Slot {
     return this.#visible(this.slots.get(slot, field.next), epoch)
   }

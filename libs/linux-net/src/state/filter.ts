@@ -64,7 +64,7 @@ export function filterNames(network: string): FilterNames {
 export const filterLines = (filter: OverlayFilter, mode: FilterMode): readonly string[] =>
   mode === 'nft' ? nftLines(filter) : iptablesLines(filter)
 
-/** What to do so that a network's rules become those of `filter`. */
+/** Plans the changes that make a network's observed rules match `filter`. */
 export function filterPlan(filter: OverlayFilter, observed: ObservedFilter): FilterPlan {
   const lines = filterLines(filter, observed.mode)
   const differences = lineDifferences(lines, observed.lines)

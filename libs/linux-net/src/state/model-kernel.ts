@@ -117,7 +117,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
   }
 }
 
-/** The longest prefix wins, then the lowest metric: what the main table says, without rules and other tables. */
+/** Looks up a route in the main table only, without policy rules. The longest prefix wins, then the lowest metric. */
 function lookup({ routes, addresses }: NetworkState, address: string): RouteLookup | undefined {
   const target = parsePrefix(address)
   if (target === undefined) return undefined

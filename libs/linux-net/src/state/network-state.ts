@@ -61,7 +61,7 @@ export type Route = {
   readonly metric?: number | undefined
   /** `link`, `host`; absent: global. */
   readonly scope?: string | undefined
-  /** `blackhole`, `unreachable` …; absent: unicast. Of observed routes only. */
+  /** The route type, such as `blackhole` or `unreachable`; absent for unicast. Set only on observed routes. */
   readonly type?: string | undefined
 }
 
@@ -77,7 +77,7 @@ export type Neighbour = {
 /** An FDB entry of a vxlan device: frames for `mac` go to the machine at `remote`. */
 export type ForwardingEntry = { readonly device: string; readonly mac: string; readonly remote: string }
 
-/** What a machine's network looks like, or should look like; order has no meaning. */
+/** The observed or desired network state of a machine. The order of the lists is irrelevant. */
 export type NetworkState = {
   readonly links: readonly Link[]
   readonly addresses: readonly Address[]

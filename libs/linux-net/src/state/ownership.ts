@@ -7,15 +7,15 @@ import { containsPrefix, containsText, type Prefix, parsePrefix } from './prefix
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
 
 /**
- * What is ours.
+ * Defines the kernel objects that this program owns, and may therefore change or delete.
  *
- * - Devices by name and kind: a vxlan device of such a name is ours when it carries our mark, or no mark, no master,
- *   the VNI of its name and no IPv4 address outside `networks`; every other device of the name belongs to somebody else
- *   and is refused.
- * - Addresses of our devices inside `networks`.
- * - Routes whose destination lies in `networks` with our protocol number, or over a device of ours; routes over our
- *   devices with our protocol number wherever they lead. Never one that the kernel made itself.
- * - Permanent neighbours and the forwarding entries of our devices.
+ * - Devices, by name and kind. A vxlan device with a listed name is owned if it has our mark. An unmarked one is owned
+ *   if it has no master, the VNI in its name, and no IPv4 address outside `networks`. Any other device with that name
+ *   belongs to another program, and is refused.
+ * - Addresses of owned devices inside `networks`.
+ * - Routes into `networks` that have our protocol number or use an owned device, and routes to any destination that
+ *   have both. Routes that the kernel created are never owned.
+ * - Permanent neighbours and forwarding entries of owned devices.
  */
 export type Ownership = {
   readonly devices: readonly OwnedDevice[]

@@ -23,7 +23,7 @@ export type UdpTunnelDropReason =
   | 'ttl-expired'
   /** An outgoing packet matches no peer. It is answered with ICMP "net unreachable" where that is allowed. */
   | 'no-route'
-  /** From a machine that is no peer. */
+  /** The sender is not a known peer. */
   | 'unknown-sender'
   /** From a peer, with an inner source outside its subnets. */
   | 'foreign-source'
@@ -32,7 +32,7 @@ export type UdpTunnelDropReason =
   /** The kernel refused it: no route, a filter, a packet larger than the path takes. */
   | 'refused'
 
-/** What the tunnel did since it was opened. Packets are those of the overlay, bytes are theirs, headers included. */
+/** Counters since the tunnel was opened. They count overlay packets and their bytes, including headers. */
 export type UdpTunnelCounters = {
   readonly sentPackets: number
   readonly sentBytes: number

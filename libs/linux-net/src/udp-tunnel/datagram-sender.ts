@@ -24,7 +24,7 @@ import {
 
 /** As many packets as the kernel cuts out of one message (UDP_MAX_SEGMENTS before Linux 6.9). */
 const segmentsMax = 64
-/** What fits a UDP datagram, less what IP options may take. */
+/** The maximum UDP payload, less room for IP options. */
 const messageTotalMax = 65_000
 const messagesMax = 128
 const vectorsMax = 2048

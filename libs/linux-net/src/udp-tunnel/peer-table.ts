@@ -40,7 +40,7 @@ const sizeOf = (length: number): number => 2 ** (32 - length)
 export const findBadPeer = (peers: readonly UdpTunnelPeer[]): UdpTunnelPeer | undefined =>
   peers.find(({ subnet, publicIp }) => parsePrefix(subnet) === undefined || parseAddress(publicIp) === undefined)
 
-/** The table of peers whose texts were checked by `findBadPeer`; of equal subnets the last one counts. */
+/** Builds the table from peers that `findBadPeer` has validated. If a subnet appears twice, the last peer wins. */
 export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: number): PeerTable {
   const prefixes = peers.flatMap(({ subnet }, peer) => {
     const prefix = parsePrefix(subnet)

@@ -38,7 +38,7 @@ export const pollFailed = 0x38
 /** The bytes of a `struct pollfd`: descriptor, events asked for, events found. */
 export const pollBytes = 8
 
-/** What the data plane needs of the kernel. Pointers and lengths are numbers; -1 is a failure, and `errno` says which. */
+/** The system calls of the data plane. Pointers and lengths are numbers. A failed call returns -1 and sets `errno`. */
 export type System = {
   readonly errno: () => number
   readonly addressOf: (bytes: Uint8Array) => number

@@ -54,7 +54,7 @@ export async function runConsensusWorker(
   }
 }
 
-/** Drives a part that has a thread to itself: works while there is work, sleeps when there is none. */
+/** Runs a part in its own thread, and sleeps whenever the part has no work. */
 export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
   const word = new Int32Array(wordMemory)
   while (!part.isOver) {

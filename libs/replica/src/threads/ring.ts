@@ -143,7 +143,9 @@ export class RingReader {
     this.#producer = producer
   }
 
-  /** Goes on to the next record; false: there is none yet. It stays readable until it is released. */
+  /**
+   * Advances to the next record, or returns false if there is none yet. A record stays readable until it is released.
+   */
   next(): boolean {
     for (;;) {
       if (this.#position === this.#published) {

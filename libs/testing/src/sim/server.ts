@@ -1,7 +1,7 @@
 /**
- * One process of a replicated service: a Raft, a disk, and a state machine that is the list of all commands. It is driven
- * as a real one should be: what came in together goes out together, the next batch gathers while the last is flushed, and
- * the state machine has a thread of its own.
+ * One simulated process of a replicated service: a Raft node, a disk, and a state machine that lists all commands. It
+ * is driven like a real one: input is processed in batches, the next batch collects while the previous one is flushed,
+ * and the state machine has its own thread.
  */
 import { type Entry, type Message, Raft, type Ready, type Snapshot } from '@cluster/raft'
 import type { Checker } from './checker.ts'

@@ -117,7 +117,7 @@ function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: 
 
 const shells = new Set(['sh', 'bash', 'dash', 'ash', 'zsh', 'ksh', 'busybox'])
 
-/** The script of `sh -c '…'`; absent where the command is none. */
+/** The script of `sh -c '…'`; undefined for any other command. */
 export function scriptOf({ program, args }: PlacedCommand): PlacedWord | undefined {
   const isEnv = baseName(program) === 'env'
   const shell = isEnv ? (args.find(({ word }) => !/^-|=/.test(word))?.word ?? '') : program

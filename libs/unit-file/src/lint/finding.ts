@@ -10,7 +10,7 @@ export type TextEdit = { readonly range: LintRange; readonly text: string }
 
 /** An automatic fix: edits to the file of the finding. */
 export type LintFix = {
-  /** What it does, as an imperative: `write RestartSec=`. */
+  /** Describes the fix, as an imperative: `write RestartSec=`. */
   readonly title: string
   readonly edits: readonly TextEdit[]
 }

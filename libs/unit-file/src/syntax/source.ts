@@ -17,7 +17,7 @@ type BlockLines = {
 }
 
 type LogicalLine = BlockLines & {
-  /** The number that systemd reports: of the last physical line, one more if the file ends in a continuation. */
+  /** The line number that systemd reports: the last physical line, plus one if the file ends in a continuation. */
   readonly lastLine: number
   /** The joined line without white space around it. */
   readonly text: string

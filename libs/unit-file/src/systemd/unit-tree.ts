@@ -24,7 +24,7 @@ export type UnitTree = {
   readonly realPath: (path: string) => string | undefined
   /** The path with symlinks, `.` and `..` resolved except in the last component; undefined for a loop. */
   readonly realParentPath: (path: string) => string | undefined
-  /** Names in a directory, sorted by bytes; empty when it is none. */
+  /** The names in a directory, in byte order; empty if the path is not a directory. */
   readonly list: (path: string) => readonly string[]
 }
 
@@ -35,8 +35,8 @@ type MutableNode =
 const linkHopsMax = 40
 
 /**
- * The tree of these files. `/dev/null` is always there. Of two entries with one path the later counts; an entry below a
- * file makes that file a directory.
+ * Builds a tree from these entries. `/dev/null` always exists. If two entries have the same path, the later one wins.
+ * An entry below a file turns that file into a directory.
  */
 export function createUnitTree(entries: readonly UnitTreeEntry[]): UnitTree {
   const nodes = new Map<string, MutableNode>()

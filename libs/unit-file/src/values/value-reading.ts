@@ -8,7 +8,7 @@ import type { ValueFault, ValueFinding } from './unit-message.ts'
 
 /** The result of parsing a value. */
 export type ParsedValue = {
-  /** What is kept: the words of a list, one entry for a single value; absent when the assignment is ignored. */
+  /** The accepted values: the words of a list, or one entry for a single value. Absent if the assignment is ignored. */
   readonly values?: readonly string[]
   readonly commands?: readonly ExecCommand[]
   readonly findings: readonly ValueFinding[]
