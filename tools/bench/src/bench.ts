@@ -1,10 +1,10 @@
-/** What every measurement gets, and how its report begins. */
+/** The context that every benchmark gets, and the heading of its report. */
 import { cpus, totalmem, type } from 'node:os'
 
 export type BenchContext = {
-  /** The project. */
+  /** The repository root. */
   readonly root: string
-  /** Where data directories are made; its disk is what is measured. */
+  /** The parent of the data directories. It determines which disk is measured. */
   readonly folder: string
   /** A line of progress, to standard error. */
   readonly say: (line: string) => void

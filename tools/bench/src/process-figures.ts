@@ -1,10 +1,10 @@
-/** What the kernel says a process has used, from /proc. */
+/** Reads the CPU time and memory of a process from /proc. */
 import { readFileSync } from 'node:fs'
 
 export type ProcessFigures = {
   /** User and system time of all threads. */
   readonly cpuSeconds: number
-  /** The same of the main thread alone. */
+  /** User and system time of the main thread. */
   readonly mainThreadSeconds: number
   readonly rssBytes: number
 }

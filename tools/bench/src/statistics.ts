@@ -1,4 +1,4 @@
-/** The middle of some values; of an even number the mean of the two in the middle. */
+/** The median. For an even number of values, it is the mean of the two middle ones. */
 export function median(values: readonly number[]): number {
   const ascending = [...values].sort((one, other) => one - other)
   const half = Math.floor(ascending.length / 2)

@@ -1,4 +1,7 @@
-/** Each trouble that the guide names, once: the members say what it is, the others go on, and afterwards all is well. */
+/**
+ * Causes each failure that the guide describes, once. The members must report it, the others must keep working, and the
+ * cluster must recover.
+ */
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runLoad } from '@cluster/bench/load'
@@ -13,7 +16,7 @@ type BadScene = Scene & {
   readonly entries: number
 }
 
-/** A busy machine may elect another leader at any time: what a day expects must hold then, too. */
+/** One failure scenario. Its expectations must hold even if a busy machine causes an extra election. */
 type BadDay = (scene: BadScene, leader: Member, follower: Member, other: Member) => Promise<void>
 
 const hourMs = 3_600_000
@@ -30,7 +33,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
 
   'other-cluster': async ({ say }, leader, follower) => {
     const directory = join(follower.folder, 'foreign')
-    // The second time, only the directory is foreign.
+    // The second start uses the normal token, so only the data directory belongs to another cluster.
     for (const flags of [['--initial-cluster-token', 'other'], []]) {
       await follower.kill()
       follower.skipLog()
@@ -155,7 +158,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
   },
 
   'wrong-state': async ({ cluster, say }, leader, follower) => {
-    // It reads one value of the log wrong.
+    // This build applies one value from the log incorrectly.
     const build = otherBuild(cluster.folder, (bundle) =>
       bundle.replace(
         'store.apply(command, at)',
@@ -173,13 +176,13 @@ export const badDays: Readonly<Record<string, BadDay>> = {
     follower.start()
   },
 
-  // The last one: it leaves data directories that only the next version reads.
+  // Must run last: it leaves data directories that only the next version can read.
   upgrade: async ({ cluster, say }, leader, follower, other) => {
     await follower.restart({ build: otherBuild(cluster.folder, raiseFormat('peer-wire.ts', 2)) })
     say(await leader.reports(/format version \d+; .* knows/))
     const formats = ['peer-wire.ts', 'wal/src/record.ts', 'command-codec.ts', 'snapshot-format.ts']
     const build = otherBuild(cluster.folder, ...formats.map((source) => raiseFormat(source, 1)))
-    // While one is away, the two others need each other: at the second step, a new one and an old one.
+    // While one member is down, the other two form the quorum. In the second step, they run different versions.
     for (const member of [follower, leader, other]) {
       await member.program.stop()
       for (const one of cluster.members) if (one !== member) await one.takesWrites()
@@ -204,7 +207,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
   },
 }
 
-/** Lives through these days, in the order of the table. After each, every problem must be over. */
+/** Runs the named scenarios in table order. After each one, all reported problems must clear. */
 export async function liveThrough(names: readonly string[], scene: BadScene): Promise<void> {
   const { cluster, clients, say } = scene
   for (const [name, day] of Object.entries(badDays)) {

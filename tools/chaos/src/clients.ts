@@ -6,7 +6,7 @@ import type { Operation, Outcome, Version } from './history.ts'
 import type { Answer, Member } from './member.ts'
 
 export type Clients = {
-  /** In the order of their ends. It grows while the clients run. */
+  /** Operations in order of completion. The list grows while the clients run. */
   readonly history: readonly Operation[]
   /** Reads each key at each member, into the history. */
   readonly readAll: () => Promise<void>
@@ -17,10 +17,10 @@ const keys = Array.from({ length: 16 }, (_, number) => `/v2/keys/chaos/k${number
 const clientsPerMember = 4
 const unknown: Outcome = { kind: 'unknown' }
 
-/** @param restMs between two requests of a client, on average */
+/** @param restMs the average pause between two requests of a client */
 export function startClients(members: readonly Member[], random: Random, restMs: number): Clients {
   const history: Operation[] = []
-  /** The last value that any client has heard of: comparisons with it succeed often, but not always. */
+  /** The last acknowledged value of each key. A compare-and-swap against it succeeds often, but not always. */
   const heard = new Map<string, string>()
   let written = 0
   let isOn = true
@@ -68,7 +68,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
     let from = 1
     const next = async (member: Member): Promise<Outcome> => {
       const { status, index, body } = await member.ask('GET', `${key}?wait=true&waitIndex=${from}`, '', 500)
-      // The history of the store does not reach back so far.
+      // The index has left the store's event history.
       if (status === 400) from = index
       const saw = status === 200 && body !== '' ? versionOf(JSON.parse(body).node) : undefined
       return saw === undefined ? unknown : { kind: 'watched', from, saw }

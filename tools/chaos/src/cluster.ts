@@ -1,4 +1,4 @@
-/** Three members on one bridge, and the cuts between them. The namespaces disappear with this process. */
+/** Three members on one bridge, and network partitions between them. The namespaces disappear with this process. */
 import { type Namespace, openNamespace, until } from '@cluster/lab/overlay'
 import { assert } from '@cluster/prelude'
 import { addressOf, Member, memberNumbers } from './member.ts'
@@ -10,12 +10,14 @@ export type Cluster = AsyncDisposable & {
   readonly members: readonly Member[]
   /** A fourth machine on the bridge. */
   readonly client: Host
-  /** Waits until all members take writes, and agree who leads. */
+  /** Waits until all members accept writes and agree on the leader. */
   readonly whole: () => Promise<readonly [leader: Member, follower: Member, other: Member]>
-  /** Drops, without a word, all that `from` sends on its connections to `to`. Those that `to` opens go on. */
+  /**
+   * Silently drops the packets that `from` sends on its connections to `to`. Connections opened by `to` keep working.
+   */
   readonly cutOneWay: (from: readonly Host[], to: readonly Host[]) => Promise<void>
   readonly cut: (some: readonly Host[], others: readonly Host[]) => Promise<void>
-  /** Ends all cuts. */
+  /** Heals all partitions. */
   readonly mend: () => Promise<void>
 }
 

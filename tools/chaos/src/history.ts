@@ -1,14 +1,14 @@
 /**
- * Is what clients saw linearizable? Every answer names an index of the store, so nobody has to search for an order: the
- * indexes propose one. It must agree with real time, and each operation must have seen the last write before it. That also
- * finds a lost write, as soon as anybody uses its key again. Pure.
+ * Checks that a client history is linearizable. Every answer carries a store index, so the indexes give the order and
+ * no search is needed. That order must agree with real time, and each operation must have seen the last write before
+ * it. This also finds a lost write, as soon as a client uses its key again. Pure.
  */
 
 /** A value, which is written only once in a run, and the index of that write. */
 export type Version = { readonly value: string; readonly index: number }
 
 export type Outcome =
-  /** `saw` is what it replaced. */
+  /** `saw` is the version that the write replaced. */
   | { readonly kind: 'written'; readonly index: number; readonly saw: Version | undefined }
   | { readonly kind: 'read'; readonly index: number; readonly saw: Version | undefined }
   /** The key had another value than `expected`. */
@@ -20,9 +20,9 @@ export type Outcome =
 
 export type Operation = {
   readonly key: string
-  /** What it writes. */
+  /** The value that the operation writes. */
   readonly value?: string | undefined
-  /** It writes only if the key has this value. */
+  /** For a compare-and-swap: the value that the key must have. */
   readonly expected?: string | undefined
   readonly member: string
   readonly startMs: number
@@ -36,7 +36,7 @@ type Complain = (what: string, ...operations: readonly Operation[]) => void
 
 const complaintsMax = 10
 
-/** What is wrong with a history, a line each; empty if it is linearizable. */
+/** Returns one line per violation; empty if the history is linearizable. */
 export function checkHistory(history: readonly Operation[]): readonly string[] {
   const wrong: string[] = []
   const complain: Complain = (what, ...operations) => {
@@ -54,7 +54,7 @@ export function checkHistory(history: readonly Operation[]): readonly string[] {
   return wrong
 }
 
-/** The writes that were acknowledged, and those without an answer that somebody has seen. */
+/** Orders the acknowledged writes, and the unanswered writes whose value a client has seen. */
 function placeWrites(history: readonly Operation[], complain: Complain): Placed[] {
   const sent = new Map(history.map((operation) => [operation.value, operation]))
   const placed = new Map<string, Placed>()
@@ -70,7 +70,8 @@ function placeWrites(history: readonly Operation[], complain: Complain): Placed[
     if (outcome.kind === 'written') place({ value, index: outcome.index }, operation)
     if ('saw' in outcome && outcome.saw !== undefined) place(outcome.saw, operation)
   }
-  // A refusal shows a value without its index: the write happened just before the first such refusal at the latest.
+  // A failed comparison shows a value but not its index. The write is placed just before the first such failure, which
+  // is the latest possible position.
   for (const { outcome } of history) {
     if (outcome.kind !== 'refused') continue
     const operation = sent.get(outcome.found)
@@ -85,7 +86,7 @@ function checkTimes(order: readonly Placed[], complain: Complain): void {
   let lastBegun: Operation | undefined
   for (const { operation } of order) {
     const { outcome, startMs, endMs } = operation
-    // A watch may look into the past.
+    // A watch may return past events, so real-time order does not apply.
     if (outcome.kind === 'watched') continue
     if (lastBegun === undefined || startMs > lastBegun.startMs) lastBegun = operation
     if (outcome.kind !== 'unknown' && endMs < lastBegun.startMs)
@@ -115,7 +116,10 @@ function checkValues(order: readonly Placed[], complain: Complain): void {
   }
 }
 
-/** The longest time between `fromMs` and `toMs` in which no write was acknowledged. The history is in the order of its ends. */
+/**
+ * The longest time between `fromMs` and `toMs` in which no write was acknowledged. `history` must be in order of
+ * completion.
+ */
 export function longestPauseMs(history: readonly Operation[], fromMs: number, toMs: number): number {
   let [longestMs, lastMs] = [0, fromMs]
   for (const { outcome, endMs } of history) {

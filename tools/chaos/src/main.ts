@@ -1,4 +1,4 @@
-/** `npm run chaos`: three kvd in network namespaces, and everything that can happen to them. */
+/** `npm run chaos`: injects faults into three kvd in network namespaces. */
 import { parseArgs } from 'node:util'
 import { percentile } from '@cluster/bench/load'
 import { overlayObstacles } from '@cluster/lab/overlay'
@@ -18,7 +18,7 @@ bad-days    cause each trouble once, and look for its line in log and status
 --seed N    for the choices of clients and storm (1)
 `
 
-/** In election timeouts: 99 of 100 losses of the leader stop writes for less. */
+/** The limit for the p99 write outage after the loss of the leader, in election timeouts. */
 const pauseMax = 2.5
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`)

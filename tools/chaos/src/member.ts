@@ -1,4 +1,4 @@
-/** One kvd in a network namespace of its own. This process reaches it by a unix socket, whatever is cut. */
+/** One kvd in its own network namespace. This process reaches it through a unix socket, even during a partition. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { join } from 'node:path'
@@ -38,11 +38,11 @@ export class Member {
   readonly folder: string
   readonly directory: string
   readonly socket: string
-  /** The folder of the program that is installed here. */
+  /** The folder of the kvd build that this member runs. */
   build = builtKvd
   readonly #agent = new Agent({ keepAlive: true })
   #program: RunningProgram | undefined
-  /** How much of the log is old. */
+  /** The offset in the log from which `logs` searches. */
   #logRead = 0
 
   constructor(number: number, namespace: Namespace, parent: string) {
@@ -61,7 +61,10 @@ export class Member {
     return this.#program
   }
 
-  /** With another directory than its own, the clients of the run do not reach it. */
+  /**
+   * Starts kvd. With a foreign data directory it does not listen on the unix socket, so the test clients cannot reach
+   * it.
+   */
   start({ build = this.build, directory = this.directory, flags = [] }: StartOptions = {}): void {
     const [clientUrl, peerUrl] = [`http://${this.address}:2379`, `http://${this.address}:2380`]
     const listen = directory === this.directory ? `${clientUrl},unix://${this.socket}` : clientUrl
@@ -88,7 +91,7 @@ export class Member {
     this.start(options)
   }
 
-  /** How long each flush takes, and how wrong the wall clock is. */
+  /** Sets the injected flush delay and wall clock offset. */
   setFaults({ flushMs = 0, clockMs = 0 }): void {
     const file = join(this.folder, 'faults')
     writeFileSync(`${file}.new`, JSON.stringify({ flushMs, clockMs }))
@@ -153,7 +156,7 @@ export class Member {
       everyMs: 200,
       is: ({ problems }) => problems.some((problem) => pattern.test(problem)),
     })
-    // It may have begun before the log was skipped.
+    // Searches the whole log, because the problem may have been logged before `skipLog`.
     const line = this.program
       .log()
       .split('\n')

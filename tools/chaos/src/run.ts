@@ -1,4 +1,7 @@
-/** The frame of every run: a fresh cluster under load, trouble, and then the proof that no client was told a lie. */
+/**
+ * The structure of every run: start a new cluster under load, inject faults, then check that the history is
+ * linearizable.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,11 +20,11 @@ export type Scene = {
 
 export type RunOptions = Pick<Scene, 'say'> & {
   readonly seed: number
-  /** Between two requests of a client. */
+  /** The average pause between two requests of a client. */
   readonly restMs: number
 }
 
-/** @throws when a promise is broken; logs and data directories are then kept, and the error says where */
+/** @throws if a check fails; logs and data directories are then kept, and the error says where */
 export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (scene: Scene) => Promise<void>) {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-chaos-'))
   let clients: Clients | undefined
@@ -31,7 +34,7 @@ export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (
     clients = startClients(cluster.members, seededRandom(seed + 1), restMs)
     await trouble({ cluster, clients, random: seededRandom(seed), say })
     await cluster.whole()
-    // Only what is on the disks counts.
+    // Kills and restarts all members, so that the final reads see only durable state.
     await Promise.all(cluster.members.map((member) => member.kill()))
     await clients.stop()
     for (const member of cluster.members) member.start()

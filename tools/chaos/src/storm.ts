@@ -33,9 +33,9 @@ const blows: readonly Blow[] = [
 const slowFlushMs = 30
 
 /**
- * Deals each blow in turn, at least once, until the time is over.
+ * Injects each fault in turn, at least once, until the time is over.
  *
- * @returns for each blow the longest time without an acknowledged write, until the cluster was whole again; ascending
+ * @returns for each fault, the longest time without an acknowledged write until the cluster recovered; ascending
  */
 export async function storm({ cluster, clients, random, say }: Scene, minutes: number): Promise<Float64Array> {
   const endMs = performance.now() + minutes * 60_000

@@ -15,7 +15,7 @@ export type ServerProcess = AsyncDisposable & {
   readonly dataDirectory: string
   /** What it has written to standard error. */
   readonly log: () => string
-  /** SIGTERM (or another signal), then its end. */
+  /** Sends SIGTERM or the given signal, and waits for the process to exit. */
   readonly stop: (signal?: NodeJS.Signals) => Promise<void>
   readonly hasEnded: () => boolean
 }
@@ -23,20 +23,22 @@ export type ServerProcess = AsyncDisposable & {
 export type StartOptions = {
   /** The program and its first arguments; etcd's flags follow. */
   readonly command: readonly string[]
-  /** Data directory and log are below it; a later start on the same folder finds them. */
+  /** Holds the data directory and the log. A later start with the same folder reuses them. */
   readonly folder: string
   readonly flags?: readonly string[]
-  /** Client URLs beside the one that it is given. */
+  /** Additional client URLs to listen on. */
   readonly alsoListen?: readonly string[]
   readonly startLimitMs?: number
-  /** Default: it is alone. */
+  /** Default: a cluster of one member. */
   readonly cluster?: {
-    /** Of each member. */
+    /** The peer URL of each member. */
     readonly peerUrls: readonly string[]
-    /** Which of them this one is. */
+    /** This member's index in `peerUrls`. */
     readonly at: number
   }
-  /** `published`: nothing is asked that the store counts among its reads. Absent: `writable`. */
+  /**
+   * The readiness condition; default `writable`. `published` avoids requests that count as reads in the store's stats.
+   */
   readonly until?: 'writable' | 'published'
 }
 
@@ -45,12 +47,12 @@ export const etcdCommand: readonly string[] = ['etcd', '--enable-v2']
 export const kvdCommand = (root: string): readonly string[] => [process.execPath, join(root, 'apps/kvd/dist/kvd.cjs')]
 
 /**
- * For a kvd that stays alone, and so elects itself at once. Its limits for a write and for `/health` (one second) grow with
- * this one: a busy disk does not reach them.
+ * A long election timeout for a single kvd, which elects itself at once anyway. The write timeout and the `/health`
+ * timeout (one second) grow with it, so a busy disk does not trigger them.
  */
 export const patientAlone: readonly string[] = ['--election-timeout', '50000']
 
-/** For members of a cluster, which on a busy machine must not take each other for dead. */
+/** A long election timeout for cluster members, so that a busy machine does not cause elections. */
 export const patientTogether: readonly string[] = ['--election-timeout', '5000']
 
 /** Starts all members of a cluster, each in a folder of its own below `folder`: `n0`, `n1`, … */
@@ -136,7 +138,10 @@ export async function startServer({
   }
 }
 
-/** Ready is: auth answers, the member has published itself, the version is decided; if asked for, the log takes entries. */
+/**
+ * A server is ready when the auth API answers, the member is published and the cluster version is set. For `writable`,
+ * a quorum read must succeed too.
+ */
 async function isReady(clientUrl: string, until: 'writable' | 'published'): Promise<boolean> {
   const ok = async (path: string): Promise<string | undefined> => {
     const answer = await fetch(`${clientUrl}${path}`, { signal: AbortSignal.timeout(10_000) })
@@ -147,7 +152,7 @@ async function isReady(clientUrl: string, until: 'writable' | 'published'): Prom
     if ((await ok('/v2/auth/enable')) === undefined) return false
     const members = await ok('/v2/members')
     if (members === undefined || !/"clientURLs":\["/.test(members) || /"clientURLs":\[\]/.test(members)) return false
-    // The entry that decides the cluster's version is the last of those that a start writes by itself.
+    // Setting the cluster version is the last write of a server's start-up.
     if (/"etcdcluster":"not_decided"/.test((await ok('/version')) ?? '')) return false
     return until === 'published' || (await ok('/v2/keys/not-there?quorum=true')) !== undefined
   } catch {

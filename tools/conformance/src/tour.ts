@@ -11,7 +11,7 @@ import { etcdCommand, type ServerProcess, startServer } from './server-process.t
 export type TourStop = {
   readonly argv: readonly string[]
   readonly stdin?: string
-  /** Runs beside the next command, which makes it end. */
+  /** Runs in the background until the next command makes it exit. */
   readonly isBackground?: boolean
 }
 
@@ -99,7 +99,7 @@ export const tour: readonly TourStop[] = [
 
 export type TourDifference = { readonly command: string; readonly ours: string; readonly theirs: string }
 
-/** Both servers begin new; returns where they differ. */
+/** Runs the tour on two new servers, and returns the differences. */
 export async function takeTour(command: readonly string[]): Promise<readonly TourDifference[]> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-tour-'))
   const servers: ServerProcess[] = []
@@ -118,7 +118,7 @@ export async function takeTour(command: readonly string[]): Promise<readonly Tou
   }
 }
 
-/** Writes until the store stands at the index, so that both name the same ones. */
+/** Writes until the store reaches an index, so that both servers report the same indexes. */
 async function levelTo({ clientUrl }: ServerProcess, wanted: number): Promise<void> {
   for (;;) {
     const answer = await fetch(`${clientUrl}/v2/keys/_level`)
@@ -128,7 +128,7 @@ async function levelTo({ clientUrl }: ServerProcess, wanted: number): Promise<vo
   }
 }
 
-/** How many wait for a change now. */
+/** The current number of watchers. */
 async function watchersOf({ clientUrl }: ServerProcess): Promise<number> {
   const answer: unknown = await (await fetch(`${clientUrl}/v2/stats/store`)).json()
   return typeof answer === 'object' && answer !== null && 'watchers' in answer ? Number(answer.watchers) : 0
@@ -158,7 +158,7 @@ async function walk(server: ServerProcess, folder: string): Promise<readonly str
   return results
 }
 
-/** On a busy machine an answer takes longer than the seconds that etcdctl waits by itself. */
+/** On a busy machine, an answer can take longer than etcdctl's default timeouts. */
 const patience = ['--timeout', '60s', '--total-timeout', '60s']
 
 function run(server: ServerProcess, folder: string, { argv, stdin = '' }: TourStop): Promise<string> {
@@ -182,7 +182,7 @@ function run(server: ServerProcess, folder: string, { argv, stdin = '' }: TourSt
   })
 }
 
-/** Without what is each server's own: its URLs and id, and times. */
+/** Masks the output that differs between servers: URLs, IDs and times. */
 const steady = (text: string, { clientUrl, peerUrl }: ServerProcess): string =>
   text
     .replaceAll(clientUrl, 'CLIENT')

@@ -1,4 +1,4 @@
-/** Every file of the package by its place on the machine, without the slash ahead. */
+/** The files of the package, by installation path without the leading slash. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
@@ -19,7 +19,7 @@ export type Contents = ReadonlyMap<string, PackagedFile>
 
 const programs = ['fleetd', 'fleetctl', 'kvd', 'kvctl', 'flanneld', 'cactl', 'cloudinit']
 
-/** What people start again and again, also by a second name. */
+/** The frequently run commands and their aliases, which get a compile cache. */
 const commands = /^(fleetctl|kvctl|etcdctl|flanneld|cactl|etcd-ca|cloudinit)\.cjs$/
 
 const home = 'usr/lib/cluster'
@@ -57,7 +57,7 @@ export function contentsOf(
   for (const name of readdirSync(own).filter((one) => /\.(service|socket)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
-  // Documents name it so, and do not enable it.
+  // An alias, because existing documents use this name. They do not enable it.
   contents.set('usr/lib/systemd/system/fleet.service', { kind: 'link', to: 'fleetd.service' })
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
   add(`${home}/setup`, readFileSync(join(own, 'setup')), true)
@@ -99,8 +99,8 @@ function koffiFor(repository: string, architecture: Architecture): { readonly pa
 const ownNode = `#!/${nodeFolder}/bin/node\n`
 
 /**
- * Keeps what V8 has compiled for the next start, which saves 10 to 25 ms. Whoever can write to that folder decides what the
- * program does, so each user has one that is closed to others.
+ * A launcher that enables V8's compile cache, which saves 10 to 25 ms per start. Write access to the cache allows code
+ * injection, so each user has a private one.
  */
 const starterOf = (file: string): string => `${ownNode}const { join } = require('node:path')
 const { HOME } = process.env
@@ -111,7 +111,7 @@ require('./main-${file}')
 
 const anyNode = '#!/usr/bin/env node\n'
 
-/** Programs start with the Node of the package, whatever else the machine has. */
+/** Rewrites the shebang, so that programs use the bundled Node. */
 const withOwnNode = (content: Buffer): Buffer =>
   content.toString('latin1', 0, anyNode.length) === anyNode
     ? Buffer.concat([Buffer.from(ownNode), content.subarray(anyNode.length)])

@@ -1,18 +1,18 @@
-/** What a program or library for Linux needs to be loaded. Format: elf(5), 64 bits, little-endian. */
+/** Inspects and strips Linux programs and libraries. Format: elf(5), 64 bits, little-endian. */
 
-/** As Debian names them. */
+/** Debian's architecture names. */
 export type Architecture = 'amd64' | 'arm64'
 
-/** The same as Node and npm name them. */
+/** The names of these architectures in Node and npm. */
 export const npmNames = { amd64: 'x64', arm64: 'arm64' } as const
 
 const machines: Readonly<Record<number, Architecture>> = { 62: 'amd64', 183: 'arm64' }
 
-/** The name that Debian has for the machines that run this file; `undefined` for others, and for what is no such file. */
+/** The Debian architecture of an ELF file; `undefined` for other architectures and other files. */
 export const architectureOf = (file: Buffer): Architecture | undefined =>
   file.toString('latin1', 0, 6) === '\x7fELF\x02\x01' ? machines[file.readUInt16LE(18)] : undefined
 
-/** The file without symbols for debuggers, which no program start reads: a third of some libraries. */
+/** Strips the debug symbols, which make up a third of some libraries. */
 export function withoutSymbols(file: Buffer): Buffer {
   const [at, size, count] = [Number(file.readBigUInt64LE(32)), file.readUInt16LE(54), file.readUInt16LE(56)]
   const ends = Array.from({ length: count }, (_, index) => {
@@ -20,7 +20,7 @@ export function withoutSymbols(file: Buffer): Buffer {
     return Number(file.readBigUInt64LE(segment + 8) + file.readBigUInt64LE(segment + 32))
   })
   const kept = Buffer.from(file.subarray(0, Math.max(at + size * count, ...ends)))
-  // The table of sections was behind them.
+  // Clears the reference to the section header table, which was cut off.
   kept.writeBigUInt64LE(0n, 40)
   kept.fill(0, 60, 64)
   return kept

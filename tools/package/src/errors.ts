@@ -7,7 +7,7 @@ export type PackageErrorCode =
   | 'package/no-dpkg'
   | 'package/not-fetched'
 
-/** What keeps a package from being made. */
+/** A failure to build the package. */
 export class PackageError extends ClusterError<PackageErrorCode> {
   override readonly name = 'PackageError'
 }

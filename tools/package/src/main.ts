@@ -60,7 +60,7 @@ function main(): void {
       depends: [
         ...node.depends.map((name) => (name === 'libc6' ? `libc6 (>= ${glibcOf(binaries)})` : name)),
         'systemd',
-        // systemd only recommends it, and fleetd.service does not start without.
+        // systemd only recommends D-Bus, but fleetd.service does not start without it.
         'default-dbus-system-bus | dbus-system-bus | dbus',
       ],
       contents: contentsOf(repository, node, { version, day: new Date(time * 1000).toISOString().slice(0, 10) }),
@@ -75,7 +75,7 @@ function main(): void {
   }
 }
 
-/** When this commit was made, so that the same commit gives the same bytes. */
+/** The commit time, or `SOURCE_DATE_EPOCH`, for reproducible builds. */
 function sourceTime(): number {
   const given = process.env['SOURCE_DATE_EPOCH']
   if (given !== undefined) return Number(given)

@@ -48,7 +48,7 @@ export async function commandLinePage<Context>(
   }
 }
 
-/** Options of a daemon as flags, with what else they are called. */
+/** Lists a daemon's options as flags, with their other names. */
 export const optionItems = (options: Readonly<Record<string, Flag>>, otherNames: (flag: string) => string): string =>
   items(
     Object.entries(options).map(([name, { help, defaultText, isSecret, placeholder, isSwitch }]) => {
@@ -58,7 +58,7 @@ export const optionItems = (options: Readonly<Record<string, Flag>>, otherNames:
     }),
   )
 
-/** Words that stand out, each with its meaning. */
+/** A definition list with bold terms. */
 export const items = (rows: readonly (readonly [word: string, meaning: string])[]): string =>
   rows.map(([word, meaning]) => `.TP\n.B ${escaped(word.trim())}\n${escaped(meaning)}`).join('\n')
 
@@ -74,7 +74,7 @@ function describeCommand<Context>(command: LoadedCommand<Context>): string {
   ].join('\n')
 }
 
-/** Text that troff prints as it stands: dashes that can be pasted, no line that begins with a command. */
+/** Escapes text for troff, so that dashes can be pasted and no line is read as a command. */
 export const escaped = (text: string): string =>
   text
     .replaceAll('\\', '\\e')

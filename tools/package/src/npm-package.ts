@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PackageError } from './errors.ts'
 
-/** As a lock file has it. `integrity` is `sha512-` and the hash of the tarball. */
+/** A package as in a lock file. `integrity` is `sha512-` and the hash of the tarball. */
 export type NpmPackage = { readonly name: string; readonly version: string; readonly integrity: string }
 
 /**

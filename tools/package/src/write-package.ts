@@ -26,7 +26,7 @@ export type DebianPackage = {
   readonly contents: Contents
   /** The script that dpkg runs to install, upgrade and remove the package. */
   readonly setup: string
-  /** Seconds since 1970 that all files carry. */
+  /** The modification time of all files, in Unix seconds. */
   readonly time: number
 }
 
@@ -88,7 +88,7 @@ Description: systemd for a whole cluster
   }
 }
 
-/** Folders get the mode that every system has for them, and all files one time. */
+/** Sets mode 755 on all folders, and the same modification time on everything. */
 function normalize(folder: string, time: number): void {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name)
@@ -114,7 +114,10 @@ function run(program: string, args: readonly string[], time: number): void {
   }
 }
 
-/** The file in an archive of ar(5) whose name begins so: what dpkg unpacks at / is also the tarball. */
+/**
+ * Extracts the member of an ar(5) archive whose name has this prefix. The package's `data.tar` is also used as the
+ * tarball.
+ */
 function memberOf(archive: Buffer, begin: string): { readonly name: string; readonly content: Buffer } {
   for (let at = 8; at < archive.length; ) {
     const name = archive.toString('latin1', at, at + 16).trim()

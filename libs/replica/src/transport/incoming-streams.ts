@@ -20,8 +20,8 @@ type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonl
 /** How long the status shows that a peer was refused. */
 const refusalShownMs = 5000
 /**
- * A member that was forced into a new cluster shuts down once this many of its former peers contact it. A single peer
- * could be a forgotten machine.
+ * A member that lost its data and founded a new cluster shuts down once this many of its former peers contact it. A
+ * single peer could be a forgotten machine.
  */
 const witnessCount = 2
 

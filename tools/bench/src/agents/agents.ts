@@ -1,8 +1,8 @@
 /**
- * Claim: a machine for which nothing changes asks its store and its systemd next to nothing, however many others there
- * are. A few daemons are whole. The others do what a store sees of one: they beat, refresh the states of their units, and
- * watch. `aloud`: their beats are writes that everybody is told of, as in the original. In the other parts
- * they refresh in silence: on kvd, and on etcd through each of its APIs.
+ * Claim: an idle machine sends almost no requests to the store or to systemd, regardless of the cluster size. A few
+ * machines run a real fleetd. The others are simulated clients that send heartbeats, refresh unit states, and watch. In
+ * the part `aloud`, heartbeats are writes that notify all watchers, as in the original fleet. In the other parts they
+ * are TTL refreshes that notify no watcher: on kvd, and on etcd through each of its APIs.
  */
 import { once, setMaxListeners } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -31,7 +31,7 @@ export type AgentsOptions = {
 
 const wholeDaemons = 5
 const writesAtOnce = 64
-/** As often as fleetd beats and refreshes. The TTLs are longer: it takes minutes until all machines have arrived. */
+/** The intervals are fleetd's. The TTLs are longer, because registering all machines takes minutes. */
 const [ttlSeconds, beatMs] = [1200, 5000 / 3]
 const [stateTtlSeconds, stateRefreshMs] = [1201, 96_000]
 
@@ -81,7 +81,7 @@ async function measure(
     )
     running.push(...daemons.map(({ ended }) => ended))
     while (daemons.some(({ machine }) => machine.upNames().length === 0)) await systemClock.sleep(100)
-    // What they have said of their units is told to everybody.
+    // Waits until the daemons' initial unit states have reached all watchers.
     await systemClock.sleep(10_000)
     context.say(`${part}: measuring`)
     const before = { ...counts, requests: await requestsTo(server), cpuSeconds: processFigures(server.pid).cpuSeconds }
@@ -102,7 +102,7 @@ async function measure(
   }
 }
 
-/** What a store has been asked so far, as it counts: etcd's v2 API, and its v3 API. */
+/** The number of v2 and v3 requests so far, from the store's metrics. */
 async function requestsTo({ clientUrl }: ServerProcess): Promise<number> {
   const text = await (await fetch(`${clientUrl}/metrics`)).text()
   const counts = text.matchAll(/^(?:etcd_http_received_total|grpc_server_started_total)\{.*\} (\S+)$/gm)
@@ -111,7 +111,7 @@ async function requestsTo({ clientUrl }: ServerProcess): Promise<number> {
 
 const unitNames = (units: number): readonly string[] => Array.from({ length: units }, (_, index) => `u${index}.service`)
 
-/** Every unit is launched, and on a machine. */
+/** Creates all units with the target state `launched`, and schedules each on a machine. */
 async function fill({ api, engine }: Registry, ids: readonly string[], units: number): Promise<void> {
   const content = loadableUnit('[Service]\nExecStart=/bin/sleep infinity\n')
   await each([...unitNames(units).entries()], async ([index, name]) => {
@@ -129,12 +129,12 @@ async function each<Item>(items: readonly Item[], act: (item: Item) => Promise<v
 }
 
 type PlayedMachine = {
-  /** Registers it, and says that its units run. */
+  /** Registers the machine, and reports its units as running. */
   readonly arrive: () => Promise<void>
   readonly run: (signal: AbortSignal) => Promise<unknown>
 }
 
-/** What the store sees of a machine on which nothing happens. */
+/** Simulates the store traffic of an idle machine. */
 function playMachine(kv: Kv, id: string, units: readonly string[], part: AgentPart): PlayedMachine {
   const keyspace = createKeyspace()
   const { agent } = createRegistry(kv, keyspace)
@@ -179,7 +179,7 @@ function playMachine(kv: Kv, id: string, units: readonly string[], part: AgentPa
   }
 }
 
-/** A whole fleetd, but for its systemd. */
+/** Runs a real fleetd with a fake systemd. */
 async function runDaemon(
   kv: Kv,
   id: string,

@@ -1,11 +1,11 @@
-/** Clients that mean harm, or are only broken, as many at once as are asked for. */
+/** The kinds of malicious or broken clients. */
 export const attackNames = ['bodies', 'readers', 'watchers', 'handshakes'] as const
 export type AttackName = (typeof attackNames)[number]
 
 export type Attack = {
   /** What the clients do, for the report. */
   readonly what: string
-  /** Sent by each client, who then neither sends nor reads. */
+  /** Each client sends this, and then stops sending and reading. */
   readonly request: string
   /** When a value of 10 MB is written to `/bench-large`, if at all. */
   readonly writesLarge: 'never' | 'before' | 'meanwhile'

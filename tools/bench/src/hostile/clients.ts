@@ -1,6 +1,6 @@
 /**
- * The process of the clients that mean harm, apart from what is measured: `HOST PORT ATTACK COUNT`. Says `open` when each
- * has sent its request or was refused, and ends, with all connections, when its standard input does.
+ * Runs the attacking clients in a separate process: `HOST PORT ATTACK COUNT`. Prints `open` when every client has sent
+ * its request or was refused. Exits, closing all connections, when its standard input closes.
  */
 import { connect } from 'node:net'
 import { attackNames, attacks } from './attacks.ts'
@@ -17,7 +17,7 @@ const openClient = (): Promise<void> =>
     socket.once('close', () => resolve())
     socket.once('connect', () => {
       socket.write(request)
-      // A server that takes no more of it is one that waits, which is all that is wanted.
+      // Does not wait for the write: the server may stop reading, and only the open connection matters.
       resolve()
     })
   })

@@ -1,6 +1,6 @@
 /**
- * Claim: thousands of clients that send, read or shake hands without end cost the store less than 400 MB in all, it gives
- * that back, and others are served with a p99 below 100 ms.
+ * Claim: thousands of clients that never finish sending, reading or their TLS handshake cost the store less than 400 MB
+ * in total. The store frees that memory afterwards, and serves other clients with a p99 below 100 ms.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,7 +18,7 @@ import { type AttackName, attacks } from './attacks.ts'
 export type HostileOptions = {
   readonly parts: readonly AttackName[]
   readonly clients: number
-  /** How long the clients stay, and how long the store has afterwards. */
+  /** The duration of the attack. The store gets three times as long to free its memory. */
   readonly seconds: number
 }
 
@@ -59,7 +59,7 @@ type Found = {
   readonly beforeBytes: number
   readonly highestBytes: number
   readonly afterBytes: number
-  /** Without the clients, for what else the machine does. */
+  /** The baseline p99, before the attack. */
   readonly quietP99Ms: number
   readonly p99Ms: number
   readonly longestMs: number
@@ -102,7 +102,7 @@ async function measureAttack(
     clearInterval(sampling)
     attackers.stdin.end()
     await gone
-    // Memory is given back in the course of ordinary work.
+    // The server frees memory while it handles ordinary requests.
     await workWhile(target, () => pause(3 * seconds))
     return {
       beforeBytes,
@@ -131,7 +131,7 @@ async function writeLarge(target: Target): Promise<void> {
   wire.close()
 }
 
-/** Four connections write and read a small key, each up to a hundred times a second, for as long as something takes. */
+/** Until `something` resolves, four connections write and read a small key, each up to 100 times per second. */
 async function workWhile(
   target: Target,
   something: () => Promise<void>,
@@ -162,7 +162,7 @@ async function workWhile(
   return { latenciesMs: Float64Array.from(latencies).sort(), failures }
 }
 
-/** Flags with a certificate that nobody will ever see. */
+/** Creates a throwaway certificate, and returns the flags that use it. */
 function certificate(folder: string): readonly string[] {
   const [key, cert] = [join(folder, 'server.key'), join(folder, 'server.crt')]
   const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']

@@ -5,7 +5,10 @@ import { type Peer, probeKey } from './peer.ts'
 const everyMs = 20
 const giveUpMs = 60_000
 
-/** etcd never answers a write that it has passed to the dead leader. So new ones begin all the time, and the first answer counts. */
+/**
+ * etcd never answers a write that it forwarded to the dead leader. So this keeps starting new writes, and times the
+ * first success.
+ */
 export async function measureFailoverMs({ name, pid, followerUrls }: Peer): Promise<number> {
   const writes: AbortController[] = []
   let foundMs: number | undefined

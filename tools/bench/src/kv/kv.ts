@@ -21,7 +21,7 @@ export type KvOptions = {
   readonly watchers: number
   /** Clients come over TLS. */
   readonly isSecure: boolean
-  /** Of each cluster. */
+  /** The number of members in each cluster. */
   readonly members: number
 }
 
@@ -36,7 +36,9 @@ export const kvPartsFor = (members: number): readonly KvPart[] =>
 
 const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
 
-/** The report as Markdown. Data directories are made below the folder that the context names, so that the disk is ours to choose. */
+/**
+ * Returns the report as Markdown. Data directories are created below the context's `folder`, which selects the disk.
+ */
 export async function benchKv(options: KvOptions, { root, folder, say }: BenchContext): Promise<string> {
   const sections: string[] = []
   const commands = peerCommands(root, options)

@@ -1,6 +1,6 @@
 /**
- * A lean HTTP/1.1 client: as little of its own as possible stands beside what is measured. Each connection has one
- * request in flight; the same code asks both servers.
+ * A minimal HTTP/1.1 client, so that its overhead barely affects the measurement. Each connection has one request in
+ * flight. Both servers are measured with the same code.
  */
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
@@ -8,9 +8,9 @@ import { connect as connectTls } from 'node:tls'
 export type Target = {
   readonly host: string
   readonly port: number
-  /** A unix socket, in place of both. */
+  /** A unix socket, used instead of `host` and `port`. */
   readonly path?: string
-  /** With it, TLS is spoken: the certificate of the server's authority. */
+  /** The CA certificate of the server. If it is set, the client uses TLS. */
   readonly ca?: string | undefined
 }
 
@@ -33,7 +33,7 @@ export type LoadOptions = {
   /** Ends after this many seconds, or after `requestsMax` requests. */
   readonly seconds: number
   readonly requestsMax?: number
-  /** On average: what a pause has held up is made up for. Default: as many as the server takes. */
+  /** The average request rate; the client catches up after a stall. Default: unlimited. */
   readonly perSecond?: number
 }
 
@@ -49,7 +49,7 @@ export function runLoad({
   const limit = requestsMax ?? Number.POSITIVE_INFINITY
   let startMs = performance.now()
   let endMs = Number.POSITIVE_INFINITY
-  /** Connecting is not what is measured, and over TLS it takes its time: all begin when the last one is open. */
+  /** Requests start only when all connections are open, so that TLS handshakes are not measured. */
   const waiting: (() => void)[] = []
   const enter = (begin: () => void): void => {
     waiting.push(begin)
@@ -80,7 +80,7 @@ export function runLoad({
     }
     for (let one = 0; one < connections; one += 1) {
       let beganMs = 0
-      // Callbacks, no promises: every microsecond of the client is one that the server does not have.
+      // Callbacks instead of promises, because the client competes with the server for CPU time.
       connectWire(target, {
         onOpen: (wire) => enter(() => next(wire)),
         onAnswer: (wire, status) => {

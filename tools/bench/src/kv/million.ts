@@ -14,7 +14,7 @@ export type MillionResult = {
   readonly rssBytes: number
   readonly rssAfterRestartBytes: number
   readonly restartSeconds: number
-  /** Of the probe while the keys were written, snapshots included. */
+  /** The probe's longest latency while the keys were written, including snapshots. */
   readonly stallMs: number
   readonly probeP99Ms: number
   readonly failures: number

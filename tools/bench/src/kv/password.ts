@@ -38,7 +38,7 @@ export async function passwordSection(
         { target: open, make: prepared(requests(open, space), space), rates: [] as number[] },
         { target: guarded, make: prepared(withPassword(requests(guarded, space)), space), rates: [] as number[] },
       ]
-      // Each key once: it is there, and the password is known.
+      // Warm-up: one request per key, so that the keys exist and the password is cached.
       for (const side of sides) await runLoad({ ...side, connections, seconds: 600, requestsMax: space.keys })
       for (let round = 1; round <= rounds; round += 1) {
         for (const side of sides) {
@@ -64,7 +64,9 @@ const withPassword =
   (n) =>
     Buffer.from(String(make(n)).replace('\r\n', `\r\nAuthorization: Basic ${btoa('app:bench')}\r\n`))
 
-/** The user is not root, whose rights nobody has to look up. */
+/**
+ * Enables auth, with no rights for guests. The benchmark's user is not root, because root skips the permission lookup.
+ */
 async function closeToGuests(target: Target): Promise<void> {
   const wire = await openWire(target)
   const steps = [

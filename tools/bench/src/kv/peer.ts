@@ -21,7 +21,7 @@ export type Peer = {
   readonly target: Target
   /** Client URLs of the other members. */
   readonly followerUrls: readonly string[]
-  /** SIGTERM and its end. */
+  /** Sends SIGTERM, and waits for the process to exit. */
   readonly stop: () => Promise<void>
 }
 
@@ -30,11 +30,11 @@ export type PeerCommand = {
   readonly command: readonly string[]
   /** Clients come over TLS. */
   readonly isSecure: boolean
-  /** More than one: the clients talk to the leader. */
+  /** The cluster size. With several members, the clients connect to the leader. */
   readonly members: number
 }
 
-/** How each is started; `root` is the project. */
+/** The commands that start both servers. `root` is the repository root. */
 export const peerCommands = (root: string, how: Pick<PeerCommand, 'isSecure' | 'members'>): readonly PeerCommand[] => [
   { ...how, name: 'etcd', command: etcdCommand },
   { ...how, name: 'kvd', command: kvdCommand(root) },
@@ -43,7 +43,7 @@ export const peerCommands = (root: string, how: Pick<PeerCommand, 'isSecure' | '
 /** The key that the probe of the measurements asks for. */
 export const probeKey = '/bench-probe'
 
-/** Starts a server on a data directory below `folder`, new or left by an earlier start; it takes writes. */
+/** Starts a server on a new or existing data directory below `folder`, and waits until it accepts writes. */
 export async function startPeer({ name, command, isSecure, members }: PeerCommand, folder: string): Promise<Peer> {
   if (members > 1) return startCluster(members, { command, folder }).then((servers) => leaderAsPeer(name, servers))
   const secure = isSecure ? await secureListener(folder) : undefined

@@ -33,7 +33,7 @@ export function getRequests(target: Target, space: KeySpace, query = ''): Reques
     )
 }
 
-/** The same requests made beforehand, so that making them is no part of what is measured. */
+/** Builds the requests in advance, so that building them is not measured. */
 export function prepared(make: RequestMaker, space: KeySpace): RequestMaker {
   const requests = Array.from({ length: space.keys }, (_, n) => make(n))
   const [first = Buffer.alloc(0)] = requests

@@ -1,7 +1,7 @@
 /**
- * Claim: PUT at least 1.7 times, GET at least 1.4 times what etcd 3.4 does, on the same disk with the same client; with three
- * members, PUT and quorum GET at least as many.
- * Rounds are interleaved, so that what else the machine does meets both; medians are compared.
+ * Claim: PUT throughput is at least 1.7 times, and GET at least 1.4 times, that of etcd 3.4, on the same disk with the
+ * same client. With three members, PUT and quorum GET are at least as fast as etcd.
+ * Rounds are interleaved, so that background load affects both servers equally. Medians are compared.
  */
 
 import { processFigures } from '../process-figures.ts'

@@ -1,4 +1,7 @@
-/** Claim: ten thousand idle watchers cost less memory than in etcd, and the last has the event as soon. */
+/**
+ * Claim: ten thousand idle watchers cost less memory than in etcd, and the last one gets its event no later than in
+ * etcd.
+ */
 import { connect, type Socket } from 'node:net'
 import { processFigures } from '../process-figures.ts'
 import { openWire } from './load.ts'

@@ -9,27 +9,27 @@ import { type ProcessFigures, processFigures } from '../process-figures.ts'
 /** A network in the lab's store and the host that takes part in it. */
 export type Seat = {
   readonly host: OverlayHost
-  /** Of the network's keys. */
+  /** The key prefix of the network. */
   readonly prefix: string
   /** Public address of the host. */
   readonly publicIp: string
-  /** The project. */
+  /** The repository root. */
   readonly root: string
 }
 
 export type Daemon = {
-  /** By the clock of `performance.now()`, before the process was made. */
+  /** The value of `performance.now()` just before the process was spawned. */
   readonly startedMs: number
   /** When the subnet file was in its place. */
   readonly subnetFileMs: number
   readonly figures: () => ProcessFigures
-  /** SIGTERM and its end; what it made stays. */
+  /** Sends SIGTERM and waits for the exit. Devices, routes and the lease remain. */
   readonly stop: () => Promise<void>
 }
 
 const subnetFileWithinMs = 30_000
 
-/** Starts it; resolves with the subnet file in its place. Error: `bench/machine-ended`. */
+/** Starts flanneld, and resolves when it has written the subnet file. Error: `bench/machine-ended`. */
 export async function startDaemon(seat: Seat): Promise<Daemon> {
   const { subnetFile } = seat.host
   const logFile = `${subnetFile}.bench.log`
@@ -61,7 +61,7 @@ export async function startNothing(seat: Seat): Promise<number> {
   return performance.now() - startedMs
 }
 
-/** Takes away all that flanneld has made, its lease too. */
+/** Removes everything that flanneld created, including its lease. */
 export async function cleanUp({ host, prefix, publicIp, root }: Seat): Promise<void> {
   const words = ['cleanup', '--release-lease', '--public-ip', publicIp]
   const { code, stderr } = await host.network.run([
@@ -79,18 +79,18 @@ const flagsOf = ({ host, prefix }: Pick<Seat, 'host' | 'prefix'>): readonly stri
   `--subnet-file=${host.subnetFile}`,
 ]
 
-/** Each program on the way only execs the next, so that the process is Node's in the end. */
+/** Each wrapper execs the next program, so the child's PID ends up being Node's. */
 function startInside({ host }: Seat, args: readonly string[], logFile: string): ChildProcess {
   const [file, words] = host.network.inside([process.execPath, ...args])
   const output = openSync(logFile, 'w')
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FLANNELD_')))
-  // Were we killed, it is not to go on without us.
+  // The child is killed if this process dies.
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', file, ...words], { stdio: ['ignore', output, output], env })
   closeSync(output)
   return child
 }
 
-/** Tells when another file lies at the path than now. */
+/** Detects when the file at `path` is created or replaced. */
 function watchFile(path: string): { readonly replaced: Promise<number>; readonly close: () => void } {
   const nodeOf = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0
   const before = nodeOf()

@@ -20,7 +20,7 @@ export function openLab(root: string, hosts: readonly HostNumber[]): Promise<Ove
   })
 }
 
-/** A network of its own in the lab's store, and a host's seat in it. */
+/** Creates a network in the lab's store, and returns the settings for the first host to join it. */
 export async function makeNetwork(
   lab: OverlayLab,
   root: string,
@@ -37,7 +37,7 @@ export async function makeNetwork(
 /** Room for more than 4,000 subnets of 24 bits, and for as many machines on the hosts' link. */
 export const roomyNetwork = '172.16.0.0/12'
 
-/** Makes the first host's link long enough for `peerLease`. */
+/** Adds a /16 to the first host's link, so that the public addresses of `peerLease` are on-link. */
 export const lengthenLink = (lab: OverlayLab): Promise<void> =>
   lab.host(1).network.ip(['addr add 10.80.0.1/16 dev eth0'])
 
@@ -68,7 +68,7 @@ const hex = (byte: number): string => byte.toString(16).padStart(2, '0')
 const leaseSeconds = 86_400
 const writesAtOnce = 32
 
-/** Writes the leases of machines that are not there. */
+/** Writes leases for machines that do not exist. */
 export async function writePeers(lab: OverlayLab, leases: readonly PeerLease[]): Promise<void> {
   for (let start = 0; start < leases.length; start += writesAtOnce) {
     const part = leases.slice(start, start + writesAtOnce)

@@ -1,4 +1,4 @@
-/** The process of a machine of the measurements, and how it is asked. */
+/** The child process that acts as a machine in a benchmark, and the IPC with it. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { BenchError } from '../errors.ts'
 import type { MachineAnswer, MachineRequest } from './machine.ts'
@@ -8,7 +8,7 @@ export type MachineProcess = AsyncDisposable & {
   readonly ask: (request: MachineRequest) => Promise<MachineAnswer>
 }
 
-/** Starts it; the command is the machine's program behind what puts it into its namespace. */
+/** Starts the process. `command` includes the wrapper that enters the machine's namespace. */
 export function openMachineProcess(command: readonly [file: string, args: readonly string[]]): MachineProcess {
   const child = spawn(...command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   return {

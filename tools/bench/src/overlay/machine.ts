@@ -17,9 +17,9 @@ export type MachineAnswer = {
   readonly device?: string
   readonly port?: number
   readonly bytesPerSecond?: number
-  /** All that came, the first fifth of the time too. */
+  /** All bytes received, including the warm-up. */
   readonly bytes?: number
-  /** Of each round trip, in microseconds. */
+  /** The duration of each round trip, in microseconds. */
   readonly roundTrips?: readonly number[]
   readonly processorMs?: number
   readonly error?: string
@@ -82,7 +82,7 @@ const listen = (address: string): Promise<number> =>
     })
   })
 
-/** What arrives in `seconds`, after a fifth of them for the connection to find its pace. */
+/** Measures the bytes received in `seconds`, after a warm-up of a fifth of that time. */
 const receiveStream = (host: string, port: number, seconds: number): Promise<MachineAnswer> =>
   new Promise((resolve, reject) => {
     let bytes = 0

@@ -4,7 +4,7 @@ import { BenchError } from '../errors.ts'
 import { type MachineProcess, openMachineProcess } from './machine-process.ts'
 
 export type Machine = Pick<MachineProcess, 'ask'> & {
-  /** `ip` inside the namespace, its words in one text. */
+  /** Runs `ip` in the namespace, with space-separated arguments. */
   readonly ip: (words: string) => void
 }
 
@@ -13,7 +13,7 @@ export type TwoMachines = AsyncDisposable & { readonly first: Machine; readonly 
 /** The machines' addresses on the wire. */
 export const wireAddresses = ['10.78.0.1', '10.78.0.2'] as const
 
-/** Makes them; needs root. `file` is the program of their processes. Error: `bench/no-namespaces`. */
+/** Creates both machines; needs root. `file` is the script that their processes run. Error: `bench/no-namespaces`. */
 export function openTwoMachines(file: string): TwoMachines {
   const names = [`bench${process.pid}a`, `bench${process.pid}b`] as const
   const ip = (words: string): void => void execFileSync('ip', words.split(' '), { stdio: ['ignore', 'ignore', 'pipe'] })

@@ -1,4 +1,4 @@
-/** What the overlay costs: packets on each backend, the start, the leases of others; in network namespaces. */
+/** Benchmarks the overlay in network namespaces: throughput of each backend, start time, and routes to new peers. */
 import { fileURLToPath } from 'node:url'
 import type { BenchContext } from '../bench.ts'
 import { openTwoMachines } from './namespaces.ts'
@@ -17,7 +17,7 @@ export type OverlayOptions = {
 
 /** Runs the parts; gives the report as Markdown. Needs root, `ip`, and flanneld and kvd as they were built. */
 export async function benchOverlay({ parts, rounds, seconds }: OverlayOptions, context: BenchContext): Promise<string> {
-  // Bundled, the machines' program lies beside this one.
+  // In the bundle, the machines' script is next to this file.
   const machineFile = fileURLToPath(new URL('./overlay-machine.js', import.meta.url))
   const run: Readonly<Record<(typeof overlayParts)[number], () => Promise<string>>> = {
     throughput: () => benchThroughput({ rounds, seconds, machineFile }, context),

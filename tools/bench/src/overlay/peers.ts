@@ -30,7 +30,7 @@ export type Programming = {
 const peerCount = 2000
 const eventsPerRound = 60
 
-/** Starts before many leases, again and again; gives the report as Markdown. */
+/** Repeatedly starts flanneld with many leases in the store. Returns the report as Markdown. */
 export async function benchPeers(rounds: number, { root, say }: BenchContext): Promise<string> {
   await using lab = await openLab(root, [1])
   await lengthenLink(lab)
@@ -138,7 +138,7 @@ const milliseconds = (ms: number): string => `${ms.toFixed(2)} ms`
 const late = (values: readonly number[]): number =>
   values.toSorted((one, other) => one - other)[Math.floor(values.length * 0.99)] ?? Number.NaN
 
-/** For each backend a network with so many leases. */
+/** Creates a network with `count` leases for each backend. */
 async function seatsWith(
   lab: OverlayLab,
   root: string,

@@ -4,9 +4,12 @@ import type { Namespace } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
 
 export type RouteWatch = AsyncDisposable & {
-  /** When this destination came, by `performance.now()`; ask before it can come. */
+  /**
+   * Resolves with the `performance.now()` at which the route to `destination` appears. Call it before the route is
+   * added.
+   */
   readonly whenRoute: (destination: string) => Promise<number>
-  /** When the last of so many routes with a gateway came, counted from this call on. */
+  /** Resolves with the time at which `count` more routes with a gateway have appeared. */
   readonly whenRoutes: (count: number) => Promise<number>
 }
 
@@ -35,7 +38,7 @@ export async function watchRoutes(network: Namespace): Promise<RouteWatch> {
       if (counted === target) whenTarget(atMs)
     }
   })
-  // The monitor says nothing when it begins: a route that comes again and again tells.
+  // `ip monitor` prints nothing when it is ready, so a test route is added and deleted until the monitor reports it.
   await network.ip(['link add watched type veth peer name watcher', 'link set watched up', 'link set watcher up'])
   const begun = new Promise<number>((resolve) => awaited.set('198.18.0.0/24', resolve))
   let hasBegun = false

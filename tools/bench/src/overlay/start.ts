@@ -10,7 +10,7 @@ import { makeNetwork, openLab } from './lab.ts'
 
 export type Start = {
   readonly totalMs: number
-  /** Of the process itself, without the programs that it starts. */
+  /** The CPU time of flanneld, without its child processes. */
   readonly cpuMs?: number
   readonly rssBytes?: number
 }

@@ -1,7 +1,7 @@
 /**
- * Claim: between containers on two hosts, vxlan and host-gw of flanneld carry at least 0.97 of what the same device and
- * routes carry that were made by hand. Beside each other in the same run, in labs of the same shape; the bare link tells
- * what the measuring program itself can reach.
+ * Claim: between containers on two hosts, flanneld's vxlan and host-gw reach at least 97% of the throughput of the same
+ * device and routes set up by hand. Both are measured in the same run, in identical labs. The bare link shows the limit
+ * of the measuring program.
  */
 import { addressOf, type HostNumber, type Namespace, type OverlayLab } from '@cluster/lab/overlay'
 import type { BenchContext } from '../bench.ts'
@@ -22,7 +22,7 @@ export type ThroughputOptions = {
 type Contender = {
   readonly name: string
   readonly ends: Ends
-  /** Of the second end. */
+  /** The address of the second end. */
   readonly address: string
 }
 
@@ -65,7 +65,7 @@ export async function benchThroughput(
     }
     const results = new Map<string, Traffic[]>(contenders.map(({ name }) => [name, []]))
     for (let round = 1; round <= rounds; round += 1) {
-      // Short turns there and back, so that a machine that slows down in between favours nobody.
+      // Short turns in alternating order, so that a slowdown of the machine affects all contenders equally.
       const turns = Array.from({ length: turnsPerRound }, (_, at) =>
         at % 2 === 0 ? contenders : contenders.toReversed(),
       )
@@ -128,7 +128,7 @@ const meanOf = (parts: readonly Traffic[]): Traffic => {
 async function setUpByFlanneld(lab: OverlayLab, backend: BackendName): Promise<void> {
   await lab.store.put('/coreos.com/network/config', JSON.stringify({ Network: network, Backend: { Type: backend } }))
   for (const number of hostNumbers) await lab.host(number).start()
-  // The second knows of the first; that the first knows of the second, an answer tells.
+  // The second host started last, so it knows the first. A ping reply shows that the first host knows the second too.
   for (let tries = 0; tries < 20; tries += 1) {
     if ((await lab.host(1).ping(lab.host(2).containerAddress())).ok) return
   }

@@ -2,28 +2,28 @@
 import { median } from '../statistics.ts'
 import type { MachineProcess } from './machine-process.ts'
 
-/** The first asks, the second sends. */
+/** The first machine is the client; the second sends the stream. */
 export type Ends = { readonly first: Pick<MachineProcess, 'ask'>; readonly second: Pick<MachineProcess, 'ask'> }
 
-/** Of one round. */
+/** The results of one round. */
 export type Traffic = {
   readonly bytesPerSecond: number
-  /** Half of the round trips were not longer, in microseconds. */
+  /** The median round-trip time, in microseconds. */
   readonly roundTrip: number
-  /** 99 of 100 were not longer. */
+  /** The p99 round-trip time, in microseconds. */
   readonly late: number
   /** Processor time of both ends, in milliseconds per gigabyte. */
   readonly cpu: number
 }
 
 export type TrafficOptions = {
-  /** Of the second machine, as the first one reaches it. */
+  /** The address at which the first machine reaches the second. */
   readonly address: string
   readonly seconds: number
   readonly roundTrips: number
 }
 
-/** From the second machine to the first. */
+/** Measures round trips, and a stream from the second machine to the first. */
 export async function measureTraffic(
   { first, second }: Ends,
   { address, seconds, roundTrips: count }: TrafficOptions,

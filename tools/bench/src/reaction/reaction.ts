@@ -68,7 +68,7 @@ async function fleetctlStart(lab: Lab, unit: string, text: string): Promise<numb
 /** Each unit is new to the cluster and to its machine. */
 async function* starts(lab: Lab, rounds: number): AsyncGenerator<Sample> {
   const activeAfter = async (unit: string, askedMs: number): Promise<number> => {
-    // Looking at three machines takes the processor that the start needs.
+    // Waits before polling, because polling three machines would take CPU time from the start.
     await systemClock.sleep(500)
     return activeAfterMs(lab, await runningPlace(lab, unit, { timeoutMs }), unit, askedMs)
   }
@@ -92,7 +92,8 @@ async function* losses(lab: Lab, rounds: number): AsyncGenerator<Sample> {
   await fleetctlStart(lab, 'plain.service', sleeper)
   await fleetctlStart(lab, 'only.service', `${sleeper}[X-Fleet]\nMachineOf=plain.service\nAtMostOne=true\n`)
   for (let round = 0; round < rounds; round++) {
-    // An engine trusts an expiry after one TTL of its own. The cuts fall at all times between two heartbeats.
+    // An engine trusts an expiry only after it has run for one TTL. The delay varies, to spread the power cuts over the
+    // heartbeat interval.
     await systemClock.sleep(5000 + (5000 * round) / rounds)
     const lost = await runningPlace(lab, 'plain.service', { timeoutMs })
     const cutMs = await lab.kill(lost)

@@ -1,4 +1,7 @@
-/** A group of machines in a process of its own. Each message says how many lose their power; the answer is a census. */
+/**
+ * Runs a group of machines in a separate process. Each message is the number of machines to power off; the reply is a
+ * `Census`.
+ */
 
 import { connectEtcd2 } from '@cluster/kv-client'
 import { systemClock } from '@cluster/prelude/system'

@@ -21,7 +21,7 @@ export type Work = { placements: number; starts: number; reads: number; writes: 
 
 export type Census = Work & {
   readonly registered: number
-  /** A name for each copy that runs. */
+  /** The unit name of each running copy. */
   readonly running: readonly string[]
   /** How often the daemons have logged each warning or error. */
   readonly complaints: Readonly<Record<string, number>>

@@ -22,7 +22,7 @@ export type ScaleOptions = {
 
 export type Phase = Work & {
   readonly name: string
-  /** `undefined`: it did not come to its end. */
+  /** The duration of the phase; `undefined` if it timed out. */
   readonly seconds: number | undefined
   /** Processor time and memory of each process. */
   readonly costs: ReadonlyMap<string, string>
@@ -64,11 +64,13 @@ export async function benchScale({ parts, ttl, ...size }: ScaleOptions, context:
 
 type Play = Omit<ScaleOptions, 'parts'> & {
   readonly agentView: 'cluster' | 'slice'
-  /** Told how far a long phase is. */
+  /** Called with progress messages during a long phase. */
   readonly say?: (line: string) => void
 }
 
-/** The life of a cluster. A phase ends when every machine is registered and every unit runs exactly once. */
+/**
+ * Runs a cluster through all phases. A phase ends when every machine is registered and every unit runs exactly once.
+ */
 export async function* playScale(site: Site, { machines, units, ttl, agentView, say }: Play): AsyncGenerator<Phase> {
   const everyMs = 1000 / site.startsPerSecondMax
   let groups: readonly Group[] = []
@@ -139,7 +141,7 @@ export async function* playScale(site: Site, { machines, units, ttl, agentView, 
       await api.createUnit({ name: `app${at % 100}@${at}.service`, ...content }, 'launched')
     }
   })
-  // The last states are still on their way.
+  // Waits for the last unit states to be published.
   await site.pass(5000)
   yield await phase('nothing changes', { machines, units }, () => site.pass(idleMs))
   yield await phase('one machine is lost', { machines: machines - 1, units }, async () => groups.at(-1)?.powerOff(1))

@@ -13,7 +13,7 @@ import type { BenchContext } from '../bench.ts'
 import { bootGroup, type Census, type Group, type GroupPlan } from './machines.ts'
 
 export type Site = AsyncDisposable & {
-  /** Until the power cut. */
+  /** A store client, usable until `cutPower` is called. */
   readonly kv: Kv
   /** Units are submitted no faster, and machines boot no faster than their units can start at this rate. */
   readonly startsPerSecondMax: number
@@ -41,7 +41,7 @@ export function openVirtualSite(): Site {
     async pass(ms) {
       for (let passedMs = 0; passedMs < ms; passedMs += 50) {
         await clock.advance(50)
-        // Long work is done in slices, each in a turn of the event loop, which this clock knows nothing of.
+        // Long tasks yield with `setImmediate`, which the manual clock does not drive.
         for (let turn = 0; turn < 100; turn++) await setImmediate()
       }
     },
@@ -69,7 +69,7 @@ export async function openRealSite({ root, folder: parent }: BenchContext): Prom
   }
   return {
     kv,
-    // One processor does the work of all machines. With more, it makes their heartbeats too late.
+    // One CPU does the work of all machines. A higher rate would delay their heartbeats too much.
     startsPerSecondMax: 50,
     nowMs: systemClock.monotonicMs,
     pass: systemClock.sleep,

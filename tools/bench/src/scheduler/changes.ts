@@ -1,4 +1,4 @@
-/** One change after the other, of every kind, each undoing nothing of the ones before. */
+/** A sequence of cluster changes of every kind. No change undoes an earlier one. */
 import type { ClusterChange, ClusterState, Planner } from '@cluster/scheduler'
 
 export const changeKinds = [
@@ -13,14 +13,14 @@ export const changeKinds = [
 
 export type ChangeKind = (typeof changeKinds)[number]
 
-/** The change of a kind that comes as number `index`; `undefined` when what it concerns is gone already. */
+/** The change at position `index`; `undefined` if its unit or machine has been removed. */
 export function nthChange(
   kind: ChangeKind,
   index: number,
   { machines, units }: ClusterState,
   planner: Planner,
 ): ClusterChange | undefined {
-  // Far apart, and each only once.
+  // Prime strides pick units and machines that are far apart, without repeats.
   const unit = units[(index * 7919) % units.length]
   const machine = machines[(index * 104_729) % machines.length]
   const current = unit && planner.unitByName(unit.name)

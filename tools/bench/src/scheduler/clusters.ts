@@ -1,13 +1,13 @@
 /** Clusters to measure with: 40% plain units, 30% Conflicts with globs, 20% metadata, 10% chains of MachineOf. */
 import type { ClusterState, Machine, Unit } from '@cluster/scheduler'
 
-/** So many machines and units, none of them placed; the same for the same numbers. */
+/** Builds a deterministic cluster of the given size, with no unit placed. */
 export function mixedCluster(machineCount: number, unitCount: number): ClusterState {
   const machines = Array.from({ length: machineCount }, (_, index): Machine => {
     const disk = index % 3 === 0 ? 'ssd' : 'hdd'
     return { id: `m${String(index).padStart(6, '0')}`, metadata: { disk, zone: `z${index % 4}` } }
   })
-  // Each group of instances that keep apart has a tenth as many as there are machines.
+  // Each group of conflicting instances has one instance per ten machines.
   const groups = Math.max(1, Math.round((unitCount * 0.3) / (machineCount / 10)))
   return { machines, units: Array.from({ length: unitCount }, (_, index) => mixedUnit(index, groups)) }
 }

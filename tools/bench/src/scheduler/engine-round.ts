@@ -3,14 +3,14 @@ import { createIncrementalPlan, createKeyspace, createViewReader } from '@cluste
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { type ClusterState, defaultPolicy, planCluster, type Unit } from '@cluster/scheduler'
 
-/** Milliseconds. A pause lets everything else in the process go first. */
+/** Times in milliseconds. A pause is a yield to the event loop. */
 export type EngineRounds = {
-  /** The first round of a process that knows nothing: all of it, and the longest time without a pause. */
+  /** The first round after a cold start: its total time, and its longest stretch without a pause. */
   readonly firstMs: number
   readonly longestWithoutPauseMs: number
   /** Rounds after one change of one key. */
   readonly changesMs: readonly number[]
-  /** The same without anything held: everything is read and planned anew. */
+  /** Rounds without cached state, in which everything is read and planned again. */
   readonly anewMs: readonly number[]
 }
 
@@ -57,7 +57,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
     held.look(view)
     const tasks = inSlices(held.plan(nobody))
     const spentMs = nowMs() - changeMs
-    // What the engine wrote comes back to it with the next change.
+    // The engine's own writes come back as changed keys in the next round.
     changed = tasks.map(({ kind, unit: name, machine }) => {
       const target = keyspace.target(name)
       if (kind === 'schedule') write(target, machine)

@@ -39,7 +39,7 @@ function measurePlacements(rounds: number, shrink: number, { say }: BenchContext
     [5000, 50_000],
   ].map(([machines = 0, units = 0]) => {
     const state = mixedCluster(machines / shrink, units / shrink)
-    // Building the whole model for each decision is quadratic: some hundred decisions tell the pace.
+    // The naive planner rebuilds its model for each decision, so a few hundred decisions are used to estimate its rate.
     const sample = 300
     const ours: Timing[] = []
     const theirs: Timing[] = []
@@ -150,7 +150,7 @@ function measureEngine(shrink: number, { say }: BenchContext): string {
   )
 }
 
-/** Rounds that nobody counts: the engine compiles what it sees often. */
+/** Uncounted rounds that warm up the JIT compiler. */
 const warmUpRounds = 2
 
 type Spent = { readonly wallMs: number; readonly cpuMs: number }

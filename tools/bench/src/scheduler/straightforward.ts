@@ -1,11 +1,11 @@
 /**
- * A planner as one would write it down, which looks at the whole cluster anew for each decision, as fleet's engine does.
- * It places with the same rules in the same order.
+ * A naive planner that scans the whole cluster for each decision, as fleet's engine does. It uses the same rules in the
+ * same order.
  */
 import type { ClusterState, Machine, Unit } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file'
 
-/** Places units in name order, at most so many; the machine of each. */
+/** Places up to `most` units in name order, and returns the machine of each. */
 export function placeStraightforwardly({ machines, units }: ClusterState, most: number): ReadonlyMap<string, string> {
   const placed = new Map<string, string>()
   const waiting = [...units].sort((one, other) => (one.name < other.name ? -1 : 1))

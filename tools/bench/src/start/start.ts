@@ -1,6 +1,6 @@
 /**
- * Claim: a command line answers before anybody waits: within 100 ms on an idle cluster, beyond what Node itself needs to
- * start. Each program runs in turns with an empty one, so that a busy machine slows all alike: the ratio is what to compare.
+ * Claim: on an idle cluster, a CLI command answers within 100 ms on top of Node's start-up time. Each program
+ * alternates with an empty one, so that background load slows both equally. Compare the ratios.
  */
 import { type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,11 +19,11 @@ export type StartOptions = {
   readonly rounds: number
   /** Starts of each program in a round. */
   readonly starts: number
-  /** Of fleetctl, in a folder that has `a.service`. */
+  /** fleetctl commands, run in a folder that contains `a.service`. */
   readonly commands?: readonly string[]
 }
 
-/** The life of a unit, and questions on the way. Commands that change something wait until a machine has done it. */
+/** A unit's lifecycle, with queries in between. Commands that change something wait until a machine has done it. */
 const usualCommands = [
   '--help',
   'lint a.service',
@@ -66,7 +66,7 @@ export async function benchStart(
       { step: say, done: say },
       new AbortController().signal,
     )
-    // For some seconds, members still tell of the trouble that they had at their start.
+    // For a few seconds, members still report the problems that they had during start-up.
     await setTimeout(6000)
     const [machine] = cluster.machines
     assert(machine !== undefined, 'a cluster has machines')

@@ -36,7 +36,7 @@ const contenders: readonly Contender[] = [
   { name: 'npm ini: parse, stringify', pass: (file) => flat(renderIni(parseIni(decoder.decode(file)))) },
 ]
 
-/** A joined string is only made when somebody looks into it: looking at the last character makes it. */
+/** V8 concatenates strings lazily. Reading the last character flattens the string, so that this cost is measured. */
 const flat = (text: string): number => text.length + (text.charCodeAt(text.length - 1) === 0 ? 1 : 0)
 
 /** Runs all contenders in turns over the same files; gives the report as Markdown. */

@@ -1,6 +1,6 @@
 /**
- * Where our answer may be another one than that of etcd 3.4, and why. We equal etcd 2.3 (docs/rules/etcd-v2.md §9 lists
- * what 3.4 changed); an entry that is used no more is reported, so that the list stays short.
+ * The allowed differences from etcd 3.4, with reasons. kvd matches etcd 2.3 (docs/rules/etcd-v2.md §9 lists what 3.4
+ * changed). Unused entries are reported, so that the list stays short.
  */
 import type { AnswerDifference } from './compare.ts'
 import type { Answer, DifferentialRequest } from './request.ts'

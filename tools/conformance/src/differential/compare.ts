@@ -1,7 +1,7 @@
-/** What must be the same in two answers: all but what time and chance decide. */
+/** Compares two answers, ignoring the parts that depend on time or randomness. */
 import type { Answer } from './request.ts'
 
-/** Headers that are compared as they are; of others in `present` only whether they are there. */
+/** Headers whose values are compared. Those in `present` are only checked for presence. */
 const compared = [
   'content-type',
   'x-etcd-index',
@@ -32,7 +32,10 @@ export function compareAnswers(ours: Answer, theirs: Answer, slackSeconds = 1): 
   return found
 }
 
-/** The body without times, and with the children of each directory in one order: both servers list them as it comes. */
+/**
+ * Normalizes a body: removes times, and sorts the children of each directory, which both servers list in arbitrary
+ * order.
+ */
 function steady(body: string): string {
   return body
     .split('\n')

@@ -1,4 +1,6 @@
-/** Seeded random requests to the v2 API: mostly sensible ones, so that something is there, and every kind of mistake. */
+/**
+ * Seeded random requests to the v2 API. Most are valid, so that the store fills; the rest cover every kind of mistake.
+ */
 import type { Random } from '@cluster/prelude'
 import type { DifferentialRequest } from './request.ts'
 
@@ -19,7 +21,7 @@ export const pick = <Item>({ random }: Pick<Generator, 'random'>, items: readonl
 export const chance = ({ random }: Pick<Generator, 'random'>, share: number): boolean => random.next() < share
 
 const names = ['a', 'b', 'c', '_h', 'd', 'x', 'xy']
-/** Names as they stand in a request: escapes, bytes, signs. */
+/** Unusual key names as sent in a request: escapes, raw bytes and punctuation. */
 const oddNames = [
   '%20',
   '%61',
@@ -89,9 +91,9 @@ const values = [
   '\u00ed\u00a0\u0080',
   '\u00f0\u009f\u0098\u0080',
 ]
-/** None that ends while an episode runs: when a sweep comes is up to each server. */
+/** None of these TTLs expires during an episode, because each server expires keys on its own schedule. */
 const ttls = ['100', '1000', '5000', '0100', '', '-1', '1.5', 'x', '18446744073709551616', '+5', ' 5']
-/** Those that end at once, or that etcd's arithmetic turns into such, or into none. */
+/** TTLs that expire at once, or that overflow in etcd into an immediate expiry or none. */
 const shortTtls = ['0', '1', '9223372035', '9223372036', '9223372037', '18446744073709551615', '99999999999']
 
 function indexText(generator: Generator): string {
@@ -206,7 +208,7 @@ const types = [
   'a/b; c="x"y',
 ]
 
-/** A write whose key may end at the next sweep: who sends it waits for that. */
+/** A write whose key may expire at the next sweep. The caller must wait for that. */
 export function shortLivedRequest(generator: Generator): DifferentialRequest {
   const method = pick(generator, ['PUT', 'PUT', 'PUT', 'POST'])
   const condition =
@@ -220,7 +222,7 @@ export function shortLivedRequest(generator: Generator): DifferentialRequest {
   }
 }
 
-/** Something beside the keys, or a method that is not served. */
+/** A request for a path outside the keys, or with an unsupported method. */
 export function otherRequest(generator: Generator): DifferentialRequest {
   const method = pick(generator, ['GET', 'GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'])
   const path = pick(generator, [
@@ -341,7 +343,7 @@ function roleBody(generator: Generator, name: string): string {
   return JSON.stringify(body)
 }
 
-/** Mostly right ones. */
+/** Random credentials, weighted towards valid ones. */
 export function credentials(generator: Generator): Readonly<Record<string, string>> {
   const pair = pick(generator, [
     'root:p1',

@@ -3,10 +3,10 @@ import { type Agent, request as sendRequest } from 'node:http'
 
 export type DifferentialRequest = {
   readonly method: string
-  /** One character a byte. */
+  /** A byte string: one character per byte. */
   readonly path: string
   readonly headers: Readonly<Record<string, string>>
-  /** One character a byte; absent: none is sent. */
+  /** A byte string. If absent, no body is sent. */
   readonly body?: string
 }
 
@@ -14,18 +14,18 @@ export type Answer = {
   readonly status: number
   /** Lower-case names. */
   readonly headers: Readonly<Record<string, string>>
-  /** One character a byte. */
+  /** A byte string: one character per byte. */
   readonly body: string
 }
 
 export type Server = { readonly name: string; readonly host: string; readonly port: number; readonly agent: Agent }
 
-/** A request in flight; a watch may stay so. */
+/** A request in flight. A watch may never finish. */
 export type Pending = {
-  /** Once the head of the answer is there. */
+  /** Resolves when the response head has arrived. */
   readonly opened: Promise<void>
   readonly ended: Promise<Answer>
-  /** What has come so far. */
+  /** The part of the answer that has arrived. */
   readonly soFar: () => Answer
   readonly isEnded: () => boolean
   readonly abort: () => void
@@ -100,7 +100,7 @@ export async function ask(server: Server, request: DifferentialRequest, limitMs 
   }
 }
 
-/** What a person can paste into a shell. */
+/** Renders a request with curl-style flags, for reports. */
 export function curlLine({ method, path, headers, body }: DifferentialRequest): string {
   const shown = Object.entries(headers).map(([name, value]) => ` -H '${name}: ${value}'`)
   return `${method} ${JSON.stringify(path)}${shown.join('')}${body === undefined ? '' : ` -d ${JSON.stringify(body.slice(0, 300))}`}`

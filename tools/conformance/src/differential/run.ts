@@ -37,7 +37,10 @@ export type RunResult = {
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Waits for something that a server does by itself. If it does not come, the comparison after this says so. */
+/**
+ * Waits for a background action of a server. A timeout is not an error here; the next comparison reports the
+ * difference.
+ */
 async function giveTime(isDone: () => boolean | Promise<boolean>): Promise<void> {
   for (let looks = 0; looks < 1500 && !(await isDone()); looks += 1) await pause(20)
 }
@@ -137,7 +140,9 @@ class Stage {
     await this.#cleanAuth()
   }
 
-  /** Whatever passwords are right by now: somebody may switch it off. */
+  /**
+   * Disables auth by trying each password that root may have by now, then deletes the episode's users, roles and keys.
+   */
   async #cleanAuth(): Promise<void> {
     const passwords = ['p1', 'p2']
     for (const password of passwords) {
@@ -167,7 +172,9 @@ class Stage {
     return theirs
   }
 
-  /** Both servers sweep at least once a second, unless they are held up; then what has ended is gone from both. */
+  /**
+   * Both servers expire keys at least once per second, unless they are stalled. Waits until the key is gone from both.
+   */
   async #compareShortLived(): Promise<void> {
     const request = shortLivedRequest(this.#generator)
     const [, expiration = ''] = /"expiration":"([^"]*)"/.exec((await this.#compare(request)).body) ?? []
@@ -193,7 +200,7 @@ class Stage {
     if (headers['x-etcd-index'] !== undefined) this.#generator.indexes.push(Number(headers['x-etcd-index']))
   }
 
-  /** One server may have been behind the other twice: when a time to live began, and when it was shown. */
+  /** The TTL tolerance allows for the slowest request twice: once when the TTL was set, and once when it was read. */
   #differences(ours: Answer, theirs: Answer): readonly AnswerDifference[] {
     return compareAnswers(ours, theirs, 1 + Math.floor((2 * this.#slowestMs) / 1000))
   }
@@ -220,7 +227,7 @@ class Stage {
     ].join('\n')
   }
 
-  /** Both servers have answered with their heads before anything else is sent: then both watch. */
+  /** Waits for both response heads, so that both watches are established before the next request. */
   async #openWatch(): Promise<void> {
     const request = watchRequest(this.#generator)
     this.#story.push(`watch: ${curlLine(request)}`)
@@ -230,7 +237,9 @@ class Stage {
     this.#watches.push({ request, pair })
   }
 
-  /** A fence: a write that a later watch sees has been seen by the earlier ones, or nearly so. */
+  /**
+   * Uses a write as a fence: once a new watch has seen it, the earlier watches have received nearly all their events.
+   */
   async #closeWatches(): Promise<void> {
     const fence = `/v2/keys/fence/${this.#generator.base.slice(1)}`
     const watching = [

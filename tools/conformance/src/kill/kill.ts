@@ -1,6 +1,6 @@
 /**
- * Kills the server under load, again and again, and reads after each restart what is there: every acknowledged write,
- * nothing half written, nothing that was never sent.
+ * Repeatedly kills the server under load. After each restart, checks that every acknowledged write is present, and that
+ * no value is torn or was never sent.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { Agent } from 'node:http'
@@ -43,7 +43,7 @@ export async function killUnderLoad({ command, seed, kills, writers = 16, say }:
         const { tree, index } = await readTree(target)
         wrong.push(...ledger.check(tree, index).map((line) => `seed ${seed}, after kill ${kill}: ${line}`))
         if (kill === kills || wrong.length > 0) break
-        // By what was done and not by the time: a busy machine would have written next to nothing.
+        // Kills after a number of writes instead of after a time, in which a busy machine might write almost nothing.
         const enough = ledger.acknowledgements + 20 + Math.floor(random.next() * 400)
         const load = Array.from({ length: writers }, (_, writer) =>
           write(target, ledger, random, `w${writer}`, () => {
@@ -78,7 +78,7 @@ async function write(
       ledger.sendDelete(key)
       const answer = await ask(server, { method: 'DELETE', path: `/v2/keys${key}`, headers: {} })
       if (answer.status === 0) return
-      // 404: it was not there, which is as good.
+      // A 404 also confirms that the key is absent.
       ledger.acknowledgeDelete(key, Number(answer.headers['x-etcd-index']))
       onAcknowledged()
       continue

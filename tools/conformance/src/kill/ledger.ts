@@ -1,6 +1,6 @@
-/** What writers asked for and what was acknowledged, and whether a tree that was read later agrees. Pure. */
+/** Records the sent and acknowledged writes, and checks a tree that was read later against them. Pure. */
 
-/** The value of a key carries its own number and length, so that half a value is seen. */
+/** A value contains its sequence number and length, so that a torn value can be detected. */
 export function numberedValue(n: number, fillBytes: number): string {
   return `${n}:${fillBytes}:${'x'.repeat(fillBytes)}`
 }
@@ -30,7 +30,7 @@ export class Ledger {
 
   #lastNumber = 0
 
-  /** The number that the value to be put carries; each is given out once. */
+  /** Records a put, and returns the unique sequence number for its value. */
   sendPut(key: string): number {
     this.#lastNumber += 1
     this.#of(key).sent = this.#lastNumber
@@ -69,7 +69,7 @@ export class Ledger {
     return made
   }
 
-  /** What is wrong with the tree as it was read after a restart; what is right becomes the new known state. */
+  /** Checks the tree that was read after a restart, and returns the problems. The tree then becomes the known state. */
   check(tree: ReadonlyMap<string, string>, index: number): readonly string[] {
     const wrong: string[] = []
     if (index < this.highestIndex) {
