@@ -1,6 +1,6 @@
 /**
- * Control groups of the lab's parts, on hosts with one hierarchy and on hosts with many.
- * They are what makes a lab killable: whatever a machine starts stays inside its group, so nobody has to guess pids.
+ * The cgroups of the lab's parts, on hosts with a unified or a hybrid hierarchy. Every process of a machine stays in
+ * its cgroup, so the lab can be killed without tracking PIDs.
  */
 
 import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
@@ -60,7 +60,7 @@ export function processesOf(host: CgroupHost, group: string): readonly number[] 
   return [...pids]
 }
 
-/** Holds every process of the group still, until `thawGroup`. Resolves when all of them stand. */
+/** Freezes every process of the group until `thawGroup`. Resolves when all are frozen. */
 export async function freezeGroup(host: CgroupHost, group: string): Promise<void> {
   await setFrozen(host, group, true)
 }
@@ -84,7 +84,7 @@ async function setFrozen(host: CgroupHost, group: string, frozen: boolean): Prom
   if (!existsSync(file)) return
   const word = host.kind === 'hybrid' ? (frozen ? 'FROZEN' : 'THAWED') : frozen ? '1' : '0'
   writeFileSync(file, word)
-  // Version 1 may say FREEZING for a while, and needs the word again to look at late children.
+  // cgroup v1 may report FREEZING for a while, and needs another write to freeze children that started late.
   await until(
     () => {
       if (host.kind === 'hybrid' && frozen) writeFileSync(file, word)
@@ -132,7 +132,7 @@ function killPid(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // It ended by itself between the look and the kill.
+    // The process has exited already.
   }
 }
 
@@ -140,7 +140,9 @@ function foldersDeepestFirst(folder: string): readonly string[] {
   return existsSync(folder) ? [...foldersIn(folder).flatMap(foldersDeepestFirst), folder] : []
 }
 
-/** None where the folder is gone: a machine's systemd, or another lab, may remove it at any moment. */
+/**
+ * Lists the subfolders. Empty if the folder is gone: a machine's systemd, or another lab, may remove it at any moment.
+ */
 export function foldersIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>

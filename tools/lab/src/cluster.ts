@@ -25,7 +25,7 @@ import { type StoreKind, storeKind, storeMachines, storeProgram } from './store-
 import { unixRequest } from './unix-http.ts'
 import { until } from './until.ts'
 
-/** What goes into the machines, as it lies in the repository. */
+/** The repository paths of the files that are installed on the machines. */
 export type Programs = {
   readonly fleetd: string
   readonly fleetctl: string
@@ -42,14 +42,15 @@ export type ClusterOptions = {
   readonly machines: number
   readonly programs: Programs
   readonly environment: LabEnvironment
-  /** What serves the store; what the environment asks for when it is not given. */
+  /** The program that serves the store. Default: `CLUSTER_LAB_STORE`. */
   readonly store?: StoreKind | undefined
   /**
-   * So many machines make the cluster as people do: the first has the authority, the others join by a token. They keep the store,
-   * whatever `store` says, and only they reach it. Further machines run no fleetd until they join.
+   * The number of machines that form the cluster as in production: the first holds the CA, and the others join with a
+   * token. They run the store regardless of `store`, and only they can reach it. Further machines run no fleetd until
+   * they join.
    */
   readonly joined?: number | undefined
-  /** What runs containers on the machines; they have none unless it is given. */
+  /** The container engine of the machines. Default: none. */
   readonly engine?: ContainerEngine | undefined
   /** The process that takes the lab down when it ends; absent for a lab that stays. */
   readonly ownerPid?: number | undefined
@@ -117,7 +118,7 @@ export async function bringUpCluster(
   }
 }
 
-/** Types what docs/getting-started.md says. */
+/** Runs the commands of docs/getting-started.md. */
 async function joinByToken(
   lab: Lab,
   [first, ...others]: readonly MachineIdentity[],
@@ -279,7 +280,7 @@ exec /usr/local/bin/node /opt/cluster/${program}.cjs "$@"
 /** Where a machine finds the store, or how it keeps it with the others. */
 function storeSettings(store: StoreKind, { address }: MachineIdentity, count: number): readonly string[] {
   if (store !== 'machines') return [`etcd_servers = "${storeUrl}"`]
-  // Two would be worse than one.
+  // One or three members, because two are less available than one.
   const keepers = storeMachines.slice(0, count < 3 ? 1 : 3)
   const urls = (port: number): string => keepers.map((keeper) => `http://${keeper}:${port}`).join()
   if (!keepers.includes(address)) return [`etcd_servers = "${urls(2379)}"`]

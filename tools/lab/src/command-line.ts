@@ -1,4 +1,4 @@
-/** The words of `npm run lab -- …`. */
+/** The commands of `npm run lab -- …`. */
 import {
   booleanFlag,
   type CommandDeclaration,
@@ -20,12 +20,12 @@ import { renderMetadata } from './names.ts'
 import type { ContainerEngine } from './state.ts'
 import { parseStoreKind, type StoreKind, storeKinds } from './store-program.ts'
 
-/** What the commands do their work with; a fake in tests. */
+/** The dependencies of the commands; faked in tests. */
 export type LabContext = {
   readonly io: Io
   /** Boots a cluster of that many machines and leaves it up; with the environment's store when none is given. */
   readonly up: (machines: number, store: StoreKind | undefined, engine: ContainerEngine | undefined) => Promise<Lab>
-  /** Makes what machines boot from, unless it is there; gives its folder. */
+  /** Creates the machines' root file system if it is missing, and returns its folder. */
   readonly root: () => Promise<string>
   readonly open: () => Lab
   readonly down: (options: { readonly withCache: boolean }) => Promise<boolean>

@@ -28,7 +28,7 @@ export type CommandOptions = {
 const signalNumbers: Readonly<Record<string, number>> = { SIGHUP: 1, SIGINT: 2, SIGKILL: 9, SIGTERM: 15 }
 
 /**
- * Runs a program and gives what it said, whatever its exit code.
+ * Runs a program and returns its output, whatever its exit code.
  *
  * @throws LabError `lab/command-failed` when the program cannot be started
  */
@@ -38,7 +38,7 @@ export function runCommand(
   { input, timeoutMs, signal: abort, env, cwd, onLine }: CommandOptions = {},
 ): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
-    // A group of its own, where it may have to be ended: a shell would go on waiting for the program it runs.
+    // An abortable command gets its own process group, because a signal to a shell alone would not stop its child.
     const detached = abort !== undefined
     const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'pipe'], env: env ?? process.env, cwd, detached })
     const stdout = collect(child.stdout, onLine)
@@ -67,7 +67,7 @@ export function runCommand(
       }
       resolve({ code: code ?? 128 + (signalNumbers[signal ?? ''] ?? 0), stdout: stdout(), stderr: stderr() })
     })
-    // A program may end without reading its input; that is its business.
+    // A program may exit without reading its input, which is not an error.
     child.stdin.on('error', () => undefined)
     child.stdin.end(input ?? '')
   })

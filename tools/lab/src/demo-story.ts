@@ -1,6 +1,6 @@
 /**
- * The demonstration behind `npm start`: the units of examples/ on three machines, told as commands and their output.
- * Everything it prints was seen on the stage it plays on: unit states, answers over HTTP, keys from the store.
+ * The demonstration behind `npm start`: runs the units of examples/ on three machines, and prints the commands and
+ * their output. All output is real: unit states, HTTP answers and keys from the store.
  */
 import { type Io, type Paint, paintFor } from '@cluster/cli'
 import type { CommandResult } from './command.ts'
@@ -11,7 +11,7 @@ import { until } from './until.ts'
 /** The TTL that web-discovery@.service asks for. */
 const announcementTtlSeconds = 6
 
-/** The figures that we promise, in milliseconds: beyond the second the demonstration fails. */
+/** The target times in milliseconds. The demonstration fails if `moveMs` is exceeded. */
 const aims = { startMs: 500, moveMs: 12_000 } as const
 
 export type StageMachine = {
@@ -36,7 +36,7 @@ export type DemoStage<Machine extends StageMachine> = {
   readonly valuesBelow: (directory: string) => Promise<ReadonlyMap<string, string>>
   /** What the address answers, asked from a machine that is up. */
   readonly fetchText: (url: string) => Promise<string>
-  /** Takes a machine away without a word; resolves with the moment. */
+  /** Kills a machine without warning, and resolves with the time. */
   readonly lose: (machine: Machine) => Promise<number>
   /** The same machine again, after `lose`; resolves when the others list it. */
   readonly bringBack: (machine: Machine) => Promise<void>
@@ -68,9 +68,9 @@ export const sayHeading = (io: Io, text: string): void => {
 }
 
 /**
- * Tells it on a stage that is up; ends with the loss of a machine, or leaves the cluster as it is.
+ * Runs the demonstration on a running cluster. Ends with the loss of a machine, or leaves the cluster as it is.
  *
- * @throws LabError when any of it did not happen, or too late
+ * @throws LabError if a step fails or takes too long
  */
 export async function tellStory<Machine extends StageMachine>(
   stage: DemoStage<Machine>,

@@ -15,7 +15,7 @@ export type LabDemoOptions = DemoOptions & {
   readonly programs: Programs
   /** Ends by pulling a plug instead of staying up. */
   readonly cutsPower: boolean
-  /** Undefined: the machines keep it together, and join by a token. */
+  /** If undefined, the machines run the store together, and join with a token. */
   readonly store: StoreKind | undefined
 }
 

@@ -9,7 +9,7 @@ export type HostProgram = {
   readonly part: string
   readonly command: readonly string[]
   readonly folder: string
-  /** Gets all that it says. */
+  /** Receives the program's stdout and stderr. */
   readonly logFile: string
 }
 

@@ -1,6 +1,4 @@
-/**
- * A whole lab: its network, its store and its machines, from nothing to nothing.
- */
+/** Creates, controls and removes a whole lab: its network, its store and its machines. */
 import { existsSync, readdirSync, rmdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import {
@@ -71,15 +69,15 @@ export type LabStatus = {
 export type Lab = {
   readonly names: LabNames
   readonly machines: readonly MachineIdentity[]
-  /** What stands in the store. */
+  /** Access to the keys in the store. */
   readonly keys: StoreKeys
-  /** Runs a command inside and gives what it said, whatever its exit code. */
+  /** Runs a command on the machine and returns its output, whatever its exit code. */
   readonly exec: (machine: string, command: readonly string[], options?: ExecOptions) => Promise<CommandResult>
   /** Runs a command inside that must succeed, and gives its stdout. */
   readonly run: (machine: string, command: readonly string[], options?: ExecOptions) => Promise<string>
   /** Where the host reaches a path inside a machine that is up. */
   readonly pathInto: (machine: string, path: string) => string
-  /** Pulls the plug; gives the moment, in monotonic milliseconds. */
+  /** Cuts the machine's power, and returns the time in monotonic milliseconds. */
   readonly kill: (machine: string) => Promise<number>
   /** Boots a machine that is down, with the identity and the binds it had. */
   readonly boot: (machine: string) => Promise<void>
@@ -87,21 +85,21 @@ export type Lab = {
   readonly reboot: (machine: string) => Promise<void>
   readonly freeze: (machine: string) => Promise<void>
   readonly thaw: (machine: string) => Promise<void>
-  /** Takes the machine off the network; nothing in it is told. */
+  /** Silently disconnects the machine from the network. */
   readonly cut: (machine: string) => Promise<void>
   readonly restore: (machine: string) => Promise<void>
   readonly freezeStore: () => Promise<void>
   readonly thawStore: () => Promise<void>
   readonly killStore: () => Promise<void>
   readonly startStore: () => Promise<void>
-  /** Kills it, and starts it with nothing of what it had. */
+  /** Kills the store, and restarts it with an empty data directory. */
   readonly wipeStore: () => Promise<void>
-  /** Ends it in order. */
+  /** Stops the store gracefully. */
   readonly stopStore: () => Promise<void>
-  /** Takes the store off the machines' network; nobody is told. */
+  /** Silently disconnects the store from the machines' network. */
   readonly cutStore: () => Promise<void>
   readonly restoreStore: () => Promise<void>
-  /** Holds the store still nine tenths of the time, until the signal fires. Resolves when it runs freely again. */
+  /** Freezes the store 90% of the time, until the signal fires. Resolves when the store runs normally again. */
   readonly slowStore: (signal: AbortSignal) => Promise<void>
   readonly fillStoreDisk: () => Promise<void>
   readonly freeStoreDisk: () => Promise<void>
@@ -118,8 +116,8 @@ export type LabPlan = {
 }
 
 /**
- * Makes a lab: network, store, then all machines at once.
- * What it has made when it fails is left for `takeDown`, which the caller owes.
+ * Creates a lab: the network, the store, then all machines in parallel. After a failure, the caller must call
+ * `takeDown`.
  */
 export async function bringUp(names: LabNames, plan: LabPlan, progress: Progress, signal?: AbortSignal): Promise<Lab> {
   const host = hostCgroups()
@@ -293,7 +291,7 @@ export function ownerOf(names: LabNames): number | undefined {
   return owner !== undefined && existsSync(`/proc/${owner}`) ? owner : undefined
 }
 
-/** Whether a lab that nobody owns is up whole: left by `lab up` on purpose, not by a crash. */
+/** Whether a complete lab without an owner process is running: left by `lab up` on purpose, not by a crash. */
 export function isUp(names: LabNames): boolean {
   const state = existsSync(names.stateFile) ? readState(names) : undefined
   return state !== undefined && state.ownerPid === undefined && state.isComplete === true

@@ -1,7 +1,7 @@
 /**
- * A cluster on this computer alone: three fleetd that keep the store together, each with folders, socket and units of its own
- * below one temporary folder. The first makes the cluster's authority, the others join by a token, and only machines reach the
- * store. No root, no systemd; the units are processes. What is left of it after `takeDownLocal` is nothing.
+ * A cluster on one computer: three fleetd that run the store together, each with its own folders, socket and units
+ * below one temporary folder. The first creates the CA, the others join with a token, and only machines can reach the
+ * store. It needs neither root nor systemd; units are plain processes. `takeDownLocal` removes all of it.
  */
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -53,7 +53,7 @@ export type LocalCluster = {
 const clusterMark = (folder: string): Mark => ['CLUSTER_DEMO', folder]
 const machineMark = ({ folder }: LocalMachine): Mark => ['CLUSTER_DEMO_MACHINE', folder]
 
-/** Longer, and the sockets below it have no room in the kernel's 107 bytes. */
+/** With a longer path, the sockets below it would exceed the kernel's limit of 107 bytes. */
 const folderLengthMax = 80
 
 /** A new folder for a cluster. */
@@ -126,7 +126,7 @@ export async function bringUpLocal(
     const { init, createToken, join: joinCluster } = trustCommands(programs, signal)
     await init(first)
     configure()
-    // It lets others in before it has a store: that needs two of them.
+    // The first machine accepts joins before the store is up, because the store needs two members for a quorum.
     const founder = startOne(first)
     daemons.push(founder)
     const token = await createToken(first)
@@ -144,7 +144,7 @@ export async function bringUpLocal(
   return cluster
 }
 
-/** A machine's processes, all of them, are gone at once. Nothing is left to say good-bye. */
+/** Kills all processes of a machine at once, without a graceful shutdown. */
 export async function loseMachine(machine: LocalMachine): Promise<void> {
   if (markedProcesses(machineMark(machine)).length === 0) {
     throw new LabError('lab/machine-down', `${machine.name} is down already`)
@@ -152,7 +152,7 @@ export async function loseMachine(machine: LocalMachine): Promise<void> {
   await killMarked(machineMark(machine))
 }
 
-/** Starts a machine again as after a boot: it is who it was, and nothing runs on it. */
+/** Starts a machine as after a reboot: with the same identity, and no running units. */
 export function returnMachine(
   cluster: LocalCluster,
   machine: LocalMachine,
@@ -284,14 +284,14 @@ const storeSettings = (machine: LocalMachine, machines: readonly LocalMachine[])
   ...(machine === machines[0] ? [`join_listen = "${joinUrlOf(machine)}"`] : []),
 ]
 
-/** A store of its own waits for a disk that it shares with everything else on this computer. */
+/** Long timeouts, because an external store shares its disk with everything else on this computer. */
 const clientSettings = (storeUrl: string): readonly string[] => [
   `etcd_servers = "${storeUrl}"`,
   'etcd_request_timeout = 20',
   'agent_ttl = "30s"',
 ]
 
-/** What is typed on real machines, too, so that each has its certificates. */
+/** The fleetctl commands that give each machine its certificates, as on real machines. */
 function trustCommands({ fleetctl }: LocalPrograms, signal: AbortSignal) {
   const type = (machine: LocalMachine, words: readonly string[], input?: string): Promise<string> => {
     const files = ['--config', configurationOf(machine), '--dir', machine.folder]
@@ -317,7 +317,7 @@ function trustCommands({ fleetctl }: LocalPrograms, signal: AbortSignal) {
   }
 }
 
-/** Whether anybody listens there. */
+/** Whether the URL's port accepts connections. */
 const answers = (url: string): Promise<boolean> =>
   new Promise((resolve) => {
     const { hostname, port } = new URL(url)
@@ -383,7 +383,7 @@ function start(
   const marks = [clusterMark(folder), machineMark(machine)]
   const log = openSync(logPath, 'a')
   try {
-    // A session of its own: Ctrl-C on this terminal is ours to act on.
+    // The daemon gets its own session, so that only this process receives Ctrl-C.
     const child = spawn(process.execPath, [program, ...args], {
       cwd: folder,
       detached: true,
@@ -430,7 +430,10 @@ export function lastWords(logPath: string): string {
   }
 }
 
-/** Ours without what would configure the daemons behind our back, or make them talk to a service manager. */
+/**
+ * This process's environment, without the variables that would configure the daemons or connect them to a service
+ * manager.
+ */
 const cleanEnvironment = (): Record<string, string> =>
   Object.fromEntries(
     Object.entries(process.env).flatMap(([name, value]) =>

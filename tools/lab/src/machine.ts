@@ -150,7 +150,7 @@ export type ExecOptions = Pick<CommandOptions, 'input' | 'timeoutMs' | 'onLine'>
 }
 
 /**
- * Runs a command inside, with an environment of its own, and gives what it said, whatever its exit code.
+ * Runs a command on the machine with a clean environment, and returns its output, whatever its exit code.
  *
  * @throws LabError `lab/machine-down`
  */
@@ -181,7 +181,7 @@ export function attachToMachine(
   })
 }
 
-/** Pulls the plug: everything in the machine is gone at once, and the time when (monotonic milliseconds) is given. */
+/** Simulates a power cut by killing the machine's PID 1. Returns the time in monotonic milliseconds. */
 export async function cutPower(host: CgroupHost, names: LabNames, machine: string): Promise<number> {
   const pid = leaderOrThrow(host, names, machine)
   if (isFrozen(host, machineGroup(names, machine))) await thawGroup(host, machineGroup(names, machine))

@@ -1,7 +1,7 @@
 /**
- * The processes of a demonstration, known by a variable that each of them inherits: whoever started them, and whoever
- * their parent is by now. Read from /proc. A supervisor of units is given a clean environment, and known by the folder
- * that it is started for; any other process that clears its environment is not found.
+ * Finds the processes of a demonstration in /proc, by an environment variable that they inherit, so reparenting does
+ * not hide them. A unit supervisor has a clean environment, and is recognized by its folder argument. Any other process
+ * that clears its environment is not found.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -55,7 +55,7 @@ function kill(pid: number): void {
   }
 }
 
-/** Of a process that went away, of a zombie, and of another user's, nothing. */
+/** Reads a NUL-separated file in /proc. Finds nothing for an exited process, a zombie, or another user's process. */
 function wordsOf(pid: number, file: 'environ' | 'cmdline'): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'latin1').split('\0')

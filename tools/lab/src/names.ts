@@ -1,5 +1,5 @@
 /**
- * Every name and address a lab uses, computed from the lab's own name: whoever knows the name can take the lab down.
+ * All names and addresses of a lab. They are derived from the lab's name, so that name is enough to take the lab down.
  */
 import { seededRandom } from '@cluster/prelude'
 import { LabError } from './errors.ts'
@@ -80,7 +80,7 @@ const metadataCycle = [
 ] as const
 
 /**
- * Who the machines of a lab are. The same for the same count, so that a scenario can be told again.
+ * The identities of a lab's machines. They depend only on the count, so that scenarios are repeatable.
  *
  * @throws LabError `lab/bad-name` for a count outside 1 to `machinesMax`
  */

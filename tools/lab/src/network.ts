@@ -26,7 +26,7 @@ export async function createNetwork(names: LabNames): Promise<void> {
 export const runInNetwork = (names: LabNames, file: string, args: readonly string[], input?: string): Promise<string> =>
   runOrThrow('nsenter', [`--net=${names.networkFile}`, file, ...args], { input })
 
-/** Takes a machine's link out of the bridge: no packet comes or goes, and nobody is told. */
+/** Removes a machine's link from the bridge, so that its packets are silently dropped. */
 export const cutLink = async (names: LabNames, machine: string): Promise<void> => {
   await runInNetwork(names, 'ip', ['link', 'set', linkName(names, machine), 'nomaster'])
 }
@@ -37,8 +37,8 @@ export const restoreLink = async (names: LabNames, machine: string): Promise<voi
 }
 
 /**
- * Takes the store off the network: its address goes, so packets to it and from it are lost, and nobody is told.
- * Machines still reach each other, and the host the store.
+ * Removes the store's address, so that its packets are silently dropped. Machines still reach each other, and the host
+ * still reaches the store.
  */
 export async function cutStoreLink(names: LabNames): Promise<void> {
   await runInNetwork(names, 'ip', ['address', 'flush', 'dev', bridgeName])

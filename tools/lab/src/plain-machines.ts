@@ -1,4 +1,4 @@
-/** Machines as other people have them: Debian with systemd, a network, and nothing of ours. */
+/** Stock Debian machines with systemd and a network, and none of this project's programs. */
 import { networkUnit } from './cluster.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
 import { writeBound } from './machine.ts'
@@ -15,7 +15,7 @@ export type PlainOptions = {
   readonly downloads: string
 }
 
-/** By it machines find the address that others see. */
+/** Machines use the default route to find their public address. */
 const defaultRoute = `ExecStart=/usr/sbin/ip route replace default via ${hostAddress}\n`
 
 /** Boots them; a lab of the same name that a crash has left is taken down first. What they install survives a power cut. */

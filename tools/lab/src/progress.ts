@@ -1,4 +1,4 @@
-/** What the lab says while it works. Narration, never an answer. */
+/** Progress messages of the lab, separate from its results. */
 export type Progress = {
   /** A step begins; the same step may speak again with a new detail. */
   readonly step: (text: string) => void

@@ -54,7 +54,7 @@ export type RootRecipe = {
   readonly key: string
 }
 
-/** What the root would be made of, and a key that changes with it. */
+/** The recipe of the root file system, with a cache key derived from it. */
 export function rootRecipe(suite: string, kind: RootKind = 'plain'): RootRecipe {
   const packages = [...basePackages, ...(kind === 'plain' ? sshPackages : containerPackages)]
   const maskedUnits = [...baseMaskedUnits, ...(kind === 'plain' ? sshMaskedUnits : containerMaskedUnits)]

@@ -55,7 +55,7 @@ function keysByV2(socket: string): StoreKeys {
     remove: async (key) => {
       await ask('DELETE', key, { recursive: 'true' })
     },
-    // It keeps a thousand events.
+    // The v2 history holds 1,000 events.
     forgetHistory: async () => {
       const lanes = Array.from({ length: 10 }, async (_, lane) => {
         for (let write = 0; write < 110; write += 1) await put(`/elsewhere/${lane}`, String(write))

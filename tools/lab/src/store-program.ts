@@ -60,7 +60,7 @@ export const storeSocket = (folder: string): string => `${folder}/localhost:2379
 
 /** The command that starts a store: on port 2379 of every address, and on its socket. */
 export function storeCommand(program: StoreProgram, place: StorePlace): readonly string[] {
-  // Debian's etcd wants to be told that it is meant where it was not tested.
+  // Debian's etcd starts on an untested architecture only if this variable is set.
   const inFolder = ['env', `--chdir=${place.folder}`, `ETCD_UNSUPPORTED_ARCH=${process.arch}`]
   switch (program.kind) {
     case 'kvd':
@@ -91,10 +91,10 @@ function etcdFlags({ dataFolder, url }: StorePlace, socketUrl: string): readonly
   ]
 }
 
-/** The machines that keep the store, where the machines do. */
+/** The addresses of the store's members, for the store kind `machines`. */
 export const storeMachines: readonly string[] = machineIdentities(3).map(({ address }) => address)
 
-/** Leads to whichever of them answers first, so that the store is where it is in any lab. */
+/** A TCP relay to the first member that accepts the connection, so that the store has the same address in every lab. */
 const relay = `
 const { connect, createServer } = require('node:net')
 const [socket, ...machines] = process.argv.slice(1)

@@ -1,4 +1,4 @@
-/** The store of a lab as a process: on the lab's bridge for the machines, and on a unix socket for whoever looks from the host. */
+/** The store process of a lab. It listens on the lab's bridge for the machines, and on a unix socket for the host. */
 
 import { rmSync, statfsSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -35,7 +35,7 @@ export async function startStore(host: CgroupHost, names: LabNames, program: Sto
   const logFile = `${folder}/${program.kind}.log`
   const command = storeCommand(program, { folder, dataFolder: storeDataFolder(names), url: storeUrl })
   startHostProgram(host, names, { part: 'store', command, folder, logFile })
-  // They are not up yet.
+  // The machines that run the store have not booted yet.
   if (program.kind === 'machines') return
   await until(async () => (await unixRequest(socket, { path: '/health' })).text, {
     what: `the store (see ${logFile})`,
@@ -45,8 +45,8 @@ export async function startStore(host: CgroupHost, names: LabNames, program: Sto
 }
 
 /**
- * A disk of the store's own, in memory: both stores wait for the disk on each write, and a host's busy one would pass
- * for a slow store. It outlives the store's crashes, not the lab.
+ * Mounts a tmpfs for the store, because every write waits for the disk, and a busy host disk would look like a slow
+ * store. The data survives crashes of the store, but not the lab.
  */
 async function mountDisk(names: LabNames): Promise<void> {
   ensureDirectory(names.storeDiskFolder)
@@ -66,7 +66,7 @@ export async function fillStoreDisk(names: LabNames): Promise<void> {
   if (bavail > 0) await runOrThrow('fallocate', ['--length', String(bavail * bsize), ballast(names)])
 }
 
-/** Gives the store its room back. */
+/** Frees the space that `fillStoreDisk` took. */
 export function freeStoreDisk(names: LabNames): void {
   rmSync(ballast(names), { force: true })
 }
@@ -90,15 +90,15 @@ export const killStore = (host: CgroupHost, names: LabNames): Promise<void> => k
 export const removeStoreData = (names: LabNames): void =>
   rmSync(storeDataFolder(names), { recursive: true, force: true })
 
-/** Holds the store still: connections stay, nothing answers, its leases wait. */
+/** Freezes the store: connections stay open, but it neither answers nor expires leases. */
 export const freezeStore = (host: CgroupHost, names: LabNames): Promise<void> => freezeGroup(host, storeGroup(names))
 
-/** Lets it go on. */
+/** Resumes a frozen store. */
 export const thawStore = (host: CgroupHost, names: LabNames): Promise<void> => thawGroup(host, storeGroup(names))
 
 /**
- * Holds the store still nine tenths of the time, until the signal fires: a delay of packets would need a kernel module.
- * Resolves when it runs freely again.
+ * Freezes the store 90% of the time, until the signal fires. Delaying packets instead would need a kernel module.
+ * Resolves when the store runs normally again.
  */
 export async function slowStore(host: CgroupHost, names: LabNames, signal: AbortSignal): Promise<void> {
   const holdMs = 270

@@ -1,4 +1,4 @@
-/** `npm run simulate`: simulated clusters on all cores, until one breaks a promise. */
+/** `npm run simulate`: runs simulated clusters on all cores, until one violates an invariant. */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { nearestWord } from '@cluster/prelude'

@@ -1,4 +1,4 @@
-/** Spreads seeds over the cores, and finds the lowest one that breaks a promise. */
+/** Spreads seeds over the cores, and finds the lowest one that violates an invariant. */
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import type { RangeResult, SeedRange } from './live-seeds.ts'
@@ -13,7 +13,7 @@ export type SeedsPlan = {
   readonly onProgress: (lived: number) => void
 }
 
-/** Few enough that all end soon after a failure, enough that handing them out costs nothing. */
+/** Small enough that all workers stop soon after a failure, and large enough to make dispatch overhead negligible. */
 const seedsPerRange = 20
 
 export async function runSeeds(

@@ -1,6 +1,6 @@
 /**
- * Machines on which units run containers: with Debian's docker, or with podman answering to the name docker.
- * The root file system has both; what lies over it here decides which one a machine has.
+ * Machines on which units run containers: with Debian's docker, or with podman under the name docker. The root file
+ * system has both; the bind mounts defined here select one.
  */
 import { ensureDirectory } from '@cluster/fs'
 import { hostAddress, type LabNames, type MachineIdentity, storeUrl } from '../names.ts'
@@ -21,7 +21,7 @@ export const containerPackages = [
   'busybox-static',
 ]
 
-/** Of podman only the program is used. */
+/** podman's own units are masked, because only its binary is used. */
 export const containerMaskedUnits = [
   'podman.service',
   'podman.socket',
@@ -30,7 +30,7 @@ export const containerMaskedUnits = [
   'podman-auto-update.timer',
 ]
 
-/** What systemd-nspawn needs besides: a program in a container is a group, a key ring and a filter of devices. */
+/** Lets systemd-nspawn allow the system calls that containers need for key rings and cgroup device filters. */
 export const containerArguments: readonly string[] = ['--system-call-filter=bpf add_key keyctl']
 export const containerEnvironment = { SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' }
 
@@ -42,7 +42,7 @@ export const registryPort = 80
 export type WriteBound = (name: string, text: string, mode?: number) => string
 
 /**
- * What a machine sees in place of its root's own files.
+ * The bind mounts that set up a machine's container engine.
  *
  * @param examples the folder with the example units, on the host
  */
@@ -89,7 +89,7 @@ export function engineBinds(
 /** Units that a machine starts at boot for its containers. */
 export const engineWants = ['etcd2.socket']
 
-/** Units of that time expect the store on their own machine, at either port. */
+/** CoreOS-era units expect the store on localhost, at either port. */
 const storeSocket = `[Unit]
 Description=The store's ports on this machine
 
@@ -137,7 +137,7 @@ runtime = "runc"
 events_logger = "file"
 `
 
-/** Units require it, and some speak to it. */
+/** A docker.service backed by podman. Units require that service, and some use its API. */
 const podmanService = `[Unit]
 Description=podman, as docker's daemon
 

@@ -1,13 +1,13 @@
 /**
- * Network namespaces that live as long as this process: each is held by a `cat` that reads from us. Were we killed, its
- * input would end, and the namespace with everything in it would be gone. Nothing has a name that could be left behind.
+ * Network namespaces that live as long as this process. Each is held by a `cat` that reads from a pipe, so it
+ * disappears even if this process is killed. The namespaces are unnamed, so nothing is left behind.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { type CommandResult, runCommand, runOrThrow } from '../command.ts'
 import { LabError } from '../errors.ts'
 
 export type Namespace = AsyncDisposable & {
-  /** Of the process that holds it: `ip link set … netns PID`. */
+  /** The PID of the process that holds the namespace, for `ip link set … netns PID`. */
   readonly pid: number
   /** Program and arguments that run a command inside; it keeps the process ID, since each of them only execs the next. */
   readonly inside: (command: readonly string[]) => readonly [file: string, args: readonly string[]]
@@ -19,7 +19,7 @@ export type Namespace = AsyncDisposable & {
   readonly set: (setting: string, value: string) => Promise<void>
 }
 
-/** Against hanging alone. */
+/** A generous timeout that only guards against hangs. */
 const hangingMs = 180_000
 
 /** Opens an empty network namespace. Needs root. */

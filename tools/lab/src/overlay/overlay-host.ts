@@ -13,19 +13,19 @@ export type OverlayHost = AsyncDisposable & {
   readonly container: Namespace
   readonly subnetFile: string
   /**
-   * Starts flanneld and waits until it has programmed everybody's leases; then the bridge holds FLANNEL_SUBNET and the
-   * container sits behind it.
+   * Starts flanneld and waits until it has programmed all leases. Then gives the bridge FLANNEL_SUBNET, and attaches
+   * the container.
    *
-   * @param more flags besides the store's and the file's
+   * @param more flags in addition to those for the store and the subnet file
    */
   readonly start: (more?: readonly string[]) => Promise<void>
   /** Starts flanneld and does not wait. */
   readonly launch: (more?: readonly string[], environment?: Readonly<Record<string, string>>) => void
   /** Waits until flanneld says that it is ready, and sets the bridge up. */
   readonly settle: () => Promise<void>
-  /** Sets the bridge up as the subnet file says, whoever has written it. */
+  /** Configures the bridge from the current subnet file. */
   readonly bridgeUp: () => Promise<void>
-  /** SIGTERM or another signal, then its end; gives the exit code, or the signal. */
+  /** Sends SIGTERM or the given signal, and waits for the exit. Returns the exit code or the signal. */
   readonly stop: (signal?: NodeJS.Signals) => Promise<number | string>
   /** SIGSTOP and SIGCONT. */
   readonly freeze: () => void
@@ -143,7 +143,7 @@ export function createOverlayHost(options: OverlayHostOptions): OverlayHost {
 
 const isRecord = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null
 
-/** Whether it is ready, or there is no more use in waiting. */
+/** Whether flanneld is ready or has exited. */
 async function isReady(socket: string, running: RunningProgram | undefined): Promise<boolean> {
   if (running?.hasEnded() === true) return true
   const { status } = await unixRequest(socket, { path: '/readyz' })

@@ -1,6 +1,7 @@
 /**
- * A small overlay in network namespaces, as the recorded cases were made: hosts 1 to 3 on one link, host 4 behind a
- * router that runs the store and is everybody's default gateway; behind each host a bridge with one container.
+ * A small overlay in network namespaces, with the topology of the recorded cases. Hosts 1 to 3 share a link. Host 4 is
+ * behind a router, which runs the store and is the default gateway of all hosts. Each host has a bridge with one
+ * container.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

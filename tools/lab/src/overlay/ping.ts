@@ -6,7 +6,7 @@ import type { Namespace } from './namespace.ts'
 
 export type PingAnswer = {
   readonly ok: boolean
-  /** Of the answer as it arrives. */
+  /** The TTL of the reply. */
   readonly ttl?: number
 }
 
@@ -65,7 +65,7 @@ export async function startPings(from: Namespace, to: string): Promise<{ readonl
   return {
     stop: async () => {
       try {
-        // It tells its figures and goes on.
+        // On SIGQUIT, ping prints its statistics and continues.
         child.kill('SIGQUIT')
         const count = (): number => Number(/\d+\/(\d+) packets/.exec(said.stderr)?.[1])
         const sent = await until(count, { what: 'the figures of ping', is: (found) => found > 0 })

@@ -21,7 +21,7 @@ export function startProgram(
   env: NodeJS.ProcessEnv = process.env,
 ): RunningProgram {
   const output = openSync(logFile, 'a')
-  // Were we killed, it is not to go on without us.
+  // The child is killed if this process dies.
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', file, ...args], { stdio: ['ignore', output, output], env })
   closeSync(output)
   let hasEnded = false

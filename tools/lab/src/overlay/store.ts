@@ -39,7 +39,8 @@ export async function startOverlayStore(
   let running: RunningProgram | undefined
   const start = async (): Promise<void> => {
     rmSync(socket, { force: true })
-    // Linux shares the processors by session. Its clients wait a second for it: it must not queue behind all tests.
+    // The store gets its own session, because Linux shares CPU time by session. Its clients time out after a second, so
+    // it must not queue behind all tests.
     running = startProgram(network.inside(['setsid', ...command]), `${folder}/log`)
     await until(() => unixRequest(socket, { path: '/health' }), {
       what: 'the store answers',

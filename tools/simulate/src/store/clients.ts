@@ -1,4 +1,4 @@
-/** Clients of the store: they write and read a few keys, and tell the judge what they were answered. */
+/** Simulated clients that write and read a few keys, and report each answer to the checker. */
 import { type RunningReplica, submit } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
 import { timeOfEntry } from '@cluster/replica/formats'
@@ -25,14 +25,14 @@ export class Clients {
     this.#check = check
   }
 
-  /** A client does something at this member. What it writes lives for up to `ttlMsMax`; undefined: for ever. */
+  /** Sends a random operation to this member. A write gets a TTL of up to `ttlMsMax`, or none if that is undefined. */
   operate(machine: Machine, ttlMsMax: number | undefined, onWritten: () => void = () => undefined): void {
     const { id, replica } = machine
     if (replica === undefined) return
     const checker = this.#checker
     const ttlMs = ttlMsMax === undefined ? undefined : ttlMsMax * this.#world.random.next()
     const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
-    // Clocks drift, and the member that writes and the one that ends the key may each be up to 0.75 s off.
+    // Clocks drift: the member that writes the key and the one that expires it may each be up to 0.75 s off.
     if (ttlMs !== undefined && 'value' in command) checker.promised(command.value, ttlMs - 1_500)
     const began = checker.endedAt
     const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
@@ -62,7 +62,7 @@ export class Clients {
   #draw({ store }: RunningReplica, deadlineMs: number | undefined): Exclude<Command, { kind: 'sync' }> {
     const world = this.#world
     const path = `/1/${world.pick(keys)}`
-    // Some take several sectors, so that a write can tear within them.
+    // Some values span several sectors, so that a write can tear within them.
     const value = `v${this.#nextValue++}`.padEnd(world.chance(0.06) ? 1_500 * world.random.next() : 0, '.')
     const written = { path, value, deadlineMs, isRefresh: false }
     const compare = { value: store.valueOf(path), index: undefined }
@@ -77,7 +77,7 @@ export class Clients {
     return { kind: 'compare-and-swap', ...written, compare }
   }
 
-  /** Nobody waits any more, but at processes that have ended. */
+  /** Checks that every call was answered, except calls to processes that have ended. */
   end(): void {
     for (const { what, machine, replica } of this.#waiting) {
       if (machine.replica === replica) broken('every call gets one answer', `${what} got none`)

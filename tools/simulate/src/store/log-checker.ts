@@ -1,4 +1,4 @@
-/** What members promise each other in their messages, and whether their disks would keep it. */
+/** Checks Raft's safety rules in the members' messages, and that their votes and acknowledgements are durable. */
 import type { PeerMessage } from '@cluster/replica/parts'
 import { broken } from '@cluster/testing/sim'
 import type { LogEntry, Recovered } from '@cluster/wal'
@@ -7,7 +7,7 @@ export class LogChecker {
   readonly #leaders = new Map<number, string>()
   /** Every entry that any log was given, by index and term. */
   readonly #entries = new Map<string, LogEntry>()
-  /** The latest of each member. */
+  /** The latest vote of each member. */
   readonly #votes = new Map<string, { readonly term: number; readonly candidate: string }>()
   readonly #accepted = new Map<string, { readonly term: number; readonly index: number }>()
 
@@ -38,7 +38,7 @@ export class LogChecker {
     this.#votes.set(voter, { term, candidate })
   }
 
-  /** Log matching: index and term say what an entry is. */
+  /** Log matching: entries with the same index and term must be identical. */
   appended(id: string, entries: readonly LogEntry[]): void {
     for (const entry of entries) {
       const known = this.#entries.get(nameOf(entry))
@@ -47,7 +47,10 @@ export class LogChecker {
     }
   }
 
-  /** This is what a power cut would leave of a member that has applied so much. */
+  /**
+   * Checks the state that a member would recover after a power cut against its votes, acknowledgements and applied
+   * index.
+   */
   wouldFind(id: string, { hardState, snapshot, entries }: Recovered, appliedIndex: number): void {
     let last = snapshot ?? { index: 0, term: 0 }
     for (const entry of entries) {
@@ -68,7 +71,7 @@ export class LogChecker {
     }
     const accepted = this.#accepted.get(id) ?? { index: 0, term: 0 }
     const term = Math.max(hardState.term, last.term)
-    // The leader of a later term may have replaced it.
+    // The leader of a later term may have overwritten the acknowledged entry.
     if (term < accepted.term || (term === accepted.term && last.index < accepted.index)) {
       lost('what is acknowledged is on the disk', nameOf(accepted))
     }

@@ -20,7 +20,7 @@ export type MachineDiskOptions = {
   readonly world: World
   /** Must end the process at once. */
   readonly crash: (when: string) => void
-  /** A good moment to ask what a power cut would leave. */
+  /** Called at random operations, to check the state that a power cut would leave. */
   readonly audit: () => void
 }
 
@@ -57,7 +57,7 @@ export class MachineDisk {
     })
   }
 
-  /** What a start would find after a power cut now. The machine notices nothing. */
+  /** The state that a restart would recover if the power failed now. The running machine is not affected. */
   afterPowerCut(): Recovered {
     return this.openLog(() => 0, this.#disk.crash(this.#drawSurvival())).recovered
   }
@@ -66,7 +66,7 @@ export class MachineDisk {
     this.#mount(this.#disk.crash(this.#drawSurvival()))
   }
 
-  /** The next process sees what was not flushed, and a later power cut can still take it. */
+  /** Simulates a process crash. The next process sees unflushed writes, but a later power cut can still lose them. */
   loseProcess(): void {
     this.#mount(this.#disk.fork())
   }
@@ -80,7 +80,7 @@ export class MachineDisk {
 
   #faultOf({ kind, path, lengthBytes }: DiskOperation): DiskFault | undefined {
     const { id, world, crash, audit } = this.#options
-    // Names change seldom, and most can go wrong there.
+    // Directory operations are rare and the most error-prone, so they get more faults.
     const weight = kind === 'write' ? 0.2 : kind === 'sync' ? 1 : 3
     if (world.chance(0.006 * weight)) audit()
     if (!world.chance(0.005 * weight * world.faults.tornWrites)) return undefined
@@ -93,7 +93,7 @@ export class MachineDisk {
     return kind === 'write' ? { kind: 'short-write', bytes: lengthBytes >> 1 } : { kind: 'error', code: 'EIO' }
   }
 
-  /** What was not flushed is there, or not, or in part: sectors reach the disk in any order. */
+  /** Chooses which unflushed writes survive: all, none, or random sectors. */
   #drawSurvival(): Survival {
     const { world } = this.#options
     const torn: Survival = {
@@ -106,7 +106,7 @@ export class MachineDisk {
     return world.pick([allSurvives, nothingSurvives, nothingSurvives, torn, torn, torn])
   }
 
-  /** The disk for snapshots. Its changes take time, so everything else goes on between two of them. */
+  /** The disk for snapshots. Its writes are asynchronous, so other work runs between them. */
   forSnapshots(after: (ms: number, run: () => void) => void): AsyncDisk {
     const { world } = this.#options
     const disk = this.#disk
@@ -133,7 +133,7 @@ export class MachineDisk {
     }
   }
 
-  /** A disk takes its time before something is durable. */
+  /** Wraps the log with a random flush latency. */
   slow(log: Part): Part {
     const { timeline, random } = this.#options.world
     let readyAtMs: number | undefined

@@ -24,20 +24,20 @@ export type MachineOptions = {
   readonly id: string
   readonly world: World
   readonly logJudge: LogChecker
-  /** The data of entry 1; null: it joins a cluster that runs. */
+  /** The data of entry 1; null if the member joins a running cluster. */
   readonly founding: Uint8Array | null
   readonly send: (message: PeerMessage, bytes: Uint8Array) => void
   /** The store's index of the latest answer that any client got. */
   readonly answeredAt: () => number
-  /** It serves clients from now on. */
+  /** Called when the member starts serving clients. */
   readonly onServing: (machine: Machine) => void
-  /** The member has ended by itself, and not for a reason that is part of the game. */
+  /** Called when the member exits for a reason other than an injected fault or its removal. */
   readonly onFailure: (error: unknown) => void
   /** Runs a check, so that the code under test cannot swallow what it throws. */
   readonly check: (run: () => void) => void
 }
 
-/** A turn of the event loop takes some time, or time would stand still. */
+/** The simulated duration of one event loop turn. Without it, virtual time would not advance. */
 const turnMs = 0.02
 
 export const peerUrlsOf = (id: string): readonly string[] => [`http://${id}:2380`]
@@ -46,24 +46,24 @@ export class Machine {
   readonly id: string
   readonly #options: MachineOptions
   readonly disk: MachineDisk
-  /** Plans of an earlier process find another number, and do nothing. */
+  /** Incremented when the process ends, so that timers of an earlier process do nothing. */
   #life = 0
   #isUp = false
-  /** What came in while the machine stood still. */
+  /** The callbacks that became due while the machine was paused; undefined if it is not paused. */
   #missed: (() => void)[] | undefined
   #replica: RunningReplica | undefined
   #inbox: PeerMessage[] = []
   #onMessage = (): void => undefined
-  /** Its clocks run so much too fast, and its wall clock is so much ahead. */
+  /** The speed of the machine's clocks relative to virtual time. `wallAheadMs` is the offset of its wall clock. */
   readonly #rate: number
   wallAheadMs = 0
   /** The thread of its store lags behind consensus. */
   readonly #hasSlowStore: boolean
-  /** `answeredAt` when it started. */
+  /** The value of `answeredAt` when the process started. */
   answeredBefore = 0
   /** It has ended for good, because it was removed. */
   isRemoved = false
-  /** What its peer port knows. */
+  /** The membership state that the peer port has been given. */
   known:
     | {
         readonly removed: readonly string[]
@@ -73,7 +73,7 @@ export class Machine {
     | undefined
   /** It has written itself into the list of members. */
   isRegistered = false
-  /** How far the cluster's time is ahead of the world's, by the leader's last message. */
+  /** How far the cluster's time is ahead of virtual time, according to the leader's last message. */
   #heardAheadMs: number | undefined
 
   constructor(options: MachineOptions) {
@@ -87,12 +87,12 @@ export class Machine {
     this.#start()
   }
 
-  /** Undefined: it serves nobody. */
+  /** Undefined while the member is down, starting or paused. */
   get replica(): RunningReplica | undefined {
     return this.#missed === undefined ? this.#replica : undefined
   }
 
-  /** Plans something for the process of this life. */
+  /** Schedules a callback, which runs only if the same process is still alive. */
   #after(life: number, ms: number, run: () => void): () => void {
     let isCancelled = false
     const runInLife = (): void => {
@@ -128,7 +128,7 @@ export class Machine {
     const { id, world, onServing } = this.#options
     const { random, timeline, faults } = world
     const monotonicMs = (): number => 1_000 + timeline.nowMs * this.#rate
-    // Machines set their clocks when they start. What happens to them later must not matter.
+    // Machines synchronize their clocks at boot. Later clock jumps must not affect the store.
     this.wallAheadMs = random.next() * 100 + timeline.nowMs - monotonicMs()
     const after: Timers['after'] = (ms, callback) => this.#after(life, ms, callback)
     const replica = await startStoreReplica({
@@ -197,7 +197,7 @@ export class Machine {
     check(() => logJudge.wouldFind(id, this.disk.afterPowerCut(), this.#replica?.appliedIndex ?? 0))
   }
 
-  /** What the member says goes into the transcript. */
+  /** A logger that writes to the transcript. */
   get #log(): Logger {
     const { world } = this.#options
     const life = this.#life
@@ -240,7 +240,7 @@ export class Machine {
     else this.#missed.push(take)
   }
 
-  /** However late this message is, the one before it still counts. */
+  /** Checks that one delayed clock message does not set the member's time back behind the previous message. */
   #checkTime(from: string, timeMs: number): void {
     const { timeline } = this.#options.world
     const { replica } = this
@@ -258,7 +258,7 @@ export class Machine {
     })
   }
 
-  /** The power is gone, or only the process. */
+  /** Simulates either a power cut or a killed process. */
   crash(downMs: number, when = ''): void {
     if (!this.#isUp) return
     const isPower = this.#options.world.chance(0.7)
@@ -266,7 +266,7 @@ export class Machine {
     this.#endProcess(`${isPower ? 'loses its power' : 'is killed'}${when}`, downMs)
   }
 
-  /** An operator restarts it: a leader hands over first. */
+  /** A graceful restart: a leader transfers leadership first. */
   restart(): void {
     const { world, onFailure } = this.#options
     const { replica } = this
@@ -274,7 +274,7 @@ export class Machine {
     world.say(`${this.id} is told to stop`)
     const life = this.#life
     this.#replica = undefined
-    // That grace is real time, which does not pass in a life.
+    // No grace period, because it uses real time, which does not pass in a simulation.
     replica.close(0).then(() => this.#after(life, 0, () => this.#endProcess('has stopped', world.downMs())), onFailure)
     this.#after(life, 1_500, () => this.#endProcess('is killed', 0))
   }
@@ -296,7 +296,7 @@ export class Machine {
     })
   }
 
-  /** The machine stands still, and does not know it. */
+  /** Pauses the machine without notifying it. */
   pause(durationMs: number): void {
     if (!this.#isUp || this.#missed !== undefined) return
     const { world } = this.#options

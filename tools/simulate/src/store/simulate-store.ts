@@ -1,6 +1,6 @@
 /**
- * One life of a replicated store: the real members of a cluster of `kvd` in one thread, with clients that write, read and
- * watch. Twenty seconds of storm, ten of calm; the seed decides everything.
+ * One simulation of a replicated store: the real members of a `kvd` cluster in one thread, with clients that write,
+ * read and watch. Twenty seconds of faults are followed by ten of recovery. The seed determines the whole run.
  */
 
 import { decodePeerMessage, encodeFounders, type PeerMessage } from '@cluster/replica/parts'
@@ -21,7 +21,7 @@ import { Watch } from './watch.ts'
 
 /** Founders first; the others may be added. */
 const ids = ['a1', 'b2', 'c3', 'd4', 'e5']
-/** The end of a life, without clients. */
+/** The final part of a run, without client requests. */
 const settleMs = 2_000
 
 export async function simulateStore(seed: number, options: SimOptions = {}): Promise<SimOutcome> {
@@ -96,7 +96,7 @@ class StoreLife {
     const { timeline } = this.world
     for (let run = timeline.next(endMs); run !== undefined; run = timeline.next(endMs)) {
       run()
-      // All promises go on until they wait for the world again. No real timer gets a turn.
+      // Lets all pending promises settle, without giving real timers a turn.
       await new Promise((resolve) => process.nextTick(resolve))
       if (this.#failure !== undefined) throw this.#failure
     }
@@ -111,7 +111,7 @@ class StoreLife {
     if (logJudge.terms > terms) this.#elected(from)
     const isSent = world.carry(message, () => {
       const receiver = this.#machines.get(to)
-      // As the peer port answers.
+      // A removed sender is refused, as by the real peer port.
       if (receiver?.known?.removed.includes(from))
         this.#machines.get(from)?.receive({ type: 'excluded', from: to, to: from, why: 'removed' })
       else receiver?.receive(decodePeerMessage(bytes))
@@ -133,7 +133,7 @@ class StoreLife {
   #serve(machine: Machine): void {
     this.world.say(`${machine.id} serves clients`)
     this.checker.serves(machine.id, machine.replica?.store.index ?? 0, machine.answeredBefore)
-    // One client reads the history from its beginning, another one goes on where it was.
+    // A new watcher reads the history from the start, and an existing one resumes at this member.
     const reader = new Watch(machine.id, this.checker, (run) => this.world.timeline.after(1, run))
     reader.resume(machine)
     this.#watches.push(reader)
@@ -144,7 +144,7 @@ class StoreLife {
     const { world } = this
     const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.faults
     const anyMachine = (): Machine => world.pick([...this.#machines.values()])
-    // In some lives the store is often idle: then no later write makes up for a lost message.
+    // In some runs the store is often idle, so that no later write hides a lost message.
     world.often(world.pick([60, 60, 600]), () => {
       const machine = anyMachine()
       for (let left = world.chance(0.1) ? 6 : 1; left > 0; left -= 1)
@@ -203,7 +203,7 @@ class StoreLife {
     replica.changeMembers({ kind: 'remove', id }).catch(() => undefined)
   }
 
-  /** The members, as the one knows them that has applied most. */
+  /** The current members, according to the replica with the highest applied index. */
   get #members(): readonly Machine[] {
     const all = [...this.#machines.values()]
     const [latest] = all
@@ -236,7 +236,7 @@ class StoreLife {
     }
     this.#compare()
     this.#clients.end()
-    // All watchers may have been at members that are gone. Only they tell the judge of keys that expired.
+    // Resumes the watchers, whose members may all be gone. Only watchers report expired keys to the checker.
     for (const machine of this.#members) for (const watch of this.#watches) watch.resume(machine)
     for (const watch of this.#watches) watch.end()
     this.checker.checkHistory()

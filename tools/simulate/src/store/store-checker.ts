@@ -1,11 +1,11 @@
-/** What clients of a replicated store may rely on, whichever members they ask. Ends the life when something else happens. */
+/** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
 import type { Replica } from '@cluster/kv-server/one-thread'
 import type { Command, Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
 import { broken } from '@cluster/testing/sim'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
 
-/** What all members must say of a change. */
+/** A description of an event that must be equal on all members. */
 const textOf = ({ action, path, index, node, previous, timeMs }: StoreEvent): string =>
   `${action} ${path} at ${index}: ${nodeText(previous)} becomes ${nodeText(node)}, ${timeMs.toFixed(0)}`
 
@@ -15,11 +15,11 @@ const nodeText = (node: StoreNode | undefined): string =>
     : `${node.value ?? 'directory'} (${node.createdIndex}, ${node.modifiedIndex}, ${node.deadlineMs?.toFixed(0) ?? ''})`
 
 export class StoreChecker {
-  /** Every change that anybody heard of, by the store's index. */
+  /** Every event that a client or watcher received, by store index. */
   readonly #events = new Map<number, { readonly event: StoreEvent; readonly text: string }>()
   readonly #written = new Map<string, number>()
   readonly #states = new Map<number, { readonly id: string; readonly text: string }>()
-  /** An answer must fit what stood there then; all of that is known in the end. */
+  /** The answers to check against the key's value at their index, once the whole history is known. */
   readonly #answers: {
     readonly what: string
     readonly command: KeyCommand
@@ -27,9 +27,9 @@ export class StoreChecker {
     readonly answer: string
   }[] = []
   readonly #refused: string[] = []
-  /** Until when a value must be there if nobody replaces it, in virtual time. */
+  /** The earliest virtual time at which each value may expire. */
   readonly #promised = new Map<string, number>()
-  /** The store's index after the latest operation that has ended: no later one may see less. */
+  /** The store index after the latest completed operation. No later operation may see a lower one. */
   #endedAt = 0
 
   readonly #nowMs: () => number
@@ -46,7 +46,7 @@ export class StoreChecker {
     return this.#events.size
   }
 
-  /** A client writes a value that is to stay for so long. */
+  /** Records that a value must not expire within `ttlMs`. */
   promised(value: string, ttlMs: number): void {
     this.#promised.set(value, this.#nowMs() + ttlMs)
   }
@@ -109,7 +109,7 @@ export class StoreChecker {
     }
   }
 
-  /** A watcher heard these changes, without a gap. */
+  /** Checks that a watcher received every event in its range. */
   watched(who: string, indexes: readonly number[], fromIndex: number): void {
     const toIndex = indexes.at(-1) ?? 0
     const heard = new Set(indexes)
@@ -119,7 +119,9 @@ export class StoreChecker {
     }
   }
 
-  /** Everything is known now: whether the changes follow each other, and each answer fits its place among them. */
+  /**
+   * The final check: each event must follow from the previous one, and each answer must match the state at its index.
+   */
   checkHistory(): void {
     const changes = [...this.#events.values()].map(({ event }) => event).sort((one, other) => one.index - other.index)
     const valueAt = (path: string, index: number): string | undefined =>
@@ -144,7 +146,7 @@ function answerOf(outcome: Outcome): string {
   return outcome.kind === 'file' ? `read ${outcome.node.value}` : outcome.kind
 }
 
-/** The model of one key. */
+/** The expected answer to a command, given the key's current value. */
 function rightAnswer(command: KeyCommand, value: string | undefined): string {
   const changed = `now ${'value' in command ? command.value : 'nothing'}`
   if (command.kind === 'set' || command.kind === 'create-in-order') return changed

@@ -9,7 +9,7 @@ export class Watch {
   readonly #checker: StoreChecker
   readonly #soon: (run: () => void) => void
   #watcher: Watcher | undefined
-  /** It has heard everything from here on. */
+  /** The watcher must have received every event from this index on. */
   #fromIndex = 1
   #heard: number[] = []
 
@@ -27,12 +27,12 @@ export class Watch {
     const { store } = replica
     this.#watcher?.close()
     for (;;) {
-      // An event of the past comes alone. When none is left, a stream brings those to come.
+      // Past events are fetched one at a time. When none is left, a stream delivers the new ones.
       const past = this.#watch(machine, store, false)
       if (past?.isOver === true) continue
       past?.close()
       if (past === undefined) {
-        // What it asks for was forgotten: it is told so, and begins anew.
+        // The index has left the history, so the watch was refused. It restarts at the current index.
         this.end()
         this.#fromIndex = store.index + 1
         this.#heard = []
@@ -47,7 +47,7 @@ export class Watch {
     const options = { isRecursive: true, isStream, fromIndex }
     const watching = store.watch('/1', options, (watcher) => {
       this.#take(watcher.take())
-      // A snapshot took the place of the store: what it missed is in the history, or forgotten.
+      // A snapshot has replaced the store. The missed events are in the history, or no longer available.
       if (watcher.isOverrun) this.#soon(() => this.resume(machine))
     })
     if (watching.kind === 'refused') return undefined
@@ -65,7 +65,7 @@ export class Watch {
     }
   }
 
-  /** Whether it missed something. */
+  /** Checks that the watcher missed no event. */
   end(): void {
     this.#checker.watched(this.#who, this.#heard, this.#fromIndex)
   }
