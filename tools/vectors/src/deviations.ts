@@ -1,7 +1,6 @@
 /**
- * Cases in which we do better than the original on purpose and no policy decides as recorded. Each is run like any
- * other; it passes when our answer differs from the recorded one in exactly these places. The list is printed with
- * every run of its set.
+ * Cases in which we deliberately differ from the original, and no policy setting reproduces the recording. Each passes
+ * only if our answer differs in exactly these places. The list is printed with every run of its set.
  */
 import { cloudConfigDeviations } from './sets/cloud-config-deviations.ts'
 import type { Deviation } from './vector-set.ts'

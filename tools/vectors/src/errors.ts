@@ -15,7 +15,7 @@ export type VectorsErrorCode =
   | 'vectors/obstacles'
   | 'vectors/usage'
 
-/** What someone who runs a set can get wrong. */
+/** An error in the arguments, files or host of a run. */
 export class VectorsError extends ClusterError<VectorsErrorCode> {
   override readonly name = 'VectorsError'
 }

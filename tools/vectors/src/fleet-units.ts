@@ -1,4 +1,4 @@
-/** Machines and units of fleet's recorded cases as our planners want them. */
+/** Converts the machines and units of fleet's recorded cases to our planners' types. */
 import type { AgentState, CurrentUnit, Machine, Unit } from '@cluster/scheduler'
 import { readUnit } from '@cluster/unit-file'
 import { isRecorded, type RecordedCase, textIn } from './recorded-cases.ts'
@@ -24,7 +24,7 @@ export const machineOf = (recorded: RecordedCase): Machine => ({
   metadata: textsIn(recorded['metadata']),
 })
 
-/** An object of texts, as those of its values that are texts. */
+/** The string-valued fields of an object. */
 export function textsIn(value: unknown): Readonly<Record<string, string>> {
   if (!isRecorded(value)) return {}
   return Object.fromEntries(

@@ -13,7 +13,7 @@ export type Programs = {
 /** The built programs of the project. Whether they are there is asked when one is started. */
 export const builtPrograms = (projectRoot: string): Programs => ({
   kvd: [process.execPath, join(projectRoot, 'apps/kvd/dist/kvd.cjs')],
-  // By this name it is etcdctl to the letter.
+  // Under this name, kvctl behaves exactly like etcdctl.
   kvctl: [process.execPath, join(projectRoot, 'apps/kvctl/dist/etcdctl.cjs')],
   flanneld: [process.execPath, join(projectRoot, 'apps/flanneld/dist/flanneld.cjs')],
 })

@@ -19,7 +19,7 @@ export const resultLines = (result: CaseResult): readonly string[] =>
     .with({ kind: 'threw' }, ({ name, lines }) => [`FAIL ${name}`, ...lines.map((line) => `  ${line}`)])
     .exhaustive()
 
-/** One committed deviation, so that nobody overlooks it. */
+/** Renders a listed deviation, so that it is visible in every run. */
 export function deviationLines({ case: name, reason, outcome }: Deviation): readonly string[] {
   return [`deviation ${name}: ${reason}`, ...differenceLines(outcome)]
 }
@@ -47,7 +47,7 @@ function firstDifference(one: string, other: string): number {
   return index
 }
 
-/** A long value is cut so that the place where the two part is in sight. */
+/** Truncates a long value around the first difference. */
 function excerpt(text: string, from: number): string {
   if (text.length <= 2 * excerptCharacters) return text
   const start = Math.max(0, from - excerptCharacters / 2)

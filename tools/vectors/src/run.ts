@@ -120,7 +120,7 @@ function open(set: VectorSet, directory: string | undefined, io: VectorsIo): Ope
   return { set: installedUnits, path: installedUnitFolders.join(' and '), folder: openInstalledUnits() }
 }
 
-/** JSON files of which no case was made: seen, so that nobody takes them for passed. */
+/** Lists the JSON files that produced no case, so that they are not mistaken for passing. */
 function unusedFiles({ files }: VectorFolder, results: readonly { readonly name: string }[]): readonly string[] {
   const used = new Set(results.map(({ name }) => name.slice(0, name.indexOf(': '))))
   if (!files.some((file) => used.has(file))) return []

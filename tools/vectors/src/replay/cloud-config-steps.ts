@@ -22,7 +22,7 @@ export function recordedSteps(steps: readonly Step[], http: RecordedCase): reado
       }
       case 'set-password': {
         const before = steps[index - 1]
-        // The original gives it to useradd.
+        // The original passes the password to useradd.
         if (before?.kind === 'add-user' && before.user === step.user) return []
         return [{ run: ['chpasswd', '-e'], stdin: `${step.user}:${step.hash}` }]
       }
@@ -83,7 +83,7 @@ type MachineFile = {
   readonly owner?: string | undefined
 }
 
-/** What the machine has before. */
+/** The machine's files before the run. */
 export function machineFiles(recorded: RecordedCase): ReadonlyMap<string, MachineFile> {
   const files = new Map<string, MachineFile>([
     ['/usr/share/coreos/update.conf', { text: 'GROUP=stable\n', mode: '0644' }],
@@ -96,7 +96,7 @@ export function machineFiles(recorded: RecordedCase): ReadonlyMap<string, Machin
   return files
 }
 
-/** Files that are others after the steps, by path. */
+/** The files that the steps changed, sorted by path. */
 export function changedFiles(
   before: ReadonlyMap<string, MachineFile>,
   steps: readonly Step[],
@@ -132,7 +132,7 @@ function applyToFiles(step: Step, files: Map<string, MachineFile>): void {
   }
 }
 
-/** As `stat` shows it; nobody but core and etcd is there before. */
+/** The owner as `stat` shows it. Only root, core and etcd exist before the run. */
 function ownerShown(owner = ''): string | undefined {
   const [user, group] = owner.split(':').map((name) => (name === '500' ? 'core' : name || 'root'))
   const shown = `${/^(root|core|etcd)$/.test(user ?? '') ? user : 'user1001'}:${group ?? 'root'}`

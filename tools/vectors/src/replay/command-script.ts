@@ -55,7 +55,7 @@ export async function playCommandScript(
     for (const [index, step] of steps.entries()) {
       await untilInStep(members)
       if (step['sleepMs'] !== undefined) {
-        // Such a pause is for what that command prints about the other one.
+        // The pause exists so that the background command can print its reaction to the previous command.
         if (beside !== undefined) await giveTime(beside.one, () => beside?.one.stdout() !== beside?.printed)
         await pause(Number(step['sleepMs']))
       } else if (step['stopMember'] !== undefined) await members[Number(step['stopMember'])]?.stop()
@@ -78,7 +78,8 @@ export async function playCommandScript(
         const one = [...running.values()].find(({ child }) => child.exitCode === null)
         beside = one && { one, printed: one.stdout() }
         const run = (): Promise<Seen> => launch(command, step, variables, member).ended
-        // A read after a pause looks for what the pause was for. On a busy machine that comes later.
+        // A read after a pause expects a delayed effect. It is retried, because the effect comes later on a busy
+        // machine.
         const isAwaited = String(step['argv']).startsWith('get,') && steps[index - 1]?.['sleepMs'] !== undefined
         let seen = await run()
         for (let left = isAwaited ? 50 : 0; left > 0 && seen.exit !== step['exit']; left -= 1) seen = await run()
@@ -105,7 +106,7 @@ async function giveTime({ child }: Running, isReady: () => boolean | Promise<boo
   for (let looks = 0; looks < 400 && child.exitCode === null && !(await isReady()); looks += 1) await pause(100)
 }
 
-/** A member that was stopped has none. */
+/** The total number of watchers. A stopped member counts as 0. */
 async function watchersOf(members: readonly Member[]): Promise<number> {
   const counts = members.map(({ clientUrl }) =>
     get(clientUrl, '/v2/stats/store').then(
@@ -116,7 +117,10 @@ async function watchersOf(members: readonly Member[]): Promise<number> {
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
 }
 
-/** On a busy machine an answer takes longer than the second that the client waits by itself. A step's own word counts more. */
+/**
+ * On a busy machine, an answer can take longer than the client's default of one second. A step's own flags override
+ * these.
+ */
 const patience = ['--timeout', '60s', '--total-timeout', '60s']
 
 function launch(command: readonly string[], step: RecordedCase, variables: Variables, member: Member): Running {
@@ -158,8 +162,8 @@ function launch(command: readonly string[], step: RecordedCase, variables: Varia
 }
 
 /**
- * What was seen with the recorded times to live in place of its own, where those are the same but for the time that has
- * passed since the script began: on a busy machine a second lies between a command and the next.
+ * Replaces each observed TTL with the recorded one if the elapsed time explains the difference. On a busy machine, a
+ * second can pass between two commands.
  */
 function withTtlsOf(step: RecordedCase, seen: Seen, elapsedMs: number): Seen {
   const { stdout } = step

@@ -62,7 +62,7 @@ export function send(baseUrl: string, request: RecordedCase, variables: Variable
       reject(error)
     })
   })
-  // Who waits for it hears of it; a request that a script drops is nobody's failure.
+  // Avoids an unhandled rejection when a script drops the request. A caller that awaits `opened` still gets the error.
   opened.catch(() => undefined)
   if (body !== undefined) outgoing.write(body)
   outgoing.end()

@@ -1,6 +1,6 @@
 /**
- * A cluster as the recordings had it: three fleetd on one store, each behind a listener of its own, with systemd and time
- * played. What the recordings say in templates (`{{m1}}`, `{{m2.ip}}`) is said in this cluster's words.
+ * A cluster like the recorded one: three fleetd on one store, each with its own listener, with a fake systemd and a
+ * manual clock. Templates in the recordings (`{{m1}}`, `{{m2.ip}}`) are replaced with this cluster's values.
  */
 import { Agent } from 'node:http'
 import { Readable } from 'node:stream'
@@ -34,10 +34,10 @@ export type FleetCluster = AsyncDisposable & {
 
 const metadata = [{ az: 'us-west-1a', disk: 'ssd' }, { az: 'us-west-1b', disk: 'ssd' }, { az: 'us-west-1b' }]
 
-/** Nobody listens there; `open` knows it. */
+/** A placeholder address with no listener. `open` maps it to the model store. */
 const storeAddress = '127.0.0.1:1'
 
-/** As recorded: with fleet's time to live, and taking its units along when it stops. */
+/** The recorded settings: fleet's TTL, and a daemon stops its units when it stops. */
 const config = { agentTtlSeconds: 30, drainOnStop: true }
 
 /** @param pageSize entries on a page of the third machine, where the case says so */
@@ -93,7 +93,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
         })
       },
     })
-  /** The settings are checked by fleetctl itself; what leads to this cluster is led here. */
+  /** fleetctl validates the settings itself. Endpoints that name this cluster are then redirected to it. */
   const open: AnyWorld['openFleet'] = async (context) => {
     const real = await openFleet(context)
     const { settings, clock } = context
@@ -110,7 +110,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
           ? settings.driver === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)
     if (found) return { ...found, [Symbol.asyncDispose]: async () => {} }
-    // Whoever else has these addresses is not asked.
+    // Other endpoints go to a closed port, so that no real server at those addresses is contacted.
     const nobody = `http://${storeAddress}`
     if (real.endpoint === 'http://127.0.0.1:2379') {
       return openFleet({ ...context, settings: { ...settings, endpoint: nobody, requestTimeout: 60 } })
@@ -132,7 +132,10 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   }
 }
 
-/** The store may be away: time passes while fleetd works on a request, and never while bytes are on their way. */
+/**
+ * Advances the clock while fleetd handles a request, because the store may be unavailable. It never advances during
+ * network I/O.
+ */
 const withTimePassing =
   (api: Handler, clock: ManualClock): Handler =>
   async (request) => {

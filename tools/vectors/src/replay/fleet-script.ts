@@ -7,7 +7,7 @@ import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-
 import type { Difference } from '../vector-set.ts'
 import { type FleetAnswer, type FleetCluster, openFleetCluster } from './fleet-cluster.ts'
 
-/** By case and number of the step, from 1: where we answer otherwise on purpose, and what. */
+/** Our deliberate deviations and their results, by case name and 1-based step number. */
 export type StepDeviations = Readonly<Record<string, { readonly because: string; readonly found: object }>>
 
 /** The differences of all steps but those that are known; each place begins with the number of its step. */
@@ -29,7 +29,7 @@ export async function playFleetScript(
   return found
 }
 
-/** What is different beyond a known deviation; a deviation that is none any more is a difference, too. */
+/** The differences beyond a known deviation. A listed deviation that no longer occurs is a difference too. */
 export const unknownOf = (
   seen: readonly Difference[],
   known: StepDeviations[string] | undefined,
@@ -60,14 +60,14 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<Played> {
     return [step['etcd'], []]
   }
   if (Array.isArray(step['dump'])) return ['dump', await compareStore(fleet, step)]
-  // An older fleetctl of the original's is not there to be asked.
+  // Only steps of the current fleetctl are played, because the original's older fleetctl is not available.
   if (Array.isArray(step['argv']) && step['argv'][0] === 'fleetctl') {
     return [step['argv'].join(' '), await compareCommand(stage, step, step['argv'].map(String))]
   }
   if (isRecorded(step['request'])) {
     const request = step['request']
     const answer = await fleet.ask(request)
-    // Of a global unit, any machine's state will do.
+    // For a global unit, the state of any machine is accepted.
     const isAnyState = /^first|several states/.test(String(step['note']))
     const found = judge(objectIn(step, 'response'), answer).filter(({ at }) => !isAnyState || at !== 'body.machineID')
     return [`${request['method']} ${String(request['path']).slice(0, 60)}`, found]
@@ -92,7 +92,7 @@ async function compareCommand(
   for (const [path, text] of Object.entries(objectIn(step, 'files'))) {
     if (text === null) world.files.delete(path)
     else world.files.set(path, String(text))
-    // The played systemd runs no programs, and is told which of them fail.
+    // The fake systemd runs no programs, so it is told which units fail.
     if (/^ExecStart=\/(bin\/false|no\/such)/m.test(String(text))) {
       for (const { systemd } of fleet.cluster.machines) systemd.failNextStart(path)
     }
@@ -111,7 +111,7 @@ async function compareCommand(
     stdin: String(step['stdin'] ?? ''),
     ...(isEnded ? { interruptAfterMs: 8000 } : {}),
   })
-  // Help has words of its own.
+  // Our help text differs from the original's, so it is not compared.
   const isHelp = /^(NAME:|fleetctl is a command-line)/.test(String(step['stdout'])) && step['stderr'] === ''
   const order = step['unordered'] === true ? sortLines : (text: unknown) => (isHelp && text !== '' ? 'help' : text)
   return differences(
@@ -144,7 +144,7 @@ const shownText = (text: string): string =>
 /** What is recorded as a dropped connection may be an answer: docs/rules/fleet.md trap 14. */
 function judge(expected: RecordedCase, { status, headers, text }: FleetAnswer): readonly Difference[] {
   if (expected['connectionClosed'] === true) return differences({ status: 404 }, { status })
-  // The length of another body is another one.
+  // `Content-Length` is compared only if the bodies are equal.
   const names = Object.keys(objectIn(expected, 'headers')).filter(
     (name) => name !== 'Content-Length' || text === expected['body'],
   )
@@ -162,11 +162,11 @@ function judge(expected: RecordedCase, { status, headers, text }: FleetAnswer): 
 const addedFields: ReadonlySet<string> = new Set(['report', 'cameFrom', 'hostname', 'cordon'])
 const withoutAdditions = (name: string, value: unknown): unknown => (addedFields.has(name) ? undefined : value)
 
-/** Time is played: what has not come by then, a machine's time to live and some more, does not come. */
+/** The timeout of a condition in simulated time: a machine's TTL plus a margin. */
 const patienceMs = 40_000
 const stepMs = 250
 
-/** What there is in place of it in the end; `undefined`: it has come. */
+/** Waits for a condition. Returns `undefined` once it holds, or the last answer after the timeout. */
 async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Promise<unknown> {
   const { clock } = fleet.cluster
   if (condition['sleep'] !== undefined) {
@@ -201,7 +201,7 @@ export function awaited({ unit, state, count, absent, ...fields }: RecordedCase)
   return { path, holds }
 }
 
-/** Deeds that are told in the heading of a dump. */
+/** Performs the action that the label of a dump describes. */
 async function actAsLabelled({ cluster }: FleetCluster, label: string): Promise<void> {
   const first = cluster.machine(0)
   if (label.startsWith('daemon started again')) await first.start()
@@ -235,8 +235,8 @@ export const prefix = '/_coreos.com/fleet'
 export const additions = /^\/(job\/[^/]+\/(came-from|ended|order)|cordon\/|brake\/)/
 
 /**
- * Compares the directories that the dump shows. Empty directories are left out: the store's port has none. What is left
- * to live is not recorded to the second; it must be there. fleet-writes.ts compares the times.
+ * Compares the directories that the dump shows, except empty ones, which the `Kv` port does not have. TTLs are only
+ * checked for presence; fleet-writes.ts compares their values.
  */
 async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<readonly Difference[]> {
   const { cluster } = fleet
@@ -250,7 +250,7 @@ async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<re
     only === undefined ? tops.has(`/${key.split('/')[1]}`) : only.some((beginning) => key.startsWith(beginning))
 
   await actAsLabelled(fleet, String(step['label']))
-  // What was asked for just now is done first, unless the dump is of this very moment.
+  // Lets earlier requests take effect first, unless the dump was taken immediately.
   const [, later] = /(\d+) s later/.exec(String(step['label'])) ?? []
   if (step['await'] === undefined && !/at once/.test(String(step['label']))) {
     await cluster.clock.advance(Number(later ?? 6) * 1000)
@@ -274,7 +274,7 @@ async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<re
   )
 }
 
-/** Which live machine leads, and which wrote the keys that global units have once for all machines, is chance. */
+/** Masks machine IDs that depend on chance: the leader, and the last writer of a global unit's shared keys. */
 const anyMachine = (key: string, value: string, alive: ReadonlySet<string>): string =>
   /^\/(lease|state)\/|\/job-state$/.test(key)
     ? value.replace(/[0-9a-f]{32}/, (id) => (alive.has(id) ? '{{any}}' : id))

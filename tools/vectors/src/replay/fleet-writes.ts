@@ -1,6 +1,6 @@
 /**
- * What one fleetd writes to the store, deed by deed, beside the requests that were recorded from fleet. Reads, and how
- * often something is written, are free.
+ * Compares the store writes of one fleetd with those recorded from fleet, action by action. Reads and repeated writes
+ * are not compared.
  */
 import type { Precondition } from '@cluster/kv'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
@@ -38,7 +38,7 @@ function recordedWrites(phase: RecordedCase): readonly Write[] {
 /** The machine as the recording calls it. */
 const named = (text: string): string => text.replaceAll(idOf(0), '{{m1}}').replaceAll('10.0.0.1', '{{m1.ip}}')
 
-/** What our daemon left out, what it did besides, and whether the order is another one. */
+/** Reports missing writes, extra writes, and a different order. */
 export function compareWrites(phase: RecordedCase, phases: Phases): readonly Difference[] {
   const name = textIn(phase, 'phase')
   const ours = phases.get(name)
@@ -64,14 +64,14 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
     ...(missing.length === 0 ? [] : [{ at: 'left out', expected: [], actual: missing }]),
     ...(more.length === 0 ? [] : [{ at: 'besides', expected: [], actual: more }]),
     ...otherLifetimes(recorded, ours),
-    // Renewals go by timers of their own.
+    // Renewals run on independent timers, so their order is not compared.
     ...(/^(idle|steady)/.test(name) || order.join() === wantedOrder.join()
       ? []
       : [{ at: 'order', expected: wantedOrder, actual: order }]),
   ]
 }
 
-/** Keys that live neither as long as recorded nor as long as the list of deviations says. */
+/** Keys whose TTL matches neither the recording nor the list of deviations. */
 const otherLifetimes = (recorded: readonly Write[], ours: readonly Write[]): readonly Difference[] =>
   recorded.flatMap(({ key, ttlSeconds }) => {
     if (ttlSeconds === undefined) return []
@@ -114,7 +114,7 @@ function conditionOf(onlyIf: Precondition | undefined): string {
   }
 }
 
-/** The store, with every write that happened told to `tell`. */
+/** Wraps the store, and reports each successful write to `tell`. */
 const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
   connect: () => told(kv.connect(), tell),
   range: (...given) => kv.range(...given),
@@ -150,7 +150,7 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
 
 const text = service('MachineMetadata=az=us-west-1a')
 
-/** Takes a daemon through all that was recorded, as one story. */
+/** Runs one daemon through all recorded phases in order. */
 export async function playPhases(): Promise<Phases> {
   const clock = createManualClock()
   await using store = createModelKv({ clock })

@@ -10,8 +10,8 @@ import { pause, within } from './waiting.ts'
 /**
  * The differences of all steps; each place begins with the number of its step.
  *
- * Some scripts give a key one second to live, and go on as if their next requests took no time. If the machine was measured
- * to be too slow for that, the play is not the recorded one, and the script begins again.
+ * Some scripts set a TTL of one second, and assume that the next requests take no time. If such a script fails and the
+ * machine was measurably too slow, it is run again.
  */
 export async function playHttpScript(
   script: RecordedCase,
@@ -24,7 +24,7 @@ export async function playHttpScript(
   }
 }
 
-/** For all requests together. A second, less what the store's time may be off. */
+/** The limit for the total time of all requests: one second, less the possible error of the store's clock. */
 const slowMs = 750
 
 async function playOnce(script: RecordedCase, baseUrls: readonly string[]) {
@@ -50,7 +50,7 @@ async function playOnce(script: RecordedCase, baseUrls: readonly string[]) {
     for (const [index, step] of steps.entries()) {
       const place = `step ${index + 1}${labelOf(step)}`
       const { method } = objectIn(step, 'request')
-      // A read after a pause looks for what the pause was for. On a busy machine that comes later.
+      // A read after a pause expects a delayed effect. It is retried, because the effect comes later on a busy machine.
       const isAwaited = method === 'GET' && steps[index - 1]?.['sleepMs'] !== undefined
       const beganMs = performance.now()
       try {
@@ -108,7 +108,7 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<readonly Diff
   }
 }
 
-/** A request whose end nobody waits for. */
+/** Starts a background request without waiting for its end. */
 async function begin({ agent, variables, pending, urlOf }: Stage, step: RecordedCase): Promise<readonly Difference[]> {
   const one = send(urlOf(step), objectIn(step, 'request'), variables, agent)
   pending.set(textIn(step, 'id'), one)

@@ -62,7 +62,7 @@ function filledIn(step: RecordedCase, templates: SshMachines['templates']): Reco
 const ask = async (lab: Lab, method: string, path: string): Promise<string> =>
   (await unixRequest(lab.pathInto('m1', fleetSocket), { method, path: `/fleet/v1/${path}` })).text
 
-/** No units, no files, no known hosts. */
+/** Removes all units, script files and known hosts. */
 async function clear(lab: Lab): Promise<void> {
   for (const { name } of objectsIn(JSON.parse(await ask(lab, 'GET', 'units')), 'units')) {
     await ask(lab, 'DELETE', `units/${name}`)
@@ -101,7 +101,7 @@ function lookAtFile(lab: Lab, file: string): RecordedCase {
   return { content: readFileSync(path, 'utf8'), mode: modeOf(path), dirMode: modeOf(dirname(path)) }
 }
 
-/** What systemd and ssh say differently from run to run or from host to host, and what stands for it. */
+/** Patterns for systemd and ssh output that varies between runs or hosts, with their placeholders. */
 const variations: readonly (readonly [RegExp, string])[] = [
   [/\r$/gm, ''],
   [/^\w{3} \d\d [\d:]{8} (\S+ \S+)\[\d+\]/gm, '{{ts}} $1[{{pid}}]'],

@@ -35,7 +35,7 @@ export function mismatches(
   return wanted === actual ? [] : no(wanted)
 }
 
-/** Whether a time to live is the recorded one but for what has passed since the script began: a busy machine takes its time. */
+/** Whether a TTL differs from the recorded one only by the time since the script began. */
 function hasOnlyAged(wanted: unknown, actual: unknown, variables: Variables): boolean {
   if (typeof wanted !== 'number' || typeof actual !== 'number') return false
   const elapsedMs = performance.now() - Number(variables.get('startedMs') ?? Number.POSITIVE_INFINITY)

@@ -17,12 +17,12 @@ export type Member = AsyncDisposable & {
   readonly dataDirectory: string
   /** A folder of the case's own; the data directory is below it. */
   readonly folder: string
-  /** SIGTERM, then its end. */
+  /** Sends SIGTERM, and waits for the process to exit. */
   readonly stop: () => Promise<void>
   readonly hasEnded: () => boolean
 }
 
-/** Against hanging alone: on a busy machine a program takes long to start. */
+/** A generous timeout that only guards against hangs: programs start slowly on a busy machine. */
 const startLimitMs = 120_000
 
 /**
@@ -61,8 +61,8 @@ export async function startMembers(command: readonly string[], script: RecordedC
 }
 
 /**
- * Returns when those of several members that run have a leader and all that was written. A recorded command asks any of
- * them, and none was behind when it was recorded.
+ * Waits until every running member has a leader and has caught up. A recorded command may ask any member, and none
+ * lagged during the recording.
  */
 export async function untilInStep(members: readonly Member[]): Promise<void> {
   if (members.length === 1) return

@@ -66,7 +66,7 @@ export const keyFacts = (
 
 function ttlClass(ttl: number | undefined): string {
   if (ttl === undefined) return 'none'
-  // The records call it so for as long as they last, and none lasts five minutes.
+  // A 24-hour lease loses less than five minutes during any recording.
   if (ttl >= 86_100 && ttl <= 86_400) return 'a day'
   return ttl > 60 && ttl <= 600 ? 'ten minutes' : `${ttl} s`
 }
@@ -114,7 +114,8 @@ function linkFact(link: RecordedCase): string {
   // `ip -json addr` calls them addr_info, the records addrs.
   const addresses = [...objectsIn(link, 'addrs'), ...objectsIn(link, 'addr_info')]
     .filter(({ family }) => family === 'inet')
-    // With /32 the route to the network is one of its own, as from release 0.17 on, where a wider one brings it along.
+    // The prefix length of a tun address is ignored. Since release 0.17 it is /32 with a separate route; a wider prefix
+    // implies that route.
     .map((address) => (kind === 'tun' ? `${address['local']}` : `${address['local']}/${address['prefixlen']}`))
   const vxlan = id === undefined ? '' : ` id ${id} local ${local} port ${port} learning ${learning === true}`
   return `${link['ifname']} ${kind}${vxlan} mtu ${link['mtu']} ${state} ${addresses.sort().join(' ')}`
@@ -126,7 +127,7 @@ function routeFact({ dst, gateway, dev, flags }: RecordedCase): string {
   return `${dst}${via} dev ${dev}${onlink}`
 }
 
-/** Replaces what only this run knows by what the records call it, in every text of a value. */
+/** Replaces run-specific values with the recordings' placeholders, in every string of a value. */
 export function withPlaceholders<Value>(value: Value, names: ReadonlyMap<string, string>): Value
 export function withPlaceholders(value: unknown, names: ReadonlyMap<string, string>): unknown {
   if (typeof value === 'string') return [...names].reduce((text, [own, name]) => text.replaceAll(own, name), value)

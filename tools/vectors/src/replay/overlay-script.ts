@@ -64,7 +64,7 @@ export async function playOverlay(
 type Stage = {
   readonly lab: OverlayLab
   readonly hosts: readonly HostNumber[]
-  /** Names of what only this run knows. */
+  /** The subnet and MAC of each started host, which are replaced by placeholders. */
   readonly started: Map<HostNumber, { readonly subnet: string; readonly mac: string | undefined }>
   readonly argv: readonly string[]
   lastState: OverlayFacts['hosts'] | undefined
@@ -103,8 +103,8 @@ async function settled(compare: () => Promise<readonly Difference[]>): Promise<r
 }
 
 /**
- * What should be there. When its own lease is deleted the original ends; ours makes it again at once and goes on
- * (docs/rules/flannel.md §5), so that all is as before.
+ * The expected state. When its own lease is deleted, the original exits; ours recreates the lease at once and continues
+ * (docs/rules/flannel.md §5), so the state is unchanged.
  */
 function wantedFacts(phase: RecordedCase, phases: readonly RecordedCase[]): OverlayFacts {
   if (textIn(phase, 'name') !== 'own lease deleted') return recordedFacts(phase)
@@ -112,7 +112,7 @@ function wantedFacts(phase: RecordedCase, phases: readonly RecordedCase[]): Over
   return recordedFacts(before ?? phase)
 }
 
-/** Does what happened at the start of a phase; gives what differs in how programs ended. */
+/** Performs the action that starts a phase, and returns any differences in exit status. */
 async function act(stage: Stage, phase: RecordedCase): Promise<readonly Difference[]> {
   const { lab } = stage
   switch (textIn(phase, 'name')) {
@@ -179,8 +179,8 @@ const keyOf = (host: OverlayHost): string =>
   `${prefix}/subnets/${host.variable('FLANNEL_SUBNET').replace(/\.\d+\/(\d+)$/, '.0-$1')}`
 
 /**
- * Starts a daemon. The subnet of an earlier life is in its file, well away from those of the peers that exist only as
- * keys; which one it would have drawn is what the set flannel-allocator looks at.
+ * Starts a daemon with a preset subnet file, whose subnet is far from those of the synthetic peers. Subnet selection is
+ * tested by the set flannel-allocator.
  */
 async function start({ lab, argv, started }: Stage, number: HostNumber): Promise<void> {
   const host = lab.host(number)
@@ -209,7 +209,7 @@ const placeholders = ({ started }: Stage): ReadonlyMap<string, string> =>
     ]),
   ])
 
-/** What is there now, of all that the phase tells. */
+/** Reads the current values of everything that the phase records. */
 async function look(stage: Stage, wanted: OverlayFacts): Promise<OverlayFacts> {
   const { lab, hosts } = stage
   const names = placeholders(stage)

@@ -9,7 +9,7 @@ const kinds: Readonly<Record<string, MemberChange['kind']>> = {
   update: 'update',
 }
 
-/** `[["voter", 1]]`; member 0 is nobody. */
+/** Parses changes such as `[["voter", 1]]`. Changes for member 0 are skipped. */
 export function changesIn(recorded: RecordedCase): readonly MemberChange[] {
   const changes = recorded['changes']
   if (!Array.isArray(changes)) return []

@@ -17,10 +17,10 @@ import {
 import { objectIn, type RecordedCase } from '../recorded-cases.ts'
 import { changesIn, configurationIn, transitionIn } from './raft-configuration.ts'
 
-/** All that a member has after a crash. */
+/** The state of a member that survives a crash. */
 type Disk = {
   hardState: HardState
-  /** The state machine: the last entry in it, and who belonged to the cluster then. */
+  /** The state machine: its last applied entry, and the membership at that point. */
   state: Snapshot
   /** The log; the first one may be behind the state machine. */
   entries: readonly Entry[]
@@ -29,7 +29,7 @@ type Disk = {
 export type Machine = {
   readonly id: string
   disk: Disk
-  /** Undefined: it does not run. */
+  /** Undefined while the member is down. */
   raft: Raft | undefined
   /** Its disk hangs: no `Ready` is taken. */
   isHeld: boolean
@@ -44,7 +44,7 @@ export type AnsweredRead = { readonly node: number; readonly data: string; reado
 
 const noData = new Uint8Array(0)
 
-/** Commands that go on for ever are a fault. */
+/** The limit that detects a command which never settles. */
 const roundsMax = 2_000
 
 export class RaftWorld {
@@ -115,7 +115,7 @@ export class RaftWorld {
         this.#finishBatch(machine)
         return undefined
       case 'tick':
-        // Alone, ours does not wait for a timeout.
+        // Our sole voter campaigns without waiting for a timeout, so its ticks are skipped.
         if (isAlone(raft)) return undefined
         for (let left = Number(command['times']); left > 0; left -= 1) raft.tick()
         return undefined

@@ -19,7 +19,7 @@ export type SshMachines = AsyncDisposable & {
   readonly templates: readonly (readonly [template: string, value: string])[]
 }
 
-/** Of the person on the first machine. */
+/** The environment of the user on the first machine. */
 export const personEnvironment = {
   HOME: '/root',
   FLEETCTL_SSH_TIMEOUT: '50',
@@ -41,7 +41,7 @@ ssh-agent -a "$SSH_AUTH_SOCK" >/dev/null
 ssh-add -q /run/key
 cat /run/key.pub`
 
-/** Lets in the key $1, and prints the machine's own. */
+/** Authorizes the public key $1, and prints the machine's host key. */
 const machineSetUp = `useradd -m -s /bin/bash core
 for home in /root /home/core; do mkdir -p $home/.ssh; echo "$1" >$home/.ssh/authorized_keys; touch $home/.hushlogin; done
 printf '[Socket]\\nListenStream=/run/fleet.sock\\nListenStream=0.0.0.0:49153\\nSocketMode=0660\\nSocketGroup=core\\n' >/run/systemd/system/fleetd.socket

@@ -1,4 +1,4 @@
-/** Documents of which ours makes more than coreos-cloudinit did. docs/compatibility/cloud-config.md. */
+/** Documents that we deliberately handle differently from coreos-cloudinit: docs/compatibility/cloud-config.md. */
 import type { Deviation, Difference } from '../vector-set.ts'
 
 const deviation = (name: string, reason: string, outcome: readonly Difference[]): Deviation => ({

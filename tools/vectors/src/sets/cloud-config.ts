@@ -22,11 +22,11 @@ export const cloudConfig: VectorSet = {
 function compare(recorded: RecordedCase): readonly Difference[] {
   const expected = objectIn(recorded, 'expect')
   const userData = userDataOf(recorded)
-  // Packed data that is damaged: nobody plans with it.
+  // Corrupt gzip data cannot be planned, so the recording must be an error.
   if (userData === undefined) return differences(true, Object.hasOwn(expected, 'error'), 'error')
   const plan = planCloudConfig(userData, machineOf(recorded))
   const isRefused = plan.findings.some(({ severity }) => severity === 'error')
-  // Forms of YAML of which either reading is fine.
+  // For these YAML forms, both accepting and refusing are correct.
   if (recorded['npmYaml'] === (isRefused ? 'refuses' : 'accepts')) return []
   // An address that the machine lacks is an error of ours, where the original writes nothing in its place.
   const hasAddresses = !plan.findings.some(({ kind }) => kind === 'unknown-address')
@@ -98,7 +98,7 @@ const ownKinds: readonly CloudConfigFinding['kind'][] = [
   ...(['decimal-mode', 'hosts-replaced', 'starts-unconfigured', 'unit', 'unreadable-key'] as const),
 ]
 
-/** These speak of Container Linux: on our machines the services are there, and /usr can be written. */
+/** These messages apply only to Container Linux: on our machines the services exist, and /usr is writable. */
 const isOfItsSystem = (message: string): boolean => /no longer shipped|read-only filesystem/.test(message)
 
 /** The original cannot show a key such as `y:`, which it reads as true. */
@@ -112,7 +112,7 @@ function reportDifferences(expected: RecordedCase, findings: readonly CloudConfi
   if (!Object.hasOwn(expected, 'report')) return []
   const report = objectsIn(expected, 'report')
     .filter(({ message }) => !isOfItsSystem(String(message)))
-    // Last what may stand for several of ours.
+    // Messages without a key name go last, because they can match several of our findings.
     .sort((one, other) => Number(isUnnamed(one['message'])) - Number(isUnnamed(other['message'])))
   const hasError = findings.some(({ severity }) => severity === 'error')
   // The original could not read the document: its words and lines are those of its parser.
@@ -126,13 +126,15 @@ function reportDifferences(expected: RecordedCase, findings: readonly CloudConfi
     if (at >= 0) left.splice(at, 1)
     return at < 0
   })
-  // What the original says while it applies a document, we say before.
+  // We report an invalid value before applying, whereas the original reports it while applying.
   const more = left.filter(({ kind }) => !(kind === 'invalid-value' && Object.hasOwn(expected, 'applyError')))
   const texts = more.map(({ line, severity, message }) => ({ kind: severity, line, message }))
   return differences(missing, texts, 'report')
 }
 
-/** Nothing is done where the original gives up, at the latest half-way, or where it goes on without a part. */
+/**
+ * A refused plan must have no steps. The original must have failed too, unless the error is one that only we report.
+ */
 function refusalDifferences(expected: RecordedCase, { findings, steps }: Plan): readonly Difference[] {
   const errors = findings.filter(({ severity }) => severity === 'error')
   const isRefusedThere =

@@ -3,7 +3,7 @@
  * By name of the case.
  */
 
-/** What is to happen: as that release did, or this. */
+/** The expected outcome: that of a release, or an explicit one. */
 export type Advice =
   | 'v0.9.1'
   | 'v0.28.9'

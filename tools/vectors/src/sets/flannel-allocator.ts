@@ -70,7 +70,9 @@ function compareAllocation(recorded: RecordedCase): readonly Difference[] {
   return missed.length === 0 ? [] : [{ at: 'subnets', expected: all, actual: [...reached] }]
 }
 
-/** v0.9.1 where it was recorded; what is advised goes before it. */
+/**
+ * The expected outcomes: the advised ones if any, otherwise those of v0.9.1 if recorded, otherwise those of v0.28.9.
+ */
 function expectedOf(recorded: RecordedCase): {
   readonly release: 'v0.9.1' | 'v0.28.9'
   readonly outcomes: readonly Outcome[]

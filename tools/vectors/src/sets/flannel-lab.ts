@@ -30,7 +30,7 @@ export const flannelLab: VectorSet = {
       for (const [at, { script }] of wanted.entries()) {
         if (at < index || at >= index + playsAtOnce || plays.has(at)) continue
         const play = playWith(programs.flanneld, programs.kvd, script)
-        // Whoever runs a case of it is told.
+        // Avoids an unhandled rejection. The cases that await this play still get the error.
         play.catch(() => undefined)
         plays.set(at, play)
       }

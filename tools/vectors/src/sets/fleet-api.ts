@@ -1,4 +1,4 @@
-/** Dialogues with the API of fleet 1.0, each with a cluster that nobody has used. */
+/** Dialogues with the API of fleet 1.0, each with a new cluster. */
 import { recordedFiles, textIn } from '../recorded-cases.ts'
 import { playFleetScript } from '../replay/fleet-script.ts'
 import type { VectorCase, VectorFolder, VectorSet } from '../vector-set.ts'

@@ -20,7 +20,7 @@ const published = (hash: string, states?: string) => [
   `PUT /states/a.service/{{m1}} expires ${stateOf('{{m1}}', hash, states)}`,
 ]
 
-/** The store is a model, and says so; the words of fleetd are around it. */
+/** The expected error while the store is unavailable: the model store's message inside fleetd's. */
 const storeAway = (before: string, status: number, after = '') => ({
   because: 'the original tells of googleapi, and not what is wrong with its store',
   found: {

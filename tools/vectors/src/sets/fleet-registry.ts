@@ -5,7 +5,7 @@ import type { VectorSet } from '../vector-set.ts'
 import { deviationNotes, scripts } from './fleet-api.ts'
 import { fleetDeviations, lifetimeDeviations } from './fleet-deviations.ts'
 
-/** What fleet 1.0 keeps in its store: the keys after each deed, and the writes of one daemon. */
+/** The store contents of fleet 1.0: the keys after each action, and the writes of one daemon. */
 export const fleetRegistry: VectorSet = {
   name: 'fleet-registry',
   cases: (folder) => {

@@ -55,7 +55,7 @@ function compare(recorded: RecordedCase): readonly Difference[] {
 }
 
 function compareSettled(recorded: RecordedCase, { rounds, settled }: Course, names: readonly string[]) {
-  // A sentence says that it depends on the order: then nothing is known about name order.
+  // If `settles` is a sentence, the result depends on the visiting order, and is not compared.
   if (typeof recorded['settles'] === 'boolean' && recorded['settles'] !== (settled !== undefined)) {
     return [{ at: 'settles', expected: recorded['settles'], actual: settled !== undefined }]
   }
@@ -155,7 +155,7 @@ const recordedTask = ({ kind, unit, machine, reason }: ClusterTask): RecordedCas
   reason,
 })
 
-/** Where a field that the case has is not what we found. */
+/** Compares a field, if the case has it. */
 function given(recorded: RecordedCase, field: string, within: string, actual: unknown): readonly Difference[] {
   if (!Object.hasOwn(recorded, field)) return []
   return differences(recorded[field], actual, within === '' ? field : `${within}.${field}`)

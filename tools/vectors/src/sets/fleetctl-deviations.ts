@@ -10,7 +10,7 @@ type Found = {
   readonly exit?: number
 }
 
-/** The rest of what is said when nobody listens at an endpoint. */
+/** The end of the message for a refused connection. */
 const refused =
   '\nhttp://127.0.0.1:1 refused the connection\ncheck the address, and that fleetd listens there; name another place with --endpoint or FLEETCTL_ENDPOINT\n'
 
@@ -378,7 +378,7 @@ const byReason: ByReason = {
   },
 }
 
-/** The same list as the players look it up. */
+/** Re-indexes the deviations by step, as the script players look them up. */
 export const byStep = (reasons: ByReason): StepDeviations =>
   Object.fromEntries(
     Object.entries(reasons).flatMap(([because, steps]) =>

@@ -18,7 +18,9 @@ type Surroundings = { readonly mode?: number; readonly files?: readonly LintFile
 
 const command = (name: string): string => `[Service]\nExecStart=/bin/${name}\n`
 
-/** What a finding is about that is not in the file itself: other files, the mode, programs and units, an older systemd. */
+/**
+ * The context that some findings need beyond the file: other files, its mode, programs and units, or an older systemd.
+ */
 const surroundings: Readonly<Record<string, Surroundings>> = {
   UF043: { context: { isExecutable: (path) => path !== '/usr/bin/no-such-program' } },
   UF089: { context: { unitExists: () => false } },
@@ -50,7 +52,7 @@ function lintDifferences(recorded: RecordedCase): readonly Difference[] {
 const verifyOf = ({ exit, output }: RecordedCase): string =>
   exit !== 0 ? 'fails' : Array.isArray(output) && output.length > 0 ? 'warns' : 'silent'
 
-/** The catalogue’s word; where an example fails for another reason than its finding, what was recorded. */
+/** The catalogue's `verify` value, or the recorded one if the example fails for a reason other than its finding. */
 function verifyOfCatalogue(id: string, recorded: RecordedCase): string | undefined {
   return failsOtherwise.has(id)
     ? verifyOf(objectIn(recorded, 'verify'))

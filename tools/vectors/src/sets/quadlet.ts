@@ -50,7 +50,7 @@ const forAnyMachine = (text: string): string =>
     .replace(/^SourcePath=.*\n/m, '')
     .replace(/^Wants=(network-online\.target|podman-user-wait-network-online\.service)\nAfter=\1\n/m, '')
 
-/** What podman's messages are about. The words are ours. */
+/** Maps podman's messages to our error kinds, because the wording differs. */
 const reasons: readonly (readonly [RegExp, QuadletErrorKind])[] = [
   [/not a key-value pair|not start with a group/, 'bad-line'],
   [/unsupported key '/, 'unknown-key'],

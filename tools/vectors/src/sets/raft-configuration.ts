@@ -60,7 +60,7 @@ const recordedRefusal = ({ refused }: RecordedCase): unknown =>
     ? 'still-joint'
     : String(refused).replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 
-/** Whose progress a leader follows, and who of them has no vote. */
+/** For each member that a leader tracks, whether it is a learner. */
 const learnersOf = (configuration: Configuration): Readonly<Record<string, boolean>> =>
   Object.fromEntries(membersOf(configuration).map((member) => [member, configuration.learners.includes(member)]))
 

@@ -1,4 +1,4 @@
-/** Recorded from the core of etcd: who acknowledged what → what is committed; votes → how the election stands. */
+/** Recorded from etcd's Raft core: acknowledged indexes → the commit index; votes → the election result. */
 import { jointVote, majorityIndex, majorityVote } from '@cluster/raft'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles } from '../recorded-cases.ts'
@@ -19,7 +19,7 @@ export const raftQuorum: VectorSet = {
 const nameOf = ({ voters, outgoing, acked, votes }: RecordedCase): string =>
   [voters, outgoing, acked ?? votes].flatMap((part) => (part === undefined ? [] : JSON.stringify(part))).join(' ')
 
-/** What each voter of a half says; missing where it was not heard. */
+/** The acknowledgement or vote of each voter in one half of a joint configuration; undefined if it has not answered. */
 const ofVoters = (recorded: RecordedCase, half: string, said: string): readonly unknown[] => {
   const voters = recorded[half]
   return Array.isArray(voters) ? voters.map((voter) => objectIn(recorded, said)[String(voter)]) : []

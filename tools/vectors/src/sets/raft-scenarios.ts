@@ -41,8 +41,8 @@ function missingFeature(recorded: RecordedCase): string | undefined {
 }
 
 /**
- * Cases in which ours chooses as nobody did when the free fields were found out, and why. It has to arrive where the
- * others do: the last command is compared.
+ * Cases in which our core makes a choice that the recorded `free` fields do not cover, with the reason. Only the state
+ * after the last command is compared.
  */
 const ownChoices: Readonly<Record<string, string>> = {
   'both 7': 'ours sends entries together that came while the disk was hanging',

@@ -1,4 +1,4 @@
-/** Sets whose files are scripts, each played against a store that nobody has used. */
+/** Sets whose files are scripts, each played against a new store. */
 import { isRecorded, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { type Member, startMembers } from '../replay/member.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'

@@ -45,11 +45,11 @@ const surroundings: Readonly<Record<string, readonly [type: string, before: stri
   Unit: ['service', '[Service]\nExecStart=/bin/true\n[Unit]\n', ''],
   Service: ['service', '[Service]\nExecStart=/bin/true\n', ''],
   Socket: ['socket', '[Socket]\nListenStream=/run/x\n', ''],
-  // a timer must have a trigger, and a trigger that is empty takes the others back
+  // A timer needs a trigger. It comes last, because an empty trigger resets the earlier ones.
   Timer: ['timer', '[Timer]\n', '\nOnBootSec=1\n'],
 }
 
-/** @param stem of the unit's name, which the recorder counted */
+/** @param stem the unit's name without its suffix, numbered as in the recording */
 function valueDifferences(recorded: RecordedCase, context: RecordedCase, stem: string): readonly Difference[] {
   const section = textIn(recorded, 'section')
   const key = textIn(recorded, 'key')
@@ -141,7 +141,7 @@ const readers: Readonly<Record<string, Read>> = {
   user: (text) => text,
   path: (text, key) => (key === 'PIDFile' ? undefined : text.replace(/^-/, '') === text ? text : undefined),
   enum: (text, key) => {
-    // systemd shows what an inherited stream comes to, and one word for yes
+    // systemd shows the resolved value of an inherited stream, and normalizes booleans.
     if (key === 'StandardOutput') return text === 'inherit' || text.includes(':') ? undefined : text
     return parseBoolean(text) === undefined ? text : undefined
   },
