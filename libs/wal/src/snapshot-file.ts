@@ -75,7 +75,7 @@ const addPart = (part: Uint8Array, sum: SnapshotTotals): SnapshotTotals => ({
   checksum: crc32(part, 0, part.length, sum.checksum),
 })
 
-/** The checksum of a part's header also covers which part it is. */
+/** The checksum of a part's header. Its seed includes the part number, so a misplaced part is detected. */
 const partSeal = (header: Uint8Array, sum: SnapshotTotals): number => crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
 /** A byte range that the reader requests. The answer is shorter at the end of the file. */

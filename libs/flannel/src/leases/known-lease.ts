@@ -45,7 +45,7 @@ const afterLossMs = 30_000
 
 /** The valid leases and the invalid keys below `subnets`. */
 export type LeaseCache = {
-  /** By key without its path. This is the live map, which `read` changes. */
+  /** The leases, by the last segment of their key. This is the live map, which `read` changes. */
   readonly leases: ReadonlyMap<string, KnownLease>
   readonly junk: ReadonlyMap<Key, InvalidKey>
   /**

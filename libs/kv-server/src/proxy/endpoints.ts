@@ -4,7 +4,10 @@ import type { Clock, Random } from '@cluster/prelude'
 export type Endpoints = {
   /** The URLs that have not failed recently. */
   readonly available: () => readonly string[]
-  /** A new list is shuffled, so that proxies spread over the members. Returns whether it is new. */
+  /**
+   * Replaces the URLs, and returns whether they changed. A changed list is shuffled, so that proxies spread over the
+   * members.
+   */
   readonly replace: (urls: readonly string[]) => boolean
   /** Moves a member that was slow, or dropped a request, to the end of the list. */
   readonly postpone: (url: string) => void

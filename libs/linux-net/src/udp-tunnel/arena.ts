@@ -20,7 +20,7 @@ export class Arena {
     return at
   }
 
-  /** Writes an address as the kernel reads pointers. */
+  /** Writes a memory address in the kernel's pointer format. */
   setPointer(at: number, address: number): void {
     this.view.setUint32(at, address, true)
     this.view.setUint32(at + 4, Math.floor(address / 0x100000000), true)

@@ -42,7 +42,10 @@ export const allSurvives: Survival = { ofWrite: (write) => [[0, write.lengthByte
 export const nothingSurvives: Survival = { ofWrite: () => [], ofName: () => false }
 
 export interface MemoryDisk extends Disk {
-  /** Asked before every change; undefined lets it happen. May advance a clock: that is a slow disk. */
+  /**
+   * Called before every change. Returns a fault to inject, or undefined. It may advance a clock to simulate a slow
+   * disk.
+   */
   onOperation: (operation: DiskOperation) => DiskFault | undefined
   /** The capacity of the file system. Files count with their full length. */
   capacityBytes: number

@@ -32,7 +32,9 @@ const aliasHopsMax = 8
 export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
 const templatableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'timer', 'path'])
 
-/** Reads the names of all directories of the search path; the highest directory that has a name decides what it is. */
+/**
+ * Lists the unit files on the search path. If several directories have a name, the one with the highest priority wins.
+ */
 export function mapUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): UnitFileMap {
   const targets = new Map<string, string>()
   const messages: UnitMessage[] = []

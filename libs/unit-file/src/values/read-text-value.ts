@@ -60,7 +60,7 @@ const busName: Reader = (input) =>
     isBusName(name) ? accepted(name) : ignored(`Invalid bus name, ignoring: ${name}`),
   )
 
-/** The name of a file descriptor that is passed on. */
+/** The name of a file descriptor that systemd passes to a service. */
 const descriptorName: Reader = (input) =>
   withSpecifiersExpanded(input, (name) =>
     /^[ -9;-~]{1,255}$/.test(name) ? accepted(name) : ignored(`Invalid file descriptor name, ignoring: ${name}`),
