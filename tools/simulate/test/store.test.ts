@@ -20,7 +20,7 @@ it.each([
 })
 
 it('the same seed lives the same life, message by message', async () => {
-  const life = await simulateStore(3, { isDetailed: true })
+  const life = await simulateStore(1, { isDetailed: true })
   expect(life.transcript.length).toBeGreaterThan(1_000)
-  expect(await simulateStore(3, { isDetailed: true })).toEqual(life)
+  expect(await simulateStore(1, { isDetailed: true })).toEqual(life)
 }, 300_000)
