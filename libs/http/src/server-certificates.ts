@@ -70,15 +70,20 @@ export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
  */
 export function skipIssuerDetails(socket: Duplex): void {
   if (!(socket instanceof TLSSocket)) return
-  const describeOwn = socket.getPeerCertificate.bind(socket, false)
   let shown: object | undefined
-  const read = (): object => ({
-    ...describeOwn(),
-    issuerCertificate: chainFrom(socket)
+  const read = (target: TLSSocket): object => ({
+    ...TLSSocket.prototype.getPeerCertificate.call(target, false),
+    issuerCertificate: chainFrom(target)
       .slice(1)
       .reduceRight<object | undefined>((issuerCertificate, raw) => ({ raw, issuerCertificate }), undefined),
   })
-  Object.assign(socket, { getPeerCertificate: () => (shown ??= read()) })
+  // `this`, not `socket`: an HTTP/2 session passes a proxy, which throws if the session is destroyed during the handshake.
+  Object.assign(socket, {
+    getPeerCertificate(this: TLSSocket) {
+      shown ??= read(this)
+      return shown
+    },
+  })
 }
 
 /** The DER of a peer certificate and of its issuers. */

@@ -24,8 +24,8 @@ import {
   principalName,
 } from './access.ts'
 import type { ApiContext, Guard, RouteCall } from './context.ts'
-import { handlers } from './handlers.ts'
 import { foldFields } from './fold-fields.ts'
+import { handlers } from './handlers.ts'
 import { readFirstJson } from './read-json.ts'
 import { errorReply, errorResponse, responseOf } from './reply.ts'
 
