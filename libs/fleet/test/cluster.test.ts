@@ -407,7 +407,7 @@ describe('the store', () => {
 describe('two machines with one ID', () => {
   it('are refused and told so', async () => {
     const cluster = await start({ size: 1 })
-    const { createMachine } = await import('../../testing/support/api-cluster.ts')
+    const { createMachine } = await import('@cluster/testing/support/api-cluster')
     const twin = createMachine({
       clock: cluster.clock,
       kv: cluster.store.connect(),
