@@ -10,7 +10,8 @@ const listMachines = defineCommand({
   description: 'Prints one line for each machine.',
   examples: [{ line: 'demo list-machines --output json', about: 'For a script' }],
   flags: { output: outputFlag },
-  run: async (machines: readonly { name: string; units: number }[], { flags }) => {
+  run: async (context, { flags }) => {
+    const machines = [{ name: String(context), units: 3 }]
     printTable(io, flags.output, {
       heading: ['MACHINE', 'UNITS'],
       rows: machines.map(({ name, units }) => [name, String(units)]),
@@ -33,6 +34,6 @@ const code = await runCommandLine(
   argv,
   io,
   // Builds the first argument of `run` from the global flags.
-  ({ hostName }) => [{ name: hostName, units: 3 }],
+  ({ hostName }) => hostName,
 )
 console.log(io.written.stdout, code)

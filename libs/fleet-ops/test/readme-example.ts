@@ -2,10 +2,10 @@ import { createFleetOps, FleetOpsError } from '@cluster/fleet-ops'
 import { createTestCluster } from '@cluster/testing'
 
 // With a real cluster: createFleetOps(connectFleet({ endpoint })), or fetchFleet() in a web page.
-await using cluster = await createTestCluster({ machines: 3 })
+const cluster = await createTestCluster({ machines: 3 })
 const fleet = createFleetOps(cluster.client, { clock: cluster.clock })
 
-async function deploy(program: string): Promise<void> {
+async function deploy(program = '') {
   try {
     const [state] = await fleet.start('web.service', `[Service]\nExecStart=${program}\n`)
     console.log(`${program} is ${state?.subState}`)
@@ -18,3 +18,4 @@ async function deploy(program: string): Promise<void> {
 // `wait` advances the virtual time of the test cluster.
 await cluster.wait(deploy('/usr/bin/web'))
 await cluster.wait(deploy('/nonexistent/web'))
+await cluster[Symbol.asyncDispose]()

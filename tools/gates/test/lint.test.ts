@@ -43,6 +43,7 @@ const layerViolations = [
   ['adapter-imports-down', 'libs/systemd/src/planted.ts', "export * from '@cluster/fleet'\n"],
   ['service-imports-down', 'libs/fleet/src/planted.ts', "export * from '../../../tools/vectors/src/differences.ts'\n"],
   ['app-imports-down', 'apps/fleetctl/src/planted.ts', "export * from '../../fleetd/src/main.ts'\n"],
+  ['testing-imports-down', 'libs/testing/src/planted.ts', "export * from '../../../apps/fleetd/src/main.ts'\n"],
   ['testing-is-for-tests', 'libs/fleet/src/planted.ts', "export * from '@cluster/testing'\n"],
   ['pure-has-no-io', 'libs/scheduler/src/planted.ts', "export { readFileSync } from 'node:fs'\n"],
   ['pure-has-no-io', 'libs/prelude/src/planted.ts', "export { createHash } from 'node:crypto'\n"],
