@@ -16,16 +16,16 @@ const clock: Clock = {
 const never = new AbortController().signal
 
 it('wakes the waiter, and keeps at most one notification for a later wait', async () => {
-  const doorbell = createTrigger(clock)
-  const waiting = doorbell.wait(1000, never)
-  doorbell.notify()
+  const trigger = createTrigger(clock)
+  const waiting = trigger.wait(1000, never)
+  trigger.notify()
   await waiting
-  doorbell.notify()
-  doorbell.notify()
-  await doorbell.wait(1000, never)
+  trigger.notify()
+  trigger.notify()
+  await trigger.wait(1000, never)
   let isAwake = false
   const stop = new AbortController()
-  const next = doorbell.wait(1000, stop.signal).then(() => {
+  const next = trigger.wait(1000, stop.signal).then(() => {
     isAwake = true
   })
   await Promise.resolve()
@@ -37,9 +37,9 @@ it('wakes the waiter, and keeps at most one notification for a later wait', asyn
 it('does not wait for a time that has passed', () => createTrigger(clock).wait(0, never))
 
 it('leaves nothing on a signal that outlives the wait', async () => {
-  const doorbell = createTrigger(clock)
-  const waiting = doorbell.wait(1000, never)
-  doorbell.notify()
+  const trigger = createTrigger(clock)
+  const waiting = trigger.wait(1000, never)
+  trigger.notify()
   await waiting
   expect(getEventListeners(never, 'abort')).toEqual([])
 })

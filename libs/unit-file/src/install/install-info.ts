@@ -33,7 +33,7 @@ export type InstallFailure =
   | 'too-long-line'
   | 'unit-directory'
 
-/** What has been found out about a unit so far, like systemd's `InstallInfo`. */
+/** The install state collected for a unit so far, like systemd's `InstallInfo`. */
 export type InstallInfo = {
   readonly name: string
   /** The unit is only named by `Also=`, so it is not an error if it is missing. */

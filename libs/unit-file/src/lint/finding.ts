@@ -23,7 +23,7 @@ export type LintFinding = {
   /** The path as it was given. */
   readonly path: string
   readonly range: LintRange
-  /** What is wrong, quoting the file as it is written. */
+  /** The description of the problem, which quotes the file as it is written. */
   readonly message: string
   /** How to fix the problem. */
   readonly remedy: string
