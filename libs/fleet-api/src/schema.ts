@@ -25,8 +25,11 @@ export const machineId = (message = invalidMachineId): Schema<string> =>
 
 export const errorBody = object({ error: object({ code: v.number(), message: v.string() }) })
 
+type Page<Item> = { readonly items: readonly ValueOf<Schema<Item>>[]; readonly nextPageToken?: string | undefined }
+
 /** One page of a list. An empty list is omitted, so an empty last page is `{}`. */
-export function page<Item>(wireName: string, item: Schema<Item>) {
+// The return type is explicit: inferred, the declaration file expands `ValueOf` ten levels deep and never type-checks.
+export function page<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
   const items = named(wireName, v.optional(v.array(item), []))
   const nextPageToken = described('Where the next page begins; absent on the last page', optionalString)
   return object(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })

@@ -147,12 +147,9 @@ describe.each(libraries.map((library) => [library.name, library] as const))('%s'
 })
 
 /** Compiles programs of strict users. */
-async function typeCheck(files: readonly string[], more: readonly string[] = []): Promise<void> {
+async function typeCheck(files: readonly string[]): Promise<void> {
   const options = ['--noEmit', '--strict', '--target', 'es2023', '--module', 'nodenext', '--types', 'node']
-  await node(
-    [installed('@typescript/native/bin/tsc'), ...options, '--typeRoots', installed('@types'), ...more, ...files],
-    work,
-  )
+  await node([installed('@typescript/native/bin/tsc'), ...options, '--typeRoots', installed('@types'), ...files], work)
 }
 
 const usesTypes = (name: string): string =>
@@ -165,10 +162,7 @@ export { missing }
 it('every library brings its types to a strict user', async () => {
   const fileOf = (name: string): string => join(folderOf(name), 'use.ts')
   for (const name of names) writeFileSync(fileOf(name), usesTypes(name))
-  // Known gap: checking fleet-api's `schema.d.ts` itself takes minutes, so its users need `skipLibCheck`.
-  const needSkipLibCheck = ['fleet-api', 'fleet-ops', 'fleet', 'testing'].map((name) => `@cluster/${name}`)
-  await typeCheck(names.filter((name) => !needSkipLibCheck.includes(name)).map(fileOf))
-  await typeCheck(needSkipLibCheck.map(fileOf), ['--skipLibCheck'])
+  await typeCheck(names.map(fileOf))
 })
 
 describe.each(['scheduler', 'kv-server', 'unit-file'])('the first example of %s', (library) => {
