@@ -1,4 +1,4 @@
 import { defineConfig } from 'tsup'
-import { appFiles } from '../../tools/config/tsup.program.config.ts'
+import { appFiles, lazyFiles } from '../../tools/config/tsup.program.config.ts'
 
-export default defineConfig(appFiles({ kvd: 'src/main.ts', 'kvd-worker': 'src/worker.ts' }))
+export default defineConfig(appFiles({ kvd: 'src/main.ts', 'kvd-worker': 'src/worker.ts' }, lazyFiles.pki))

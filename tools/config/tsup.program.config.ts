@@ -7,28 +7,59 @@ const program = {
   target: 'node20',
   platform: 'node',
   clean: true,
+  // x11 and usocket are optional dependencies of dbus-next that are never loaded.
+  noExternal: [/^(?!(x11|usocket)$)/],
+  external: ['x11', 'usocket'],
   esbuildOptions(options) {
     options.conditions = ['@cluster/source']
   },
 } satisfies Options
 
+type Entries = Readonly<Record<string, string>>
+
+/** The files of libraries that are imported dynamically and bring large dependencies. */
+export const lazyFiles = {
+  /** `@peculiar/x509` and all of node-forge: they issue certificates and decrypt keys. */
+  pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
+  /** TLS, with the code that reads certificates. */
+  tls: '../../libs/http/src/secure.ts',
+  /** The client of etcd's v3 API, with protobufjs. */
+  etcd3: '../../libs/kv-client/src/v3/connect.ts',
+}
+
 /**
- * How every app is built: CommonJS files, which start a few milliseconds faster, with all that they need inside.
- * x11 and usocket are optional parts of dbus-next that nothing here reaches.
+ * Builds an app as CommonJS bundles, which start a few milliseconds faster than ESM. Node parses a whole bundle at every
+ * start, so each source file in `lazy` becomes a bundle of its own, `PROGRAM.NAME.cjs`, that a dynamic import loads.
  */
-export const appFiles = (entry: Readonly<Record<string, string>>): Options => ({
-  ...program,
-  entry: { ...entry },
-  format: 'cjs',
-  noExternal: [/^(?!(x11|usocket)$)/],
-  external: ['x11', 'usocket'],
-  banner: { js: '#!/usr/bin/env node' },
-  esbuildPlugins: [licences],
-})
+export function appFiles(entry: Entries, lazy: readonly string[] = []): Options {
+  const [name] = Object.keys(entry)
+  const chunkOf = (file: string): string => `${name}.${basename(file, '.ts')}`
+  const lazyChunks: Plugin = {
+    name: 'lazy-chunks',
+    setup: ({ onResolve }) =>
+      onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) => {
+        const file = relative('', join(resolveDir, path))
+        const isLazy = kind === 'dynamic-import' && lazy.includes(file)
+        return isLazy ? { path: `./${chunkOf(file)}.cjs`, external: true } : undefined
+      }),
+  }
+  return {
+    ...program,
+    entry: { ...entry, ...Object.fromEntries(lazy.map((file) => [chunkOf(file), file])) },
+    format: 'cjs',
+    banner: { js: '#!/usr/bin/env node' },
+    esbuildPlugins: [licences, lazyChunks],
+    esbuildOptions(options) {
+      program.esbuildOptions(options)
+      // Chunks are loaded with `require`, because `import()` would start Node's ESM loader.
+      options.supported = { ...options.supported, 'dynamic-import': false }
+    },
+  }
+}
 
 type Plugin = NonNullable<Options['esbuildPlugins']>[number]
 
-/** Writes the licences of the packages inside a program beside it, as nearly all of them ask. */
+/** Writes the licences of the bundled packages to `dist/LICENSES.txt`, as nearly all of them require. */
 const licences: Plugin = {
   name: 'licences',
   setup: ({ onEnd }) =>
@@ -51,53 +82,27 @@ function licenceOf(folder: string): string {
   return `${name} ${version}${typeof license === 'string' ? ` (${license})` : ''}\n\n${texts.join('\n\n')}\n`
 }
 
-/**
- * As `appFiles`, for a program that is to answer at once: `apart` are files that it imports when it needs them, each built
- * by itself with all that it needs and nothing else. One file for all would be read as a whole at every start.
- */
-export function appFilesApart(entry: Readonly<Record<string, string>>, apart: readonly string[]): Options {
-  const base = appFiles({ ...entry, ...Object.fromEntries(apart.map((file) => [outputOf(file), file])) })
+/** As `appFiles`, minified, for a command-line program. Names and short lines stay, so that stack traces are readable. */
+export function commandFiles(entry: Entries, lazy: readonly string[]): Options {
+  const base = appFiles(entry, lazy)
   return {
     ...base,
     esbuildOptions(options, context) {
       base.esbuildOptions?.(options, context)
-      // As `require`: an import of the usual kind would start Node's loader of modules for it.
-      options.supported = { ...options.supported, 'dynamic-import': false }
-      // Less to read at each start; names stay, and short lines, for those who look into an error.
-      options.minifySyntax = true
-      options.minifyWhitespace = true
-      options.lineLimit = 120
+      Object.assign(options, { minifySyntax: true, minifyWhitespace: true, lineLimit: 120 })
     },
-    esbuildPlugins: [
-      licences,
-      {
-        name: 'files-apart',
-        setup: ({ onResolve }) =>
-          onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) => {
-            const file = relative('', join(resolveDir, path))
-            const isApart = kind === 'dynamic-import' && apart.includes(file)
-            return isApart ? { path: `./${outputOf(file)}.cjs`, external: true } : undefined
-          }),
-      },
-    ],
   }
 }
 
-/** All lie beside each other: `./NAME.cjs` is right in whichever of them the import ends up. */
-const outputOf = (file: string): string => basename(file, '.ts')
-
-/**
- * As `appFiles`, for apps one of whose files is the thread that moves the udp tunnel's packets. Only that calls into C; the
- * native files that it loads for it lie in folders beside it, named as the library names them.
- */
-export const appFilesWithTunnel = (entry: Readonly<Record<string, string>>): Options => {
-  const base = appFiles(entry)
+/** As `appFiles`, for an app with the udp tunnel's worker thread: koffi's native files are copied beside the bundles. */
+export const appFilesWithTunnel = (entry: Entries, lazy: readonly string[]): Options => {
+  const base = appFiles(entry, lazy)
   const { resolve } = createRequire(new URL('../../libs/linux-net/package.json', import.meta.url))
   return {
     ...base,
     esbuildOptions(options, context) {
       base.esbuildOptions?.(options, context)
-      // The form of the library for ESM asks for its own URL, which a CommonJS file has not.
+      // koffi's ESM build reads `import.meta.url`, which a CommonJS bundle does not have.
       options.alias = { koffi: resolve('koffi') }
     },
     onSuccess: async () => {
@@ -107,7 +112,7 @@ export const appFilesWithTunnel = (entry: Readonly<Record<string, string>>): Opt
   }
 }
 
-/** The folders of native files of the library for calls into C, one per machine type and C library that is installed. */
+/** koffi's folders of native files: one for each installed architecture and C library. */
 function nativeFolders(library: string): readonly string[] {
   const packages = join(dirname(library), '../@koromix')
   return readdirSync(packages)
@@ -116,12 +121,10 @@ function nativeFolders(library: string): readonly string[] {
     .filter((folder) => existsSync(join(folder, 'koffi.node')))
 }
 
-/** How every tool is built: ESM files with all that they need inside; CommonJS among that asks for `require`. */
-export const toolFiles = (entry: Readonly<Record<string, string>>): Options => ({
+/** Builds a tool as ESM bundles. The banner defines `require` for the CommonJS dependencies inside. */
+export const toolFiles = (entry: Entries): Options => ({
   ...program,
   entry: { ...entry },
   format: 'esm',
-  noExternal: [/^(?!(x11|usocket)$)/],
-  external: ['x11', 'usocket'],
   banner: { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" },
 })

@@ -1,4 +1,4 @@
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** The codes of `HttpError`, for servers and clients. */
 export type HttpErrorCode =
@@ -42,6 +42,9 @@ export class HttpError extends ClusterError<HttpErrorCode> {
   override readonly name = 'HttpError'
 }
 
+/** By code, not by class: a program's lazily loaded TLS bundle has its own copy of the class. */
+const isHttpError = (error: unknown): error is HttpError => isClusterError(error) && error.code.startsWith('http/')
+
 const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
   'http/connection-refused',
   'http/name-not-found',
@@ -54,7 +57,7 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
 ])
 
 /** Whether an error proves that the request never reached the server, so that it is safe to retry elsewhere. */
-export const wasNotSent = (error: unknown): boolean => error instanceof HttpError && notSent.has(error.code)
+export const wasNotSent = (error: unknown): boolean => isHttpError(error) && notSent.has(error.code)
 
 /**
  * The `code` of a system error (`ECONNREFUSED`), if it has one. TLS alerts that OpenSSL 3.2 renamed are mapped to their
@@ -168,7 +171,7 @@ const tlsHints: Readonly<Record<string, string>> = {
  * for the message.
  */
 export function toHttpError(error: unknown, place: string): HttpError {
-  if (error instanceof HttpError) return error
+  if (isHttpError(error)) return error
   const errno = errnoOf(error) ?? ''
   if (errno === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL') {
     return new HttpError('http/invalid-answer', `${place} does not speak this version of HTTP`, {

@@ -248,7 +248,7 @@ describe('upgrade', () => {
     unpackDirectory(readFileSync(join(fixture, 'directory.txt'), 'utf8'), host.dataDirectory)
     const release = join(host.folder, 'new-release')
     mkdirSync(release)
-    for (const name of ['kvd.cjs', 'kvd-worker.cjs']) copyFileSync(join(kvdDist, name), join(release, name))
+    for (const name of readdirSync(kvdDist)) copyFileSync(join(kvdDist, name), join(release, name))
     await done(start)
     expect(await done(procedure('upgrade'), { NEW_RELEASE: release })).toContain('cluster is healthy')
     const shown: unknown = JSON.parse(readFileSync(join(fixture, 'shown.json'), 'utf8'))
