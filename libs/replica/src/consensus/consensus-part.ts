@@ -5,7 +5,7 @@
  * @see docs/decisions/013-replication.md for which thread owns which state
  */
 import { assert, type Random } from '@cluster/prelude'
-import { Raft } from '@cluster/raft'
+import { Raft, type RaftOptions } from '@cluster/raft'
 import type { ApplyToConsensus, ConsensusToApply, ConsensusToLog, LogToConsensus } from '../threads/messages.ts'
 import { Outbox } from '../threads/outbox.ts'
 import type { Part } from '../threads/part.ts'
@@ -34,11 +34,13 @@ export type ConsensusPartOptions = {
   readonly timing?: ElectionTiming | undefined
   /** Between one and two times this many applied entries stay in memory for lagging followers. Default 5,000. */
   readonly recentMax?: number | undefined
+  /** Lets a simulation observe Raft through a subclass. */
+  readonly createRaft?: ((options: RaftOptions) => Raft) | undefined
 }
 
 export function createConsensusPart(options: ConsensusPartOptions): Part {
   const { memory, origin, wakes, peers, founding, random, monotonicMs } = options
-  const { timing = defaultTiming, recentMax = recentEntriesMax } = options
+  const { timing = defaultTiming, recentMax = recentEntriesMax, createRaft = (state) => new Raft(state) } = options
   const control = new Int32Array(memory.control)
   const logRing = new RingWriter(memory.appends, wakes.log)
   const applyRing = new RingWriter(memory.committed, wakes.apply)
@@ -61,7 +63,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
     const recovered = recovery.finish()
     const start = recovered.start(view.configuration)
     const electionTicks = Math.ceil(timing.electionMs / timing.heartbeatMs)
-    const raft = new Raft({ id: recovered.self, random, electionTicks, ...start })
+    const raft = createRaft({ id: recovered.self, random, electionTicks, ...start })
     const applied = start.snapshot ?? { index: 0, term: 0 }
     const links = {
       fromApply,

@@ -5,7 +5,7 @@
 import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import type { Log, Recovered } from '@cluster/wal'
-import { createConsensusPart } from '../consensus/consensus-part.ts'
+import { type ConsensusPartOptions, createConsensusPart } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
 import { noPeers, type Peers } from '../transport/peers.ts'
 import { createLogPart } from './log-part.ts'
@@ -39,6 +39,7 @@ export type LocalPipelineOptions = {
   readonly timing?: ElectionTiming | undefined
   /** As in `ConsensusPartOptions`. */
   readonly recentMax?: number | undefined
+  readonly createRaft?: ConsensusPartOptions['createRaft']
   /** For election timeouts; default: `systemRandom`. */
   readonly random?: Random | undefined
   /** Default: `setImmediate`, and timers that keep no process alive. */
@@ -58,6 +59,7 @@ export function createLocalPipeline({
   random = systemRandom,
   timing,
   recentMax,
+  createRaft,
   schedule = scheduleTurn,
   sizes = defaultPipelineSizes,
   atDisk = (log) => log,
@@ -95,6 +97,7 @@ export function createLocalPipeline({
     monotonicMs,
     timing,
     recentMax,
+    createRaft,
   })
   peers.onMessage(soon)
   const log = atDisk(createLogPart({ memory, wakes, monotonicMs, ...opened }))

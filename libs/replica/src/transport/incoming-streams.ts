@@ -4,10 +4,12 @@ import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { checkHandshake, compareIncarnations, type Refusal } from './handshake.ts'
 import type { OutgoingStreams } from './outgoing-streams.ts'
+import type { PeerNetwork } from './peer-network.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
 
 export type IncomingStreamsOptions = {
+  readonly network: Pick<PeerNetwork, 'monotonicMs'>
   /** Undefined until the log is recovered. No stream is accepted before that. */
   readonly view: () => MembershipView | undefined
   readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
@@ -40,7 +42,9 @@ export class IncomingStreams {
   /** Describes a peer that was refused recently. */
   get problem(): string | undefined {
     const last = this.#lastProblem
-    return last !== undefined && performance.now() - last.atMs < refusalShownMs ? last.text : undefined
+    return last !== undefined && this.#options.network.monotonicMs() - last.atMs < refusalShownMs
+      ? last.text
+      : undefined
   }
 
   /** The URLs that a peer advertised when it connected. */
@@ -97,7 +101,7 @@ export class IncomingStreams {
   }
 
   #refuse({ status, reason, problem }: Refusal): FrameReception {
-    if (problem !== undefined) this.#lastProblem = { atMs: performance.now(), text: problem }
+    if (problem !== undefined) this.#lastProblem = { atMs: this.#options.network.monotonicMs(), text: problem }
     return { kind: 'refuse', status, reason }
   }
 

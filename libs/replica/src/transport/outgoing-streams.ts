@@ -2,14 +2,16 @@
  * The streams from this member to the others. Each peer gets one for entries, one for snapshots and one for everything
  * else, so that a vote or a heartbeat never waits behind data.
  */
-import { type FrameClientOptions, type FrameSender, openFrames, type PeerTls } from '@cluster/http'
+import type { FrameClientOptions, FrameSender, PeerTls } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { exclusionIn, mismatchStatus, protocol } from './handshake.ts'
+import type { PeerNetwork } from './peer-network.ts'
 import { encodePeerMessage, supportedVersions, versionOf } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
+  readonly network: PeerNetwork
   /** Undefined until the log is recovered. No stream is opened before that. */
   readonly view: () => MembershipView | undefined
   readonly urlsOf: (member: MemberId) => readonly string[]
@@ -78,7 +80,12 @@ export class OutgoingStreams {
   /** Closes the streams to a peer, except those younger than `ageMsMin`. The next message reopens them. */
   reset(to: MemberId, ageMsMin: number): void {
     for (const stream of this.#streams.values()) {
-      if (stream.to !== to || stream.open === undefined || performance.now() - stream.open.sinceMs < ageMsMin) continue
+      if (
+        stream.to !== to ||
+        stream.open === undefined ||
+        this.#options.network.monotonicMs() - stream.open.sinceMs < ageMsMin
+      )
+        continue
       stream.open.sender.close()
       stream.open = undefined
     }
@@ -94,7 +101,9 @@ export class OutgoingStreams {
     const { silenceTimeoutMs, urlsOf } = this.#options
     const stream = this.#streams.get(`${id} control`)
     if (stream?.failure !== undefined) return `member ${id} is not reached: ${stream.failure}`
-    const isSilent = performance.now() - (this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY) < 2 * silenceTimeoutMs
+    const isSilent =
+      this.#options.network.monotonicMs() - (this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY) <
+      2 * silenceTimeoutMs
     if (!isSilent || stream?.open === undefined) return undefined
     return `member ${id} does not answer: it takes connections at ${urlsOf(id).join()}; check the way back`
   }
@@ -116,7 +125,7 @@ export class OutgoingStreams {
   /** After a partition, TCP's backoff can last as long as the partition did. So streams to a silent peer are replaced. */
   #noteSent(to: MemberId): void {
     const { silenceTimeoutMs } = this.#options
-    const nowMs = performance.now()
+    const nowMs = this.#options.network.monotonicMs()
     const { firstMs, latestMs } = this.#unanswered.get(to) ?? { firstMs: nowMs, latestMs: nowMs }
     const isContinuous = nowMs - latestMs < silenceTimeoutMs
     if (!isContinuous || nowMs - firstMs < silenceTimeoutMs) {
@@ -147,7 +156,7 @@ export class OutgoingStreams {
     const allowNext = (): void => {
       stream.isOpening = false
     }
-    setTimeout(allowNext, stream.open === undefined ? retryMs : 0).unref()
+    this.#options.network.after(stream.open === undefined ? retryMs : 0, allowNext)
   }
 
   async #handshake(stream: Stream, url: string, { self, clusterId, incarnation }: MembershipView): Promise<void> {
@@ -155,7 +164,7 @@ export class OutgoingStreams {
     const { to, channel } = stream
     const isLogEmpty = this.#options.isLogEmpty()
     let sender: FrameSender | undefined
-    const opened = await openInCommonVersion({
+    const opened = await openInCommonVersion(this.#options.network, {
       url,
       tls,
       protocol,
@@ -181,7 +190,7 @@ export class OutgoingStreams {
       throw new Error(`${url} answers: ${opened.reason}`)
     }
     sender = opened.sender
-    stream.open = { sender, version: opened.version, sinceMs: performance.now() }
+    stream.open = { sender, version: opened.version, sinceMs: this.#options.network.monotonicMs() }
     if (this.#isClosed) sender.close()
     for (const message of stream.queue)
       if (versionOf(message) <= opened.version) sender.send(encodePeerMessage(message))
@@ -195,7 +204,7 @@ function channelOf(message: PeerMessage): Channel {
 }
 
 /** Offers the latest format version first, and the previous one if that is refused. */
-async function openInCommonVersion(options: FrameClientOptions) {
+async function openInCommonVersion({ openFrames }: PeerNetwork, options: FrameClientOptions) {
   const offer = async (version = 0) => ({
     version,
     ...(await openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })),

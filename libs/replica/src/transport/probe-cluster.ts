@@ -12,8 +12,13 @@ const timeoutMs = 2000
  * @throws ReplicaError `replica/cluster-alive` if the others have a leader, or if enough of them run to elect one
  */
 export async function checkClusterIsLost(view: MembershipView, tls: PeerTls | undefined): Promise<void> {
-  const { self, clusterId, members, configuration } = view
   await using client = createHttpClient({ tls })
+  await probeOtherMembers(view, client)
+}
+
+/** `checkClusterIsLost` with the caller's HTTP client. */
+export async function probeOtherMembers(view: MembershipView, client: Pick<HttpClient, 'fetch'>): Promise<void> {
+  const { self, clusterId, members, configuration } = view
   const asked = members
     .filter(({ id }) => id !== self)
     .flatMap(({ id, peerUrls }) => peerUrls.map((url) => askStatus(client, id, url, clusterId)))

@@ -1,10 +1,19 @@
 /** `Peers` over sockets: the peer port, and the streams in both directions. Format: docs/formats/peer.md. */
-import { type HttpListener, type ListenAddress, type PeerTls, serveFrames } from '@cluster/http'
+import {
+  type FrameServerOptions,
+  type HttpListener,
+  type ListenAddress,
+  openFrames,
+  type PeerTls,
+  serveFrames,
+} from '@cluster/http'
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { Findings } from '../problems.ts'
+import { processTimers } from '../timers.ts'
 import { protocol } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
 import { OutgoingStreams } from './outgoing-streams.ts'
+import type { PeerNetwork } from './peer-network.ts'
 import type { MemberStatus, MembershipView, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
@@ -27,7 +36,40 @@ const frameBytesMax = 128 * 1024 * 1024
 
 /** @throws HttpError when an address cannot be listened on */
 export async function openSocketPeers(options: SocketPeersOptions): Promise<SocketPeers> {
-  const { listen, members = [], say, silenceTimeoutMs = 3000 } = options
+  const { listen, say } = options
+  const { receive, answer, close, ...peers } = createStreamPeers({
+    ...options,
+    network: { openFrames, monotonicMs: () => performance.now(), after: processTimers.after },
+    // The server certificate is also the client certificate.
+    tls: listen.find(({ tls }) => tls !== undefined)?.tls,
+  })
+  const tell = (message: string, fields: LogFields = {}): void =>
+    say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
+  const log = { ...silentLogger, info: tell, warn: tell }
+  const listeners: HttpListener[] = []
+  for (const { address, tls } of listen) {
+    listeners.push(await serveFrames({ listen: address, tls, protocol, frameBytesMax, receive, answer, log }))
+  }
+  return {
+    ...peers,
+    listeners,
+    close: async () => {
+      close()
+      await Promise.all(listeners.map((listener) => listener.close(0)))
+    },
+  }
+}
+
+export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen'> & {
+  readonly network: PeerNetwork
+  readonly tls?: PeerTls | undefined
+}
+
+/** The transport without its listeners, which pass incoming streams to `receive` and plain requests to `answer`. */
+export type StreamPeers = Peers & Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
+
+export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
+  const { network, tls, members = [], say, silenceTimeoutMs = 3000 } = options
   const inbox: PeerMessage[] = []
   let known: { readonly view: MembershipView; readonly status: () => MemberStatus } | undefined
   let onMessage = (): void => undefined
@@ -42,12 +84,12 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     urlsOf: (member) =>
       [...(view()?.members ?? []), ...members].find(({ id }) => id === member)?.peerUrls ?? incoming.urlsOf(member),
     isLogEmpty: () => (known?.status().lastIndex ?? 0) <= 1,
-    // The server certificate is also the client certificate.
-    tls: listen.find(({ tls }) => tls !== undefined)?.tls,
+    network,
+    tls,
     silenceTimeoutMs,
     deliver,
   })
-  const incoming = new IncomingStreams({ view, outgoing, deliver, say })
+  const incoming = new IncomingStreams({ network, view, outgoing, deliver, say })
 
   const problems = (): Findings => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
@@ -62,17 +104,9 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     return path === '/status' ? { headers, body: JSON.stringify(known.status()) } : undefined
   }
 
-  const tell = (message: string, fields: LogFields = {}): void =>
-    say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
-  const log = { ...silentLogger, info: tell, warn: tell }
-  const { receive } = incoming
-  const listeners: HttpListener[] = []
-  for (const { address, tls } of listen) {
-    listeners.push(await serveFrames({ listen: address, tls, protocol, frameBytesMax, receive, answer, log }))
-  }
-
   return {
-    listeners,
+    receive: incoming.receive,
+    answer,
     problems,
     send: (message) => outgoing.send(message),
     take: () => inbox.shift(),
@@ -85,9 +119,6 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
       incoming.recheck(view)
       for (const { id } of view.members) if (id !== view.self) outgoing.connect(id)
     },
-    close: async () => {
-      outgoing.close()
-      await Promise.all(listeners.map((listener) => listener.close(0)))
-    },
+    close: () => outgoing.close(),
   }
 }
