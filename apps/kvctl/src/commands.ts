@@ -115,6 +115,12 @@ export const commands: readonly (CommandEntry<Context> & { readonly kvctlOnly?: 
     load: async () => (await import('./commands/auth.ts')).auth,
   },
   {
+    name: 'reset-clock',
+    summary: 'Correct a wrong time of the cluster',
+    kvctlOnly: true,
+    load: async () => (await import('./commands/reset-clock.ts')).resetClock,
+  },
+  {
     name: 'completion',
     summary: 'Print a script that completes commands in your shell',
     kvctlOnly: true,

@@ -47,6 +47,7 @@ function createConstantReplica(): Replica {
     appliedTerm: 2,
     status,
     nowMs: () => 0,
+    clockOffsetMs: () => 0,
     propose: (_command, settle) => settle({ kind: 'applied', outcome, index: 234_568, term: 2 }),
   }
 }

@@ -30,6 +30,8 @@ export type KvServerErrorCode =
   | 'kv-server/removed'
   /** The store did not come up: its first entries were not committed. */
   | 'kv-server/start-failed'
+  /** The clock was not reset, because too few members answer, or their clocks differ. */
+  | 'kv-server/clocks-disagree'
   /** An internal write (users, roles, members) was not committed in time; it may still be applied. */
   | 'kv-server/not-committed'
   /** The queue of passwords to hash is full. */

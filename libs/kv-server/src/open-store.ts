@@ -6,6 +6,7 @@ import { WalError } from '@cluster/wal'
 import type { ListedMember } from './member-states.ts'
 import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
 import type { Replica } from './replica/replica.ts'
+import { resetClock } from './replica/reset-clock.ts'
 import { openServer, type Server, type ServerOptions } from './server.ts'
 
 export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
@@ -35,6 +36,11 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
   readonly url: string | undefined
   readonly members: EmbeddedMembers
+  /**
+   * Corrects a wrong store time by the wall clocks of a majority, and keeps all remaining TTLs. Resolves with the
+   * correction in milliseconds. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
+   */
+  readonly resetClock: () => Promise<number>
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
   /**
@@ -76,6 +82,7 @@ export async function openStore({
       kv.watch(prefix, after, signal),
     url: listener?.url,
     members: membersOf(replica),
+    resetClock: () => resetClock(replica),
     snapshot,
     close,
     [Symbol.asyncDispose]: () => close(),

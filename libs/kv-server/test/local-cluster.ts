@@ -84,5 +84,5 @@ export function createCluster({
   const standStill = (ms: number): void => {
     clock.elapsedMs += ms
   }
-  return { network, disks, standStill, until, pass, settle, start }
+  return { clock, network, disks, standStill, until, pass, settle, start }
 }

@@ -71,6 +71,8 @@ export function createMemoryReplica({
       }
     },
     nowMs: () => clock.nowMs,
+    clockOffsetMs: () => 0,
+    majorityClockOffsetMs: () => 0,
     propose: (command, settle) => {
       if (keepsProposed) proposed.push(command)
       const { failure, held } = replica

@@ -1,4 +1,4 @@
-/** A member's estimate of the cluster time: the wall clock at start, advanced by the monotonic clock. */
+/** A member's estimate of the cluster time: it advances with the monotonic clock, and time-exchange.ts adjusts it. */
 import type { Clock } from '@cluster/prelude'
 
 export interface ClusterTime {
@@ -15,8 +15,8 @@ export interface ClusterTime {
 const toleranceMs = 250
 
 /**
- * Creates a clock that ignores changes of the wall clock. After a restart it continues from the wall clock, or from the
- * last time in the log if that is later.
+ * Creates a clock that ignores changes of the wall clock. Until the first `follow`, it starts from the wall clock, or
+ * from the last time in the log if that is later.
  */
 export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): ClusterTime {
   let offsetMs = clock.nowMs() - clock.monotonicMs()

@@ -49,10 +49,27 @@ export const noTime: Findings = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",
 }
 
-/** @param aheadMs the wall clock minus the cluster time */
-export function clockFindings(aheadMs: number): Findings {
+/**
+ * Reports a cluster time that the majority's clocks contradict, or else a wrong clock of this machine. Differences below
+ * half a minute are ignored.
+ *
+ * @param skews the wall clocks minus the cluster time
+ * @param offsetMs the skew that the last clock reset has recorded
+ */
+export function clockFindings(
+  { ownMs, majorityMs }: { readonly ownMs: number; readonly majorityMs: number | undefined },
+  offsetMs: number,
+  hint = 'check the clocks',
+): Findings {
+  const cluster = describeSkew(offsetMs - (majorityMs ?? offsetMs))
+  if (cluster !== undefined)
+    return { clock: `the cluster's time is ${cluster} the clocks of most members: TTLs run as before; ${hint}` }
+  const own = describeSkew(ownMs - offsetMs)
+  if (own === undefined) return {}
+  return { clock: `the clock of this machine is ${own} the cluster's time: TTLs run as before; check the clocks` }
+}
+
+function describeSkew(aheadMs: number): string | undefined {
   const minutes = Math.round(Math.abs(aheadMs) / 60_000)
-  if (minutes === 0) return {}
-  const how = `${minutes} min ${aheadMs > 0 ? 'ahead of' : 'behind'}`
-  return { clock: `the clock of this machine is ${how} the cluster's time: TTLs run as before; check the clocks` }
+  return minutes === 0 ? undefined : `${minutes} min ${aheadMs > 0 ? 'ahead of' : 'behind'}`
 }

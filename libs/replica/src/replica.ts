@@ -64,6 +64,10 @@ export interface ReplicaPort<Command, Outcome> {
    * that a jump of the wall clock neither extends nor shortens them.
    */
   nowMs(): number
+  /** Add it to a cluster time to get a calendar time. It is 0 until an operator has reset the clock. */
+  clockOffsetMs(): number
+  /** The `clockOffsetMs` that matches the wall clocks of a majority. Undefined if too few voters answer, or agree. */
+  majorityClockOffsetMs(): number | undefined
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
   propose(command: Command, settle: (settled: Settled<Outcome>) => void): void
   /**

@@ -5,7 +5,7 @@ import type { Random } from '@cluster/prelude'
 import * as v from 'valibot'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
-import { tryParseBody } from './json.ts'
+import { parseBody, plainRefusal, tryParseBody } from './json.ts'
 import { createV2Keys, type V2Keys, type V2Signal } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
 import { createRequester, type V2Request } from './requester.ts'
@@ -43,6 +43,8 @@ export type V2Api = AsyncDisposable & {
   readonly keys: V2Keys
   readonly members: V2Members
   readonly auth: V2Auth
+  /** Corrects a kvd cluster's time by its members' clocks, and returns the correction in milliseconds. Not in etcd. */
+  readonly resetClock: (options?: V2Signal) => Promise<number>
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>
   /** The ID and the problems of the kvd at one client URL. etcd reports neither. @throws HttpError without an answer */
@@ -95,6 +97,11 @@ export function createV2Api({
     keys: createV2Keys(requester),
     members,
     auth: createV2Auth(requester),
+    resetClock: async ({ signal } = {}) => {
+      const answer = await requester.send({ method: 'POST', target: '/clock/reset', signal })
+      if (answer.status !== 200) throw plainRefusal(answer)
+      return parseBody(v.object({ movedMs: v.number() }), answer.text).movedMs
+    },
     health: async (clientUrl, { signal } = {}) => {
       checkEndpoint(clientUrl)
       const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/health`, signal)

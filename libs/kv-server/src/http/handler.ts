@@ -14,6 +14,7 @@ import { respondMachines } from '../v2/machines.ts'
 import { decodeEscapes, hasControlCharacter, isPlainPath, respondMoved } from '../v2/paths.ts'
 import { createStats } from '../v2/stats.ts'
 import type { ApiPart, Authorizer } from './api-ports.ts'
+import { createClockReset } from './clock-reset.ts'
 import { createCors } from './cors.ts'
 import { type ProcessFacts, respondDebugVars } from './debug-vars.ts'
 import { createHealth } from './health.ts'
@@ -78,6 +79,7 @@ export function createHandler({
     ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
     ['/health', health],
     ['/status', (exchange) => respondStatus(exchange, replica)],
+    ['/clock/reset', createClockReset(replica, authorizer)],
     [newTokenPath, createNewToken(replica, authorizer)],
     ['/v2/machines', (exchange) => respondMachines(exchange, replica.store)],
     ['/v2/stats/self', stats.self],

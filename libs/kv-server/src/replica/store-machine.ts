@@ -13,20 +13,35 @@ import {
 } from '@cluster/kv-store/v2'
 import { type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
+import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
+
+export type StoreMachine = StateMachine<Command, Outcome> & {
+  /** The recorded clock offset. It is cached, because every answer needs it. */
+  readonly clockOffsetMs: () => number
+}
 
 /** @param options the options with which `store` was created */
-export const createStoreMachine = (store: Store, options: StoreOptions): StateMachine<Command, Outcome> => ({
-  apply: (command, at) => store.apply(command, at),
-  snapshot: () => eachPart(() => store.snapshot()),
-  content: { version: snapshotVersion, parts: () => eachPart(() => store.content()) },
-  restore: async (parts) => {
-    const restore = createRestore(options)
-    for await (const part of parts) restore.add(part)
-    store.skipTo(restore.finish())
-  },
-  takesRoom,
-  deadlines: { nextMs: () => store.nextDeadlineMs, commandAt: (timeMs) => ({ kind: 'sync', timeMs }) },
-})
+export function createStoreMachine(store: Store, options: StoreOptions): StoreMachine {
+  let clockOffsetMs = 0
+  return {
+    apply: (command, at) => {
+      const outcome = store.apply(command, at)
+      if (command.kind === 'set' && command.path === clockOffsetPath) clockOffsetMs = readClockOffsetMs(store)
+      return outcome
+    },
+    snapshot: () => eachPart(() => store.snapshot()),
+    content: { version: snapshotVersion, parts: () => eachPart(() => store.content()) },
+    restore: async (parts) => {
+      const restore = createRestore(options)
+      for await (const part of parts) restore.add(part)
+      store.skipTo(restore.finish())
+      clockOffsetMs = readClockOffsetMs(store)
+    },
+    takesRoom,
+    deadlines: { nextMs: () => store.nextDeadlineMs, commandAt: (timeMs) => ({ kind: 'sync', timeMs }) },
+    clockOffsetMs: () => clockOffsetMs,
+  }
+}
 
 function* eachPart(open: () => SnapshotParts): Iterable<Uint8Array> {
   const parts = open()

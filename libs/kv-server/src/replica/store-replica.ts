@@ -10,7 +10,7 @@ import { createCommandCodec, createStoreMachine } from './store-machine.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<Command, Outcome>,
-  'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain'
+  'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain' | 'clockReset'
 > & {
   readonly storeOptions?: StoreOptions
   /** For the texts in commands; default: plain JavaScript. */
@@ -32,9 +32,11 @@ export async function startStoreReplica({
 }: StoreReplicaOptions): Promise<RunningReplica> {
   const store = createStore(storeOptions)
   const nodes = options.meter.gauge('kv_tree_nodes', 'Nodes in the tree, directories included')
+  const machine = createStoreMachine(store, storeOptions)
   const replica = await startReplica({
     ...options,
-    machine: createStoreMachine(store, storeOptions),
+    machine,
+    clockReset: { offsetMs: machine.clockOffsetMs, hint: 'if those clocks are right, run kvctl reset-clock' },
     codec: createCommandCodec(codec),
     membership: createMembershipStore(store),
     waitingLimits: serverLimits,

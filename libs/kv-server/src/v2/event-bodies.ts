@@ -19,10 +19,11 @@ const keptCount = 1024
 const sharedFromBytes = 16 * 1024
 
 /**
+ * @param clockOffsetMs see `renderLifetime`
  * @param longBytesMax the total size of cached long bodies, not counting those that sockets are still sending. JSON
  *   escaping can make a body six times as long as its value.
  */
-export function createEventBodies(longBytesMax = 32 * 2 ** 20): EventBodies {
+export function createEventBodies(clockOffsetMs: () => number, longBytesMax = 32 * 2 ** 20): EventBodies {
   const events = new Array<StoreEvent | undefined>(keptCount).fill(undefined)
   const texts = new Array<ByteString>(keptCount).fill('')
   /** Oldest first. */
@@ -33,7 +34,7 @@ export function createEventBodies(longBytesMax = 32 * 2 ** 20): EventBodies {
     // Each index has one event, so a slot is reused only after its event has left the history.
     const place = event.index & (keptCount - 1)
     if (events[place] === event) return texts[place] ?? ''
-    const text = renderEvent(event)
+    const text = renderEvent(event, clockOffsetMs())
     if (text.length < sharedFromBytes) {
       events[place] = event
       texts[place] = text

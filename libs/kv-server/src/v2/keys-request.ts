@@ -3,7 +3,14 @@
  * checks and the text of each refusal are part of the protocol (docs/rules/etcd-v2.md §1.4, §1.5).
  */
 import { parseGoBoolean } from '@cluster/go-text'
-import { type Command, type Compare, type DeadlineMs, deadlineOf, type StorePath } from '@cluster/kv-store/v2'
+import {
+  type Command,
+  type Compare,
+  type DeadlineMs,
+  type DeadlineRule,
+  deadlineOf,
+  type StorePath,
+} from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ApiErrorCode, Refusal } from './errors.ts'
 import type { Form } from './form.ts'
@@ -34,11 +41,14 @@ const refuse = (code: ApiErrorCode, cause: string): Refusal => ({ kind: 'refused
 
 const booleanFields = ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream'] as const
 
+/** The replica's `nowMs` and `clockOffsetMs`. */
+type StoreTime = { readonly nowMs: number; readonly offsetMs: number }
+
 /**
  * @param path the key as the store knows it
- * @param nowMs the store's time, from which a TTL counts
+ * @param time the store's time, from which a TTL counts
  */
-export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form, nowMs: number): KeysRequest {
+export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form, time: StoreTime): KeysRequest {
   const prevIndex = indexOf(form.prevIndex)
   if (prevIndex === undefined) return refuse(203, 'invalid value for "prevIndex"')
   const waitIndex = indexOf(form.waitIndex)
@@ -69,7 +79,7 @@ export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form
   }
   if (method === 'GET' || method === 'HEAD') return { kind: 'read', isRecursive, isSorted }
 
-  const write: Write = { path, form, ttl, nowMs, isRefresh, compare: compareOf(form.prevValue, prevIndex) }
+  const write: Write = { path, form, ttl, time, isRefresh, compare: compareOf(form.prevValue, prevIndex) }
   const command = method === 'PUT' ? putOf(write) : method === 'POST' ? postOf(write) : deleteOf(write)
   return { kind: 'propose', isRecursive, command }
 }
@@ -78,7 +88,7 @@ type Write = {
   readonly path: StorePath
   readonly form: Form
   readonly ttl: bigint | undefined
-  readonly nowMs: number
+  readonly time: StoreTime
   readonly isRefresh: boolean
   /** Undefined: no condition. */
   readonly compare: Compare | undefined
@@ -89,27 +99,27 @@ function compareOf(value: ByteString | undefined, index: number | bigint): Compa
   return { value, index: index === 0 ? undefined : index }
 }
 
-function putOf({ path, form, ttl, nowMs, isRefresh, compare }: Write): Command {
+function putOf({ path, form, ttl, time, isRefresh, compare }: Write): Command {
   const value = form.value ?? ''
   const isDirectory = isTrue(form.dir) === true
   if (form.prevExist !== undefined && isTrue(form.prevExist) === false) {
-    return { kind: 'create', path, value, isDirectory, deadlineMs: newDeadline(ttl, nowMs) }
+    return { kind: 'create', path, value, isDirectory, deadlineMs: deadlineAfter(ttl, time, 'create') }
   }
   if (compare !== undefined) {
-    return { kind: 'compare-and-swap', path, value, compare, deadlineMs: changedDeadline(ttl, nowMs), isRefresh }
+    return { kind: 'compare-and-swap', path, value, compare, deadlineMs: deadlineAfter(ttl, time, 'update'), isRefresh }
   }
   if (form.prevExist !== undefined) {
-    return { kind: 'update', path, value, deadlineMs: changedDeadline(ttl, nowMs), isRefresh }
+    return { kind: 'update', path, value, deadlineMs: deadlineAfter(ttl, time, 'update'), isRefresh }
   }
-  return { kind: 'set', path, value, isDirectory, deadlineMs: newDeadline(ttl, nowMs), isRefresh }
+  return { kind: 'set', path, value, isDirectory, deadlineMs: deadlineAfter(ttl, time, 'create'), isRefresh }
 }
 
-const postOf = ({ path, form, ttl, nowMs }: Write): Command => ({
+const postOf = ({ path, form, ttl, time }: Write): Command => ({
   kind: 'create-in-order',
   path,
   value: form.value ?? '',
   isDirectory: isTrue(form.dir) === true,
-  deadlineMs: newDeadline(ttl, nowMs),
+  deadlineMs: deadlineAfter(ttl, time, 'create'),
 })
 
 function deleteOf({ path, form, compare }: Write): Command {
@@ -117,10 +127,11 @@ function deleteOf({ path, form, compare }: Write): Command {
   return { kind: 'delete', path, isDirectory: isTrue(form.dir) === true, isRecursive: isTrue(form.recursive) === true }
 }
 
-const newDeadline = (ttl: bigint | undefined, nowMs: number): DeadlineMs =>
-  ttl === undefined ? undefined : deadlineOf(ttl, nowMs, 'create')
-const changedDeadline = (ttl: bigint | undefined, nowMs: number): DeadlineMs =>
-  ttl === undefined ? undefined : deadlineOf(ttl, nowMs, 'update')
+/** etcd's overflow rules apply to the calendar time, and the deadline is stored in cluster time. */
+function deadlineAfter(ttl: bigint | undefined, { nowMs, offsetMs }: StoreTime, rule: DeadlineRule): DeadlineMs {
+  const calendarMs = ttl === undefined ? undefined : deadlineOf(ttl, nowMs + offsetMs, rule)
+  return calendarMs === undefined ? undefined : calendarMs - offsetMs
+}
 
 /** Parses a boolean field as Go does. Absent is false, and an invalid text gives undefined. */
 const isTrue = (text: ByteString | undefined): boolean | undefined =>

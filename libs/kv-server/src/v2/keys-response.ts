@@ -49,12 +49,16 @@ export function createKeysAnswers({ replica, bodies, sliced }: KeysAnswersOption
           return
         }
         case 'file':
-          exchange.respond(200, headOf(outcome.index, index, term), renderFile(outcome.node, path, replica.nowMs()))
+          exchange.respond(
+            200,
+            headOf(outcome.index, index, term),
+            renderFile(outcome.node, path, replica.nowMs(), replica.clockOffsetMs()),
+          )
           return
         case 'listing':
           sliced.send(
             exchange,
-            openListingBody(outcome, path, replica.nowMs()),
+            openListingBody(outcome, path, replica.nowMs(), replica.clockOffsetMs()),
             headOf(outcome.index, index, term),
             readAgain,
           )

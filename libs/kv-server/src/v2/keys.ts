@@ -48,7 +48,7 @@ const endsWithSlash = (key: ByteString): boolean => key.charCodeAt(key.length - 
 const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${key.slice(0, -1)}` : `/1${key}`)
 
 export function createKeys({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
-  const bodies = createEventBodies()
+  const bodies = createEventBodies(() => replica.clockOffsetMs())
   const answers = createKeysAnswers({ replica, bodies, sliced: createSlicedAnswers({ timers }) })
   const watches = createWatches({ replica, answers, bodies, timers })
 
@@ -192,7 +192,7 @@ function requestOf(
   const cause = query === '' ? undefined : addFields(form, query)
   if (cause !== undefined) return { kind: 'refused', code: 210, cause }
   if (form.value !== undefined) form.value = detached(form.value)
-  return parseKeysRequest(method, path, form, replica.nowMs())
+  return parseKeysRequest(method, path, form, { nowMs: replica.nowMs(), offsetMs: replica.clockOffsetMs() })
 }
 
 const isKeysMethod = (method: string): method is KeysMethod =>

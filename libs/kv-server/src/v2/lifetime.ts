@@ -6,11 +6,15 @@ import type { ByteString } from '@cluster/prelude'
 /** The longest difference of two times in signed 64-bit nanoseconds. */
 const differenceMaxMs = 9_223_372_036_854.775
 
-/** Renders a node's `expiration` and `ttl` fields, each with a leading comma. Empty for a node without a TTL. */
-export function renderLifetime(deadlineMs: DeadlineMs, nowMs: number): ByteString {
+/**
+ * Renders a node's `expiration` and `ttl` fields, each with a leading comma. Empty for a node without a TTL.
+ *
+ * @param offsetMs the replica's `clockOffsetMs`, which turns the deadline into a calendar time
+ */
+export function renderLifetime(deadlineMs: DeadlineMs, nowMs: number, offsetMs = 0): ByteString {
   if (deadlineMs === undefined) return ''
   const ttl = secondsLeft(deadlineMs, nowMs)
-  return `,"expiration":"${renderGoTime(deadlineMs, 0)}"${ttl === 0 ? '' : `,"ttl":${ttl}`}`
+  return `,"expiration":"${renderGoTime(deadlineMs + offsetMs, 0)}"${ttl === 0 ? '' : `,"ttl":${ttl}`}`
 }
 
 /** The remaining seconds, rounded up. After the deadline, the result is rounded toward zero. */

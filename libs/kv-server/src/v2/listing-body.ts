@@ -18,7 +18,7 @@ export interface SlicedBody {
 type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boolean }
 
 /** The answer to a read of `path`. */
-export function openListingBody(listing: Listing, path: StorePath, nowMs: number): SlicedBody {
+export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): SlicedBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'
   /** The JSON that follows a long value. */
@@ -52,12 +52,12 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
       key = `${parent.key}/${node.isNamePlain ? node.name : escapeGoJson(node.name)}`
     }
     if (node.value === undefined) {
-      text += `{${renderNodeStart(node, key, nowMs)}`
+      text += `{${renderNodeStart(node, key, nowMs, offsetMs)}`
       stack.push({ key, end: renderIndexes(node.modifiedIndex, node.createdIndex), hasNodes: false })
-    } else if (node.bytesLeft === 0) text += renderNode(node, key, nowMs)
+    } else if (node.bytesLeft === 0) text += renderNode(node, key, nowMs, offsetMs)
     else {
       text += `{"key":"${key}","value":"`
-      valueEnd = `"${renderLifetime(node.deadlineMs, nowMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+      valueEnd = `"${renderLifetime(node.deadlineMs, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
     }
   }
 

@@ -23,7 +23,7 @@ const set = (path: string, value: string, more: Partial<Extract<Command, { kind:
 })
 
 it('shows the old node beside the new one, in the order of etcd', () => {
-  expect(eventsOf(set('/1/a', '1'), set('/1/a', '<2>')).map(renderEvent)).toEqual([
+  expect(eventsOf(set('/1/a', '1'), set('/1/a', '<2>')).map((event) => renderEvent(event))).toEqual([
     '{"action":"set","node":{"key":"/a","value":"1","modifiedIndex":1,"createdIndex":1}}\n',
     '{"action":"set","node":{"key":"/a","value":"\\u003c2\\u003e","modifiedIndex":2,"createdIndex":2},' +
       '"prevNode":{"key":"/a","value":"1","modifiedIndex":1,"createdIndex":1}}\n',
@@ -40,7 +40,7 @@ it('does not say of an expired directory that it was one (ttl-expire-dir)', () =
 })
 
 it('is made once for all who are told, and long ones are the same memory', () => {
-  const bodies = createEventBodies()
+  const bodies = createEventBodies(() => 0)
   const [short, long] = eventsOf(set('/1/a', 'x'), set('/1/b', 'x'.repeat(20_000)))
   if (short === undefined || long === undefined) throw new Error('no events')
   expect(bodies.sharedOf(short)).toBe(bodies.textOf(short))
@@ -49,7 +49,7 @@ it('is made once for all who are told, and long ones are the same memory', () =>
 })
 
 it('is not kept when others were made since that take too much room', () => {
-  const bodies = createEventBodies(50_000)
+  const bodies = createEventBodies(() => 0, 50_000)
   const long = (name: string): Command => set(`/1/${name}`, 'x'.repeat(20_000))
   const events = eventsOf(long('a'), long('b'), long('c'))
   const made = new Map(events.map((event) => [event, bodies.sharedOf(event)]))

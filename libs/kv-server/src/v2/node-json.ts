@@ -1,5 +1,6 @@
 /**
  * Renders store nodes as JSON, with the fields in etcd's order (docs/rules/etcd-v2.md §1.8). Bodies end with a newline.
+ * `nowMs` and `offsetMs` are as in `renderLifetime`.
  */
 import { escapeGoJson } from '@cluster/go-text'
 import { clientPath, type StoreEvent, type StoreNode, type StorePath } from '@cluster/kv-store/v2'
@@ -10,17 +11,17 @@ import { renderLifetime } from './lifetime.ts'
 export const shownKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(clientPath(path)))
 
 /** Renders the response body for an event. */
-export function renderEvent(event: StoreEvent): ByteString {
+export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {
   const { action, path, node, previous, timeMs } = event
   const key = shownKey(path)
-  const now = node === undefined ? renderRemoved(event, key) : renderNode(node, key, timeMs)
-  const before = previous === undefined ? '' : `,"prevNode":${renderNode(previous, key, timeMs)}`
+  const now = node === undefined ? renderRemoved(event, key) : renderNode(node, key, timeMs, offsetMs)
+  const before = previous === undefined ? '' : `,"prevNode":${renderNode(previous, key, timeMs, offsetMs)}`
   return `{"action":"${action}","node":${now}${before}}\n`
 }
 
 /** Renders the response body for a read of one value. */
-export const renderFile = (node: StoreNode, path: StorePath, nowMs: number): ByteString =>
-  `{"action":"get","node":${renderNode(node, shownKey(path), nowMs)}}\n`
+export const renderFile = (node: StoreNode, path: StorePath, nowMs: number, offsetMs = 0): ByteString =>
+  `{"action":"get","node":${renderNode(node, shownKey(path), nowMs, offsetMs)}}\n`
 
 function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString): ByteString {
   // etcd omits `"dir":true` from the node of an expired directory: ttl-expire-dir.json.
@@ -29,12 +30,17 @@ function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString)
 }
 
 /** A node without its children. */
-export const renderNode = (node: StoreNode, key: ByteString, nowMs: number): ByteString =>
-  `{${renderNodeStart(node, key, nowMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+export const renderNode = (node: StoreNode, key: ByteString, nowMs: number, offsetMs: number): ByteString =>
+  `{${renderNodeStart(node, key, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
 
 /** Renders the JSON fields of a node that precede `nodes`. */
-export function renderNodeStart({ value, isPlain, deadlineMs }: StoreNode, key: ByteString, nowMs: number): ByteString {
-  const lifetime = renderLifetime(deadlineMs, nowMs)
+export function renderNodeStart(
+  { value, isPlain, deadlineMs }: StoreNode,
+  key: ByteString,
+  nowMs: number,
+  offsetMs: number,
+): ByteString {
+  const lifetime = renderLifetime(deadlineMs, nowMs, offsetMs)
   const named = key === '' ? '' : `"key":"${key}",`
   if (value === undefined) return `${named}"dir":true${lifetime}`
   return `${named}"value":"${isPlain ? value : escapeGoJson(value)}"${lifetime}`

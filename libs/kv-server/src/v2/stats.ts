@@ -26,7 +26,9 @@ export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): 
     exchange.method === 'GET' ? answer(exchange) : respondMethodNotAllowed(exchange, 'GET')
   const local = (timeMs: number): string => renderGoTime(timeMs, utcOffsetMinutes(timeMs))
   return {
-    self: onGet((exchange) => respondJson(exchange, 200, renderSelf(replica.status, name, replica.nowMs(), local))),
+    self: onGet((exchange) =>
+      respondJson(exchange, 200, renderSelf(replica.status, name, replica.nowMs() + replica.clockOffsetMs(), local)),
+    ),
     leader: onGet((exchange) => {
       const { status } = replica
       if (!status.isLeader) return respondMessage(exchange, 403, 'not current leader')

@@ -96,7 +96,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
 
   const compareWatchers = (): void => {
     for (const { naive, real } of watchers) {
-      expect(real.take().map(renderEvent)).toEqual(naive.take())
+      expect(real.take().map((event) => renderEvent(event))).toEqual(naive.take())
       expect([real.isOver, real.isOverrun]).toEqual([naive.isOver, naive.isOverrun])
     }
   }

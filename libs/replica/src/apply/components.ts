@@ -4,6 +4,7 @@ import { wasRemoved } from '../errors.ts'
 import { noTime, slowDisk } from '../problems.ts'
 import type { Opened } from '../threads/messages.ts'
 import { Applier } from './applier.ts'
+import { ClockSkews } from './clock-skews.ts'
 import { ConsensusLink } from './consensus-link.ts'
 import { ReplicaHealth } from './health.ts'
 import { AppliedMembership } from './membership.ts'
@@ -51,16 +52,17 @@ export function createComponents<Command, Outcome>(
     timeoutMs,
     onRemoved: () => timers.after(removedExitDelayMs, () => fail(wasRemoved())),
   })
+  const electorate = { self: () => identity().memberId, voters: () => membership.configuration.voters }
+  const clockOffsetMs = options.clockReset?.offsetMs ?? (() => 0)
+  const skews = new ClockSkews({ clock, nowMs: time.nowMs, ...electorate })
   const timeExchange = new TimeExchange({
     time,
     origin,
-    monotonicMs: () => clock.monotonicMs(),
+    clock,
+    clockOffsetMs,
     timers,
     isLeader,
-    isMajorityWith: (others) => {
-      const { voters } = membership.configuration
-      return 2 * voters.filter((id) => id === identity().memberId || others.has(id)).length > voters.length
-    },
+    ...electorate,
     send: (request) => link.trySend({ type: 'clock-request', request }),
     onWaiting: () => health.problems.note(noTime),
   })
@@ -113,5 +115,5 @@ export function createComponents<Command, Outcome>(
     minimumIndex: () => membership.lastAdditionIndex,
     hasEnded,
   })
-  return { link, time, timeExchange, health, membership, proposals, reads, applier, snapshots }
+  return { link, time, timeExchange, skews, clockOffsetMs, health, membership, proposals, reads, applier, snapshots }
 }

@@ -146,6 +146,14 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#parts.time.nowMs()
   }
 
+  clockOffsetMs(): number {
+    return this.#parts.clockOffsetMs()
+  }
+
+  majorityClockOffsetMs(): number | undefined {
+    return this.#parts.skews.majorityMs
+  }
+
   propose(command: Command, settle: (settled: Settled<Outcome>) => void): void {
     const { proposals, health } = this.#parts
     if (this.#state !== 'serving') proposals.refuse(settle, 'stopped')
@@ -300,8 +308,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case 'silent-members':
         membership.noteSilent(message.members)
         return
-      case 'peer-hash':
-        health.hashes.hear(message.from, message.hash)
+      case 'peer-report':
+        if (message.hash !== undefined) health.hashes.hear(message.from, message.hash)
+        if (message.skewMs !== undefined) this.#parts.skews.noteReport(message.from, message.skewMs)
         return
       case 'clock-request':
         link.trySend({ type: 'clock-response', to: message.from, response: timeExchange.answer(message.request) })
@@ -386,7 +395,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       this.#expiry?.look()
       this.#startup.resolve(this)
     })
-    if (this.members.length === 1 && this.#isLeader) timeExchange.know()
+    if (this.members.length === 1 && this.#isLeader) timeExchange.adoptWallClocks()
   }
 
   #shareTime(): void {
@@ -419,8 +428,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   #housekeeping(): void {
-    const { clock, measure, loopDelaySeconds } = this.#options
-    const { applier, health, link, membership, proposals, timeExchange } = this.#parts
+    const { clockReset, measure, loopDelaySeconds } = this.#options
+    const { applier, health, link, membership, proposals, skews, timeExchange } = this.#parts
     measure?.()
     health.metrics.state({
       appliedIndex: applier.index,
@@ -434,14 +443,15 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       membership.publish()
       timeExchange.ask()
       this.#shareTime()
-      health.problems.note(clockFindings(clock.nowMs() - this.nowMs()))
+      health.problems.note(clockFindings(skews, this.clockOffsetMs(), clockReset?.hint))
     }
     this.#scheduleHousekeeping()
     if (!membership.isPublished) return
     // During a restore the consensus thread's findings are not read, so they must not age out.
     if (!this.#isRestoring) health.problems.passSecond()
     health.compareHashes(this.opened.identity.memberId, membership.configuration.voters)
-    link.trySend({ type: 'health', problems: health.problemTexts, hash: health.hashes.own })
+    const skewMs = this.#state === 'serving' ? skews.ownMs : undefined
+    link.trySend({ type: 'health', problems: health.problemTexts, report: { hash: health.hashes.own, skewMs } })
   }
 
   /** Stops all timers, and fails all pending requests. */

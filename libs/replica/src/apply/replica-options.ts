@@ -11,6 +11,17 @@ import type { ExpectedIdentity } from './identity.ts'
 import type { WaitingLimits } from './proposals.ts'
 import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
 
+/**
+ * Lets an application correct a wrong cluster time. The cluster time itself never jumps, so deadlines and entries stay
+ * valid. Instead, the replicated state records how far it is from the true time.
+ */
+export type ClockReset = {
+  /** The recorded value of `majorityClockOffsetMs()`, as of the last applied entry; 0 if there is none. */
+  readonly offsetMs: () => number
+  /** Tells the operator how to record a new offset. */
+  readonly hint: string
+}
+
 export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: InPlaceCodec<Command>
@@ -18,6 +29,7 @@ export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
   readonly pipeline: Pipeline
   readonly snapshots: SnapshotFiles
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
+  readonly clockReset?: ClockReset | undefined
   readonly timers: Timers
   readonly log: Logger
   readonly meter: Meter

@@ -1,9 +1,12 @@
 /**
  * Synchronizes a member with the cluster time. The member asks the leader and measures the round trip, which bounds the
- * age of the answer. See docs/decisions/013-replication.md.
+ * age of the answer. At a cold start, when no member knows the time, the leader takes it from the wall clocks of a
+ * majority. See docs/decisions/013-replication.md.
  */
+import type { Clock } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import type { ClusterTime } from '../cluster-time.ts'
+import { majorityClock } from '../majority-clock.ts'
 import type { Timers } from '../timers.ts'
 import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 
@@ -11,20 +14,24 @@ export type TimeExchangeOptions = {
   readonly time: ClusterTime
   /** Identifies this process, so that answers to an earlier run are ignored. */
   readonly origin: number
-  readonly monotonicMs: () => number
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
+  /** See `ClockReset.offsetMs`. */
+  readonly clockOffsetMs: () => number
   readonly timers: Timers
   readonly isLeader: () => boolean
-  /** Whether this member and `others` are a majority of the voters. */
-  readonly isMajorityWith: (others: ReadonlySet<MemberId>) => boolean
+  readonly self: () => MemberId
+  readonly voters: () => readonly MemberId[]
   /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
-  readonly send: (question: ClockRequest) => void
+  readonly send: (request: ClockRequest) => void
   /** Called repeatedly when a start has waited long for the time. */
   readonly onWaiting: () => void
 }
 
 const askEveryMs = 100
-/** A starting leader asks the others this many times before it may fall back to its own wall clock. */
+/** A starting leader asks the others this many times before it may fall back to the wall clocks. */
 const asksOfLeader = 3
+/** A leader whose majority disagrees about the time waits this long for the remaining voters. */
+const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
 export class TimeExchange {
@@ -32,8 +39,8 @@ export class TimeExchange {
   #start: { readonly answerMsMax: number; readonly onKnown: () => void } | undefined
   #isKnown = false
   #asks = 0
-  /** Members whose latest answer was that they do not know the time. */
-  readonly #unknowing = new Set<MemberId>()
+  /** For each member that does not know the cluster time: a lower bound of its wall clock minus the local monotonic clock. */
+  readonly #wallClocks = new Map<MemberId, number>()
   #cancel: (() => void) | undefined
 
   constructor(options: TimeExchangeOptions) {
@@ -56,19 +63,29 @@ export class TimeExchange {
   }
 
   readonly #askAgain = (): void => {
-    const { isLeader, isMajorityWith, timers, onWaiting } = this.#options
-    if (isLeader() && this.#asks >= asksOfLeader && isMajorityWith(this.#unknowing)) {
-      this.know()
-      return
-    }
+    const { isLeader, timers, onWaiting } = this.#options
+    if (isLeader() && this.#asks >= asksOfLeader && this.adoptWallClocks()) return
     this.#asks += 1
     if (this.#asks > asksUntilProblem) onWaiting()
     this.ask()
     this.#cancel = timers.after(askEveryMs, this.#askAgain)
   }
 
-  /** Accepts this member's current time as the cluster time. */
-  know(): void {
+  /** Takes the cluster time from the wall clocks of a majority. Returns false if more answers are needed. */
+  adoptWallClocks(): boolean {
+    const { time, clock, clockOffsetMs, self, voters } = this.#options
+    const monotonicMs = clock.monotonicMs()
+    const readingsMs = voters().flatMap((voter) =>
+      voter === self() ? clock.nowMs() - monotonicMs : (this.#wallClocks.get(voter) ?? []),
+    )
+    const majority = majorityClock(readingsMs, voters().length)
+    if (majority === undefined || (!majority.isConclusive && this.#asks < asksForMissingClocks)) return false
+    time.follow(monotonicMs + majority.readingMs - clockOffsetMs(), 0)
+    this.#markKnown()
+    return true
+  }
+
+  #markKnown(): void {
     const start = this.#start
     this.stop()
     this.#isKnown = true
@@ -78,29 +95,32 @@ export class TimeExchange {
   /** Discards the answers collected under the previous leader. */
   noteNewLeader(): void {
     this.#asks = 0
-    this.#unknowing.clear()
+    this.#wallClocks.clear()
   }
 
   ask(): void {
-    const { origin, monotonicMs, send } = this.#options
-    if (!this.#isSource) send({ origin, askedMs: monotonicMs() })
+    const { origin, clock, send } = this.#options
+    if (!this.#isSource) send({ origin, askedMs: clock.monotonicMs() })
   }
 
   answer({ origin, askedMs }: ClockRequest): ClockResponse {
-    return { origin, askedMs, timeMs: this.#isKnown ? this.#options.time.nowMs() : undefined }
+    const { time, clock } = this.#options
+    return this.#isKnown ? { origin, askedMs, timeMs: time.nowMs() } : { origin, askedMs, wallMs: clock.nowMs() }
   }
 
-  hear(member: MemberId, { origin, askedMs, timeMs }: ClockResponse): void {
-    const { time, monotonicMs } = this.#options
+  hear(member: MemberId, { origin, askedMs, timeMs, wallMs }: ClockResponse): void {
+    const { time, clock } = this.#options
     if (origin !== this.#options.origin || this.#isSource) return
     if (timeMs === undefined) {
-      this.#unknowing.add(member)
+      // An older version sends no wall clock. A delayed answer gives a lower bound, so the highest one is kept.
+      const readingMs = (wallMs ?? clock.nowMs()) - clock.monotonicMs()
+      this.#wallClocks.set(member, Math.max(readingMs, this.#wallClocks.get(member) ?? readingMs))
       return
     }
-    this.#unknowing.delete(member)
-    const tookMs = monotonicMs() - askedMs
+    this.#wallClocks.delete(member)
+    const tookMs = clock.monotonicMs() - askedMs
     time.follow(timeMs, tookMs)
-    if (this.#start !== undefined && tookMs <= this.#start.answerMsMax) this.know()
+    if (this.#start !== undefined && tookMs <= this.#start.answerMsMax) this.#markKnown()
   }
 
   get #isSource(): boolean {

@@ -175,8 +175,8 @@ export class RaftDriver {
         this.#snapshotReceiver.onPart(message)
         return
       case 'alive':
-        if (message.hash && this.#membership.others.includes(from))
-          toApply.send({ type: 'peer-hash', from, hash: message.hash })
+        if (this.#membership.others.includes(from))
+          toApply.send({ type: 'peer-report', from, hash: message.hash, skewMs: message.skewMs })
         return
       case 'excluded':
         if (this.#believes(from, message.why)) toApply.send({ type: 'excluded', why: message.why })
@@ -242,7 +242,7 @@ export class RaftDriver {
         return
       case 'health':
         this.#health.problems = message.problems
-        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, hash: message.hash })
+        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, ...message.report })
         // A single member has no ticks to trigger the report.
         if (this.#membership.isAlone) this.#health.report()
         return

@@ -10,9 +10,9 @@ import type {
   ClockResponse,
   Exclusion,
   MembershipView,
+  PeerReport,
   SnapshotPart,
   SnapshotRequest,
-  StateHash,
 } from '../transport/peers.ts'
 
 /** From the apply thread to the consensus thread. */
@@ -23,7 +23,7 @@ export type ApplyToConsensus =
   | { readonly type: 'read-index' }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   /** Sent once a second. */
-  | { readonly type: 'health'; readonly problems: readonly string[]; readonly hash: StateHash | undefined }
+  | { readonly type: 'health'; readonly problems: readonly string[]; readonly report: PeerReport }
   /** Sent once a second while the member serves, so that the consensus thread can tell the age of a proposal. */
   | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
   | { readonly type: 'clock-request'; readonly request: ClockRequest }
@@ -49,7 +49,7 @@ export type ConsensusToApply =
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
   /** The members that have sent nothing for some seconds. Sent when the list changes. */
   | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }
-  | { readonly type: 'peer-hash'; readonly from: MemberId; readonly hash: StateHash }
+  | ({ readonly type: 'peer-report'; readonly from: MemberId } & PeerReport)
   | { readonly type: 'clock-request'; readonly from: MemberId; readonly request: ClockRequest }
   | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
   | { readonly type: 'snapshot-request'; readonly request: SnapshotRequest }

@@ -17,7 +17,7 @@ export type PeerMessage =
    * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
    * election.
    */
-  | { readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly hash?: StateHash | undefined }
+  | ({ readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId } & PeerReport)
   /** See consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
@@ -25,8 +25,18 @@ export type PeerMessage =
 /** Identifies the requesting process, and carries its monotonic clock at the time of the request. */
 export type ClockRequest = { readonly origin: number; readonly askedMs: number }
 
-/** Echoes the request, with the cluster time unless the responder does not know it yet. */
-export type ClockResponse = ClockRequest & { readonly timeMs?: number | undefined }
+/** Echoes the request, with the cluster time, or with the responder's wall clock if it does not know the time yet. */
+export type ClockResponse = ClockRequest & {
+  readonly timeMs?: number | undefined
+  readonly wallMs?: number | undefined
+}
+
+/** The values that members compare with each other. */
+export type PeerReport = {
+  readonly hash?: StateHash | undefined
+  /** The sender's wall clock minus the cluster time. Absent until the sender serves. */
+  readonly skewMs?: number | undefined
+}
 
 /** The hash of the state after the entry at `index`. */
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }

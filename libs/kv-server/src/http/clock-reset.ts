@@ -1,0 +1,22 @@
+/** `POST /clock/reset`, which etcd lacks: see `resetClock`. It needs the role root. */
+import { byteStringOf, describeError, isClusterError } from '@cluster/prelude'
+import type { Replica } from '../replica/replica.ts'
+import { resetClock } from '../replica/reset-clock.ts'
+import type { ApiPart, Authorizer } from './api-ports.ts'
+import { respondJson, respondMessage, respondMethodNotAllowed, respondNoPermission } from './plain-answers.ts'
+
+export function createClockReset(replica: Replica, authorizer: Authorizer): ApiPart {
+  return (exchange) => {
+    if (exchange.method !== 'POST') return respondMethodNotAllowed(exchange, 'POST')
+    authorizer.check(exchange, { kind: 'root' }, (permission) => {
+      if (permission !== 'allowed') return respondNoPermission(exchange, permission)
+      resetClock(replica).then(
+        (movedMs) => respondJson(exchange, 200, `${JSON.stringify({ movedMs })}\n`),
+        (error: unknown) => {
+          const status = isClusterError(error, 'kv-server/clocks-disagree') ? 409 : 500
+          respondMessage(exchange, status, byteStringOf(describeError(error).join('; ')))
+        },
+      )
+    })
+  }
+}

@@ -1,0 +1,24 @@
+/** The way back from a wrong cluster time. */
+import { KvServerError } from '../errors.ts'
+import { clockOffsetCommand } from './clock-offset.ts'
+import { commit } from './commit.ts'
+import type { Replica } from './replica.ts'
+
+/**
+ * Sets the time that the store shows, and continues from at a cold start, to the wall clocks of a majority. Every key keeps
+ * its remaining TTL.
+ *
+ * @returns by how many milliseconds the time has moved; negative if it was ahead
+ * @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
+ */
+export async function resetClock(replica: Replica): Promise<number> {
+  const majorityMs = replica.majorityClockOffsetMs()
+  if (majorityMs === undefined) {
+    throw new KvServerError('kv-server/clocks-disagree', 'no majority of the members agrees on the time', {
+      hint: 'set their clocks, start the members that are down, and try again',
+    })
+  }
+  const [beforeMs, offsetMs] = [replica.clockOffsetMs(), Math.round(majorityMs)]
+  await commit(replica, clockOffsetCommand(offsetMs))
+  return offsetMs - beforeMs
+}
