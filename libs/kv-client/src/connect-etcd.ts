@@ -1,8 +1,10 @@
 /** Connects to an etcd, and detects whether to use its v2 or its v3 API. */
+
 import { checkSignal, type Kv, KvError } from '@cluster/kv'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { connectEtcd2, type EtcdConnectOptions, type EtcdStore } from './connect.ts'
+import { connectEtcd2 } from './connect.ts'
+import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 import { reportMembers } from './report-members.ts'
 import { unlessAborted } from './unless-aborted.ts'
 

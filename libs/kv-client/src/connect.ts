@@ -1,49 +1,11 @@
 /** Connects to an etcd by its v2 API. */
-import { type ClientTls, createHttpClient, type HttpClient } from '@cluster/http'
-import { checkPrefix, type Key, type Kv } from '@cluster/kv'
-import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createEndpoints } from './endpoints.ts'
+
+import { createHttpClient } from '@cluster/http'
+import { createClientContext, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpoint } from './exchange.ts'
-import { followMembers, type KnownMembers, listClientUrls } from './follow-members.ts'
-
-export type EtcdConnectOptions = {
-  /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
-  readonly endpoints: readonly string[]
-  /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
-  readonly members?: KnownMembers | undefined
-  /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
-  readonly prefix?: Key
-  readonly username?: string | undefined
-  readonly password?: string | undefined
-  /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
-  readonly tls?: ClientTls | undefined
-  /** Connect through this Unix socket, such as the local end of an SSH tunnel. */
-  readonly socketPath?: string | undefined
-  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
-  readonly requestTimeoutMs?: number
-  /**
-   * How often an idle watch checks that its server is alive. Default 1000. Keep this plus the request timeout well
-   * below the TTLs in the store: a store that stalls for longer expires keys when it resumes, and a watch that missed
-   * the stall would report their owners as lost.
-   */
-  readonly probeMs?: number
-  /** Default: the system's clock and random source. */
-  readonly clock?: Clock | undefined
-  readonly random?: Random | undefined
-  readonly log?: Logger | undefined
-}
-
-/** A `Kv` backed by etcd. Dispose of it to close its connections. */
-export type EtcdStore = Kv &
-  AsyncDisposable &
-  Pick<HttpClient, 'addresses'> & {
-    /** The API in use, for hints that name a command. `v2` until it has been detected. */
-    readonly api: () => 'v2' | 'v3'
-    /** Checks the health of one endpoint. Throws as `get`. */
-    readonly check: (endpoint: string) => Promise<void>
-  }
+import { followMembers, listClientUrls } from './follow-members.ts'
+import { basicAuthorization } from './redirects.ts'
 
 /**
  * Connects to an etcd by its v2 API. Connections open with the first request. `addresses` returns the IP addresses that
@@ -51,36 +13,17 @@ export type EtcdStore = Kv &
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd2({
-  endpoints,
-  members,
-  prefix = '/',
-  username,
-  password = '',
-  tls,
-  socketPath,
-  requestTimeoutMs = 1000,
-  probeMs = 1000,
-  clock = systemClock,
-  random = systemRandom,
-  log = silentLogger,
-}: EtcdConnectOptions): EtcdStore {
-  checkPrefix(prefix)
-  const scored = createEndpoints(endpoints, clock, random)
-  const http = createHttpClient({ tls, log })
-  const client: HttpClient =
-    socketPath === undefined ? http : { ...http, fetch: (request) => http.fetch({ ...request, socketPath }) }
-  const authorization =
-    username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
-  const connection = { client, endpoints: scored, requestTimeoutMs, authorization, log }
-  const kv = createEtcd2Kv({ connection, clock, random, root: prefix, probeMs })
+export function connectEtcd2(options: EtcdConnectOptions): EtcdStore {
+  const context = createClientContext(options)
+  const client = createHttpClient(context)
+  const connection = { ...context, client, authorization: basicAuthorization(context) }
   const closing = new AbortController()
-  if (members !== undefined) {
+  if (options.members !== undefined) {
     const list = () => listClientUrls(connection, closing.signal)
-    void followMembers({ ...members, endpoints: scored, list, clock, random, log }, closing.signal)
+    void followMembers({ ...context, ...options.members, list }, closing.signal)
   }
   return {
-    ...kv,
+    ...createEtcd2Kv(connection),
     api: () => 'v2',
     check: (endpoint) => checkEndpoint(connection, endpoint),
     addresses: client.addresses,

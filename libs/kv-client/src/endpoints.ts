@@ -20,8 +20,7 @@ export type Endpoints = {
   readonly answeredAtMs: (endpoint: Endpoint) => number
 }
 
-const backoffInitialMs = 200
-const backoffMaxMs = 10_000
+const backoff = { initialMs: 200, maxMs: 10_000 }
 
 /**
  * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
@@ -29,9 +28,7 @@ const backoffMaxMs = 10_000
  */
 export function createEndpoints(urls: readonly string[], clock: Clock, random: Random): Endpoints {
   let all = [...new Set(urls.map(parseEndpoint))]
-  if (all.length === 0) {
-    throw new KvClientError('kv-client/invalid-endpoint', 'no endpoint of the store was given', { hint: endpointHint })
-  }
+  if (all.length === 0) throw invalidEndpoint('no endpoint of the store was given')
   const resting = new Map<Endpoint, { readonly failures: number; readonly untilMs: number }>()
   const answered = new Map<Endpoint, number>()
   const first = Math.floor(random.next() * all.length)
@@ -59,32 +56,33 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
     answeredAtMs: (endpoint) => answered.get(endpoint) ?? Number.NEGATIVE_INFINITY,
     failed: (endpoint) => {
       const failures = (resting.get(endpoint)?.failures ?? 0) + 1
-      const restMs = jitteredBackoffMs({ initialMs: backoffInitialMs, maxMs: backoffMaxMs }, failures - 1, random)
+      const restMs = jitteredBackoffMs(backoff, failures - 1, random)
       resting.set(endpoint, { failures, untilMs: clock.monotonicMs() + restMs })
     },
   }
 }
 
-const endpointHint = 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379'
+/** The hint of every `kv-client/invalid-endpoint` error about the form of a URL. */
+export const endpointHint = 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379'
+
+const invalidEndpoint = (message: string, hint = endpointHint): KvClientError =>
+  new KvClientError('kv-client/invalid-endpoint', message, { hint })
+
+/** Parses an http or https URL without credentials. @param invalid creates the error to throw */
+export function parseEndpointUrl(text: string, invalid: (message: string, hint?: string) => Error): URL {
+  if (!URL.canParse(text)) throw invalid(`the endpoint ${JSON.stringify(text)} is not a URL`)
+  const url = new URL(text)
+  if (!/^https?:$/.test(url.protocol)) throw invalid(`the endpoint ${JSON.stringify(text)} is neither http nor https`)
+  if (url.username === '' && url.password === '') return url
+  // This error does not quote the URL, because it contains a password.
+  throw invalid(
+    `the endpoint at ${url.host} contains a user name or password`,
+    'give user name and password on their own',
+  )
+}
 
 function parseEndpoint(text: string): Endpoint {
-  const invalid = (why: string): KvClientError =>
-    new KvClientError('kv-client/invalid-endpoint', `the endpoint ${JSON.stringify(text)} ${why}`, {
-      hint: endpointHint,
-    })
-  if (!URL.canParse(text)) throw invalid('is not a URL')
-  const url = new URL(text)
-  if (url.protocol !== 'http:' && url.protocol !== 'https:') throw invalid('is neither http nor https')
-  // This error does not quote the URL, because it contains a password.
-  if (url.username !== '' || url.password !== '') {
-    throw new KvClientError(
-      'kv-client/invalid-endpoint',
-      `the endpoint at ${url.host} contains a user name or password`,
-      {
-        hint: 'give user name and password on their own',
-      },
-    )
-  }
-  if (url.pathname !== '/' || url.search !== '' || url.hash !== '') throw invalid('has more than host and port')
-  return url.origin
+  const { origin, pathname, search, hash } = parseEndpointUrl(text, invalidEndpoint)
+  if (pathname === '/' && search === '' && hash === '') return origin
+  throw invalidEndpoint(`the endpoint ${JSON.stringify(text)} has more than host and port`)
 }

@@ -1,3 +1,4 @@
+import { type Key, KvError } from '@cluster/kv'
 import { ClusterError } from '@cluster/prelude'
 
 /**
@@ -21,3 +22,13 @@ export type KvClientErrorCode =
 export class KvClientError extends ClusterError<KvClientErrorCode> {
   override readonly name: string = 'KvClientError'
 }
+
+/** The error of a `Kv` call whose signal fired. */
+export const abortedError = (cause?: unknown): KvError =>
+  new KvError('kv/aborted', 'the caller gave up the request', { cause })
+
+/** The error of a put to a key that has a value as an ancestor. */
+export const ancestorIsValueError = (key: Key, ancestor: Key): KvError =>
+  new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
+    hint: 'choose another key, or remove that value',
+  })

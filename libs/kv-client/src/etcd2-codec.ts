@@ -1,6 +1,7 @@
 /** Converts nodes and events of the v2 API to the entries and events of the `Kv` port. Pure. */
+
 import { isBelow, type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
-import type { KeysResponse, V2Node } from './v2-response.ts'
+import type { KeysEvent, V2Node } from './v2-response.ts'
 
 /** The entries of all leaves below a node. */
 export function entriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
@@ -27,7 +28,7 @@ export function entryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
  * Converts a v2 watch response to an event below `prefix`; `undefined` if it affects no value there. Keys include the
  * client's namespace.
  */
-export function eventOf(answer: KeysResponse & { kind: 'done' }, prefix: Key): KvEvent | undefined {
+export function eventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
   const { action, node, previous } = answer
   const revision = toRevision(node.modifiedIndex)
   const { key } = node

@@ -8,7 +8,7 @@ import {
   checkPrefix,
   checkSignal,
   checkWatch,
-  compareKeys,
+  compareEntries,
   type DeleteOptions,
   type Key,
   type Kv,
@@ -24,41 +24,31 @@ import {
   toRevision,
   toWellFormed,
 } from '@cluster/kv'
-import { type Clock, err, ok, type Random, type Result } from '@cluster/prelude'
+import { err, ok, type Result } from '@cluster/prelude'
+import { ancestorIsValueError } from './errors.ts'
 import { entriesOf, entryOf } from './etcd2-codec.ts'
-import { type Connection, type EndpointResponse, exchange, invalidAnswer, refusedBy } from './exchange.ts'
+import { type Connection, type Exchange, exchange, invalidAnswer, refusedBy } from './exchange.ts'
 import { createRefreshCheck } from './refresh-support.ts'
-import type { KeysResponse, V2Node } from './v2-response.ts'
+import type { KeysError, V2Node } from './v2-response.ts'
 import { watchLoop } from './watch-loop.ts'
-
-export type Etcd2Options = {
-  readonly connection: Connection
-  readonly clock: Clock
-  readonly random: Random
-  /** The namespace of all keys; `/` for the whole store. */
-  readonly root: Key
-  readonly probeMs: number
-}
 
 /** etcd rejects a form body above 10 MiB. */
 const formSizeBytesMax = 10 * 1024 * 1024
 
+/** etcd's error codes (docs/rules/etcd-v2.md §1.10). */
+const [keyNotFound, compareFailed, notAFile, notADirectory, keyExists, unauthorized] = [100, 101, 102, 104, 105, 110]
+
 /** Creates a `Kv` on a v2 connection. */
-export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd2Options): Kv {
+export function createEtcd2Kv(connection: Connection): Kv {
+  const { root } = connection
   const canRefresh = createRefreshCheck(connection)
   let clusterId: string | undefined
   const onWire = (key: Key): Key => (root === '/' ? key : key === '/' ? root : root + key)
   const fromWire = (key: Key): Key => (root === '/' ? key : key === root ? '/' : key.slice(root.length))
   const pathOf = (key: Key): string => `/v2/keys${escapeKey(onWire(key))}`
 
-  const ask = async (
-    method: 'GET' | 'PUT' | 'DELETE',
-    target: string,
-    signal: AbortSignal | undefined,
-    fields?: Fields,
-  ): Promise<EndpointResponse> => {
-    const form = fields === undefined ? {} : { form: renderForm(fields) }
-    const answered = await exchange(connection, { method, target, signal, ...form })
+  const ask = async (method: Exchange['method'], target: string, signal?: AbortSignal, form?: string) => {
+    const answered = await exchange(connection, { method, target, signal, form })
     clusterId = answered.clusterId ?? clusterId
     return answered
   }
@@ -76,39 +66,33 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     return node === undefined || node.isDirectory ? undefined : entryOf(node, fromWire)
   }
 
-  /**
-   * etcd ignores an empty `prevValue`, so compare the revision instead. Fails with the current entry if that is not
-   * empty.
-   */
-  const revisionIfEmpty = async (
-    key: Key,
-    signal: AbortSignal | undefined,
-  ): Promise<Result<Precondition, KvEntry | undefined>> => {
-    const node = await read(key, signal)
-    if (node?.isDirectory === true) throw namesDirectory(key)
-    const entry = node === undefined ? undefined : entryOf(node, fromWire)
-    return entry?.value === '' ? ok({ kind: 'revision', revision: entry.revision }) : err(entry)
-  }
-
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, ttlSeconds, isRefresh, signal } = options
     if (onlyIf?.kind === 'revision' && onlyIf.revision === 0) return conflict(key, await readEntry(key, signal))
     if (onlyIf?.kind === 'value' && onlyIf.value === '') {
-      const compared = await revisionIfEmpty(key, signal)
-      if (!compared.ok) return conflict(key, compared.error)
-      return put(key, value, { ...options, onlyIf: compared.value })
+      // etcd ignores an empty `prevValue`, so compare the revision instead.
+      const node = await read(key, signal)
+      if (node?.isDirectory === true) throw namesDirectory(key)
+      const entry = node && entryOf(node, fromWire)
+      if (entry?.value !== '') return conflict(key, entry)
+      return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
     }
-    const ttl: Fields = ttlSeconds === undefined ? [] : [['ttl', String(ttlSeconds)]]
-    const what: Fields =
-      isRefresh === true && (await canRefresh(signal)) ? [['refresh', 'true']] : [['value', toWellFormed(value)]]
-    const fields: Fields = [...what, ...ttl, ...conditionFields(onlyIf)]
-    const { answer, endpoint } = await ask('PUT', pathOf(key), signal, fields)
+    const content = isRefresh === true && (await canRefresh(signal)) ? 'refresh=true' : `value=${escapeValue(value)}`
+    const form = [content, ttlSeconds && `ttl=${ttlSeconds}`, conditionOf(onlyIf)].filter(Boolean).join('&')
+    if (form.length > formSizeBytesMax) {
+      const message = `the value is ${form.length} bytes long when encoded, etcd takes ${formSizeBytesMax}`
+      throw new KvError('kv/refused', message, { hint: 'store less in one key' })
+    }
+    const { answer, endpoint } = await ask('PUT', pathOf(key), signal, form)
     if (answer.kind === 'done') {
       // etcd accepts an update of a directory with an empty value, and changes only its TTL.
       if (answer.node.isDirectory) throw namesDirectory(key)
       return ok(revisionOf(answer.node, endpoint))
     }
-    return failedPut(key, answer, endpoint, fromWire)
+    if ([keyNotFound, compareFailed, keyExists].includes(answer.errorCode)) return conflict(key, undefined)
+    if (answer.errorCode === notAFile) throw namesDirectory(key)
+    if (answer.errorCode === notADirectory) throw ancestorIsValueError(key, fromWire(answer.cause))
+    throw refused(answer, endpoint)
   }
 
   const remove = async (key: Key, options: DeleteOptions): Promise<Result<Revision, Conflict>> => {
@@ -118,16 +102,14 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
       return conflict(key, await readEntry(key, signal))
     }
     if (onlyIf?.kind === 'value' && onlyIf.value === '') {
-      const node = await read(key, signal)
-      const entry = node === undefined || node.isDirectory ? undefined : entryOf(node, fromWire)
+      const entry = await readEntry(key, signal)
       if (entry?.value !== '') return conflict(key, entry)
       return remove(key, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
     }
-    const query = renderFields(onlyIf?.kind === 'present' ? [] : conditionFields(onlyIf))
+    const query = onlyIf?.kind === 'present' ? '' : conditionOf(onlyIf)
     const { answer, endpoint } = await ask('DELETE', query === '' ? pathOf(key) : `${pathOf(key)}?${query}`, signal)
     if (answer.kind === 'done') return ok(revisionOf(answer.node, endpoint))
-    // Error 101: the comparison failed. Error 102: the key is a directory, not an entry.
-    if (isNothingThere(answer) || answer.errorCode === 101 || answer.errorCode === 102) return conflict(key, undefined)
+    if (isNothingThere(answer) || [compareFailed, notAFile].includes(answer.errorCode)) return conflict(key, undefined)
     throw refused(answer, endpoint)
   }
 
@@ -145,8 +127,7 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
       const { answer, endpoint } = await ask('GET', `${pathOf(prefix)}?recursive=true&quorum=true`, signal)
       if (answer.kind === 'refused' && !isNothingThere(answer)) throw refused(answer, endpoint)
       const entries = answer.kind === 'done' ? entriesOf(answer.node, fromWire) : []
-      const sorted = [...entries].sort((left, right) => compareKeys(left.key, right.key))
-      return { revision: toRevision(answer.index), entries: sorted }
+      return { revision: toRevision(answer.index), entries: entries.toSorted(compareEntries) }
     },
     get: async (key, signal) => {
       checkKey(key)
@@ -168,18 +149,9 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
     },
     watch: async function* (prefix, after, signal) {
       checkWatch(prefix, after, signal)
-      const options = {
-        connection,
-        clock,
-        random,
-        path: pathOf(prefix),
-        prefix: onWire(prefix),
-        after,
-        probeMs,
-        signal,
-      }
+      const options = { ...connection, path: pathOf(prefix), wirePrefix: onWire(prefix), after, signal, clusterId }
       try {
-        for await (const events of watchLoop({ ...options, clusterId })) {
+        for await (const events of watchLoop(options)) {
           yield events.map((event): KvEvent => ({ ...event, key: fromWire(event.key) }))
         }
       } catch (error) {
@@ -189,78 +161,21 @@ export function createEtcd2Kv({ connection, clock, random, root, probeMs }: Etcd
   }
 }
 
-type Fields = readonly (readonly [name: string, value: string])[]
-
-const renderFields = (fields: Fields): string =>
-  fields.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
-
-function renderForm(fields: Fields): string {
-  const form = renderFields(fields)
-  if (form.length > formSizeBytesMax) {
-    throw new KvError(
-      'kv/refused',
-      `the value is ${form.length} bytes long when encoded, etcd takes ${formSizeBytesMax}`,
-      {
-        hint: 'store less in one key',
-      },
-    )
-  }
-  return form
+/** A precondition as a parameter of a form or query; empty if there is none. */
+function conditionOf(onlyIf: Precondition | undefined): string {
+  if (onlyIf === undefined) return ''
+  if (onlyIf.kind === 'value') return `prevValue=${escapeValue(onlyIf.value)}`
+  return onlyIf.kind === 'revision' ? `prevIndex=${onlyIf.revision}` : `prevExist=${onlyIf.kind === 'present'}`
 }
 
-function conditionFields(onlyIf: Precondition | undefined): Fields {
-  switch (onlyIf?.kind) {
-    case undefined:
-      return []
-    case 'absent':
-      return [['prevExist', 'false']]
-    case 'present':
-      return [['prevExist', 'true']]
-    case 'value':
-      return [['prevValue', toWellFormed(onlyIf.value)]]
-    case 'revision':
-      return [['prevIndex', String(onlyIf.revision)]]
-    default:
-      return onlyIf satisfies never
-  }
-}
+const escapeValue = (value: string): string => encodeURIComponent(toWellFormed(value))
+const escapeKey = (key: Key): string => key.split('/').map(encodeURIComponent).join('/')
 
-const escapeKey = (key: Key): string =>
-  key
-    .split('/')
-    .map((part) => encodeURIComponent(part))
-    .join('/')
-
-type Refused = KeysResponse & { readonly kind: 'refused' }
-
-/** Error 100: key not found. Error 104: an ancestor is not a directory. In both cases the key does not exist. */
-const isNothingThere = (answer: Refused): boolean => answer.errorCode === 100 || answer.errorCode === 104
+/** Whether the key does not exist: it was not found, or one of its ancestors is a value. */
+const isNothingThere = ({ errorCode }: KeysError): boolean => errorCode === keyNotFound || errorCode === notADirectory
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
-
-/** Converts the etcd error of a put to a conflict, or throws it. */
-function failedPut(
-  key: Key,
-  answer: Refused,
-  endpoint: string,
-  fromWire: (key: Key) => Key,
-): Result<Revision, Conflict> {
-  switch (answer.errorCode) {
-    case 100:
-    case 101:
-    case 105:
-      return conflict(key, undefined)
-    case 102:
-      throw namesDirectory(key)
-    case 104:
-      throw new KvError('kv/invalid-key', `key ${key} leads through the value ${fromWire(answer.cause)}`, {
-        hint: 'choose another key, or remove that value',
-      })
-    default:
-      throw refused(answer, endpoint)
-  }
-}
 
 const namesDirectory = (key: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
@@ -270,7 +185,7 @@ function revisionOf(node: V2Node, endpoint: string): Revision {
   return toRevision(node.modifiedIndex)
 }
 
-function refused(answer: Refused, endpoint: string): KvError {
-  const hint = answer.errorCode === 110 ? 'check user, password and the rights of the user' : undefined
+function refused(answer: KeysError, endpoint: string): KvError {
+  const hint = answer.errorCode === unauthorized ? 'check user, password and the rights of the user' : undefined
   return refusedBy(endpoint, answer, hint)
 }

@@ -12,30 +12,27 @@ import {
   readText,
   wasNotSent,
 } from '@cluster/http'
-import { KvError } from '@cluster/kv'
-import { isClusterError, type Logger } from '@cluster/prelude'
-import type { Endpoint, Endpoints } from './endpoints.ts'
-import { type Attempt, failOver } from './failover.ts'
+import { KvError, type KvErrorCode } from '@cluster/kv'
+import { isClusterError } from '@cluster/prelude'
+import type { ClientContext } from './connect-options.ts'
+import type { Endpoint } from './endpoints.ts'
+import { abortedError } from './errors.ts'
+import { type Attempt, allEndpointsFailed, failOver } from './failover.ts'
 import { answerSizeBytesMax } from './limits.ts'
 import { fetchWithRedirects } from './redirects.ts'
-import { decodeKeysResponse, type KeysResponse } from './v2-response.ts'
+import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
 
-/** What all requests of one client share. */
-export type Connection = {
-  readonly client: HttpClient
-  readonly endpoints: Endpoints
-  readonly requestTimeoutMs: number
-  /** The value of the `Authorization` header. */
-  readonly authorization: string | undefined
-  readonly log: Logger
-}
+/** What all v2 requests of one client share. `authorization` is the value of that header. */
+export type Connection = ClientContext & { readonly client: HttpClient; readonly authorization: string | undefined }
 
 export type Exchange = {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE'
   /** The escaped path and query. */
   readonly target: string
   /** A URL-encoded request body. */
-  readonly form?: string
+  readonly form?: string | undefined
+  /** The longest pause within the response body. Default: the request timeout. */
+  readonly idleTimeoutMs?: number
   readonly signal?: AbortSignal | undefined
 }
 
@@ -51,7 +48,7 @@ export type EndpointResponse = {
  * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/aborted`
  */
 export async function exchange(connection: Connection, request: Exchange): Promise<EndpointResponse> {
-  const { endpoints, requestTimeoutMs, log } = connection
+  const { endpoints, log } = connection
   const isWrite = request.method === 'PUT' || request.method === 'DELETE'
   const result = await failOver(endpoints, { isIdempotent: !isWrite }, async (endpoint) => {
     const attempt = await tryEndpoint(connection, endpoint, request)
@@ -63,7 +60,7 @@ export async function exchange(connection: Connection, request: Exchange): Promi
     return attempt
   })
   if (result.ok) return result.value
-  throw result.error.ambiguous ?? allEndpointsFailed(result.error.failures, endpoints.all, requestTimeoutMs)
+  throw result.error.ambiguous ?? allEndpointsFailed(result.error.failures, connection)
 }
 
 /** Checks the health of one endpoint with a local read, which puts no load on the other members. */
@@ -80,8 +77,7 @@ async function tryEndpoint(
   let response: FetchResponse
   let text: string
   try {
-    const idleTimeoutMs = connection.requestTimeoutMs
-    response = await fetchFrom(connection, endpoint, { ...request, idleTimeoutMs })
+    response = await fetchFrom(connection, endpoint, request)
     text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
   } catch (error) {
     return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !wasNotSent(error) }
@@ -111,74 +107,53 @@ const remedies: ReadonlyMap<string, string> = new Map([
   ['etcdserver: request is too large', 'store less in one key'],
 ])
 
-type Refused = KeysResponse & { readonly kind: 'refused' }
-
-const wordsOf = ({ reason, cause }: Refused): string => (cause === '' ? reason : `${reason}: ${cause}`)
+const wordsOf = ({ reason, cause }: KeysError): string => (cause === '' ? reason : `${reason}: ${cause}`)
 
 /** Converts an etcd error to `kv/refused`, quoting its message. */
-export const refusedBy = (endpoint: Endpoint, answer: Refused, hint?: string): KvError =>
+export const refusedBy = (endpoint: Endpoint, answer: KeysError, hint?: string): KvError =>
   new KvError('kv/refused', `${endpoint} refused: ${wordsOf(answer)} (etcd error ${answer.errorCode})`, { hint })
 
 /** The cluster ID from the response headers. */
 export const clusterIdOf = (headers: HttpHeaders): string | undefined => headerOf(headers, 'x-etcd-cluster-id')
 
-export type FetchFrom = Exchange & { readonly idleTimeoutMs: number }
-
 /**
  * Sends a request to one endpoint. The request timeout applies to the response headers, and restarts at each redirect.
  * @throws HttpError, and KvError `kv/invalid-answer` for an invalid redirect
  */
-export function fetchFrom(
-  { client, endpoints, requestTimeoutMs, authorization }: Connection,
-  endpoint: Endpoint,
-  { method, target, form, signal, idleTimeoutMs }: FetchFrom,
-): Promise<FetchResponse> {
-  const refuse = (found: string): KvError => invalidAnswer(endpoint, found)
+export function fetchFrom(connection: Connection, endpoint: Endpoint, request: Exchange): Promise<FetchResponse> {
+  const { client, endpoints, requestTimeoutMs: timeToHeadersMs, authorization, socketPath } = connection
+  const { method, target, form, signal, idleTimeoutMs = timeToHeadersMs } = request
+  const body = form === undefined ? undefined : ({ type: 'form', text: form } as const)
   return fetchWithRedirects(
-    { client, authorization, endpoints: endpoints.all, refuse },
-    {
-      url: endpoint + target,
-      method,
-      body: form === undefined ? undefined : { type: 'application/x-www-form-urlencoded', text: form },
-      timeToHeadersMs: requestTimeoutMs,
-      idleTimeoutMs,
-      signal,
-    },
+    { client, authorization, endpoints: endpoints.all, refuse: (found) => invalidAnswer(endpoint, found) },
+    { url: endpoint + target, method, body, socketPath, timeToHeadersMs, idleTimeoutMs, signal },
   )
 }
 
+/** Gets a small document from the preferred endpoint, without failover. Throws as `fetchFrom`. */
+export async function fetchText(connection: Connection, target: string, signal?: AbortSignal): Promise<string> {
+  const [endpoint = ''] = connection.endpoints.inOrder()
+  const { body } = await fetchFrom(connection, endpoint, { method: 'GET', target, signal })
+  return readText(body, { sizeBytesMax: 64 * 1024 })
+}
+
 /** Converts a transport error to a `KvError`. A `KvError` passes unchanged. */
-export function toKvError(error: unknown, endpoint: Endpoint): KvError {
-  if (error instanceof KvError) return error
-  if (!isClusterError<HttpErrorCode>(error)) {
-    return new KvError('kv/unavailable', `asking ${endpoint} failed`, { cause: error })
+export function toKvError(cause: unknown, endpoint: Endpoint): KvError {
+  if (cause instanceof KvError) return cause
+  const error = (code: KvErrorCode, message: string, hint?: string) => new KvError(code, message, { hint, cause })
+  if (!isClusterError<HttpErrorCode>(cause)) return error('kv/unavailable', `asking ${endpoint} failed`)
+  if (cause.code === 'http/aborted') return abortedError(cause)
+  if (cause.code === 'http/body-too-large') {
+    const message = `what ${endpoint} holds there is larger than ${answerSizeBytesMax / 2 ** 20} MiB, so it was not read`
+    return error('kv/invalid-answer', message, 'find large values below these keys and delete them')
   }
-  if (error.code === 'http/aborted')
-    return new KvError('kv/aborted', 'the caller gave up the request', { cause: error })
-  if (error.code === 'http/body-too-large') {
-    const sizeMiB = answerSizeBytesMax / 1024 / 1024
-    return new KvError(
-      'kv/invalid-answer',
-      `what ${endpoint} holds there is larger than ${sizeMiB} MiB, so it was not read`,
-      {
-        hint: 'find large values below these keys and delete them',
-        cause: error,
-      },
-    )
+  if (cause.code === 'http/invalid-answer' || cause.code === 'http/bad-request') {
+    return error('kv/invalid-answer', `${endpoint} does not answer as etcd does`, invalidResponseHint)
   }
-  if (error.code === 'http/invalid-answer' || error.code === 'http/bad-request') {
-    return new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does`, {
-      hint: invalidResponseHint,
-      cause: error,
-    })
-  }
-  if (wasNotSent(error)) {
-    return new KvError('kv/unavailable', `${endpoint} cannot be reached`, { hint: error.hint, cause: error })
-  }
+  if (wasNotSent(cause)) return error('kv/unavailable', `${endpoint} cannot be reached`, cause.hint)
   // Keep the message of a timeout, because it states the duration.
-  const message = error.code === 'http/timeout' ? error.message : `${endpoint} was asked and did not answer`
-  const hint = 'check that the server is not overloaded or stopped'
-  return new KvError('kv/timeout', message, { hint, cause: error })
+  const message = cause.code === 'http/timeout' ? cause.message : `${endpoint} was asked and did not answer`
+  return error('kv/timeout', message, 'check that the server is not overloaded or stopped')
 }
 
 const invalidResponseHint = 'check that the endpoint is the client address of an etcd with its v2 API on (--enable-v2)'
@@ -193,31 +168,3 @@ const cannotServe = (endpoint: Endpoint, said: string): KvError =>
   new KvError('kv/timeout', `${endpoint} could not finish the request: ${said}`, {
     hint: 'check that a majority of the members is running',
   })
-
-/** Combines the failures of all endpoints into one error, with the most informative code among them. */
-export function allEndpointsFailed(failures: readonly KvError[], all: readonly Endpoint[], timeoutMs: number): KvError {
-  const [only, ...others] = failures
-  if (only !== undefined && others.length === 0) return only
-  const codes = new Set(failures.map(({ code }) => code))
-  const refusal = failures.find((failure) => failure.code === 'kv/refused')
-  if (refusal !== undefined) return refusal
-  const code = codes.has('kv/invalid-answer')
-    ? 'kv/invalid-answer'
-    : codes.has('kv/timeout')
-      ? 'kv/timeout'
-      : 'kv/unavailable'
-  const cause = new AggregateError(failures.map(withTlsReason), '')
-  return new KvError(code, `none of ${all.length} endpoints answered within ${timeoutMs} ms each`, {
-    hint: `check that the store runs and can be reached: ${all.join(', ')}`,
-    cause,
-  })
-}
-
-/** An `AggregateError` prints only top-level messages, where "cannot be reached" would hide a certificate error. */
-function withTlsReason(failure: KvError): KvError {
-  for (let cause = failure.cause; cause instanceof Error; cause = cause.cause) {
-    if (!isClusterError(cause, 'http/tls') || !(cause.cause instanceof Error)) continue
-    return new KvError(failure.code, `${cause.message}: ${cause.cause.message}`, { hint: cause.hint, cause })
-  }
-  return failure
-}

@@ -1,5 +1,8 @@
 /** The failover loop of every client in this package: v2 requests, v2 watches, the administration API and v3 calls. */
-import { err, ok, type Result } from '@cluster/prelude'
+
+import { KvError, type KvErrorCode } from '@cluster/kv'
+import { err, isClusterError, ok, type Result } from '@cluster/prelude'
+import type { ClientContext } from './connect-options.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 /** The result of sending a request to one endpoint. */
@@ -45,3 +48,38 @@ export async function failOver<Value, Failure>(
   }
   return err({ failures })
 }
+
+const codesByImportance: readonly KvErrorCode[] = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer', 'kv/refused']
+
+/** The first of the errors that say most: a refusal, then an invalid response, a timeout, an unreachable endpoint. */
+export const mostInformative = (failures: readonly KvError[]): KvError =>
+  failures.reduce((best, next) =>
+    codesByImportance.indexOf(next.code) > codesByImportance.indexOf(best.code) ? next : best,
+  )
+
+/** Combines the failures of all endpoints into one error, with the most informative code among them. */
+export function allEndpointsFailed(failures: readonly KvError[], context: ClientContext): KvError {
+  const { endpoints, requestTimeoutMs } = context
+  const best = mostInformative(failures)
+  if (failures.length === 1 || best.code === 'kv/refused') return best
+  return new KvError(
+    best.code,
+    `none of ${endpoints.all.length} endpoints answered within ${requestTimeoutMs} ms each`,
+    {
+      hint: `check that the store runs and can be reached: ${endpoints.all.join(', ')}`,
+      cause: new AggregateError(failures.map(withTlsReason), ''),
+    },
+  )
+}
+
+/** An `AggregateError` prints only top-level messages, where "cannot be reached" would hide a certificate error. */
+function withTlsReason(failure: KvError): KvError {
+  for (let cause = failure.cause; cause instanceof Error; cause = cause.cause) {
+    if (!isClusterError(cause, 'http/tls') || !(cause.cause instanceof Error)) continue
+    return new KvError(failure.code, `${cause.message}: ${cause.cause.message}`, { hint: cause.hint, cause })
+  }
+  return failure
+}
+
+/** The delay before a watch reconnects, and the number of consecutive failures at which it gives up. */
+export const watchRetry = { initialMs: 50, maxMs: 2000, failuresMax: 5 }

@@ -3,9 +3,9 @@
  * always stay in use.
  */
 
-import { readText } from '@cluster/http'
-import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
-import { type Connection, fetchFrom } from './exchange.ts'
+import { describeError } from '@cluster/prelude'
+import type { ClientContext } from './connect-options.ts'
+import { type Connection, fetchText } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
 
 export type KnownMembers = {
@@ -15,14 +15,11 @@ export type KnownMembers = {
   readonly keep: (text: string) => Promise<void>
 }
 
-export type FollowMembersOptions = KnownMembers & {
-  readonly endpoints: Pick<Connection['endpoints'], 'all' | 'replace'>
-  /** The client URLs of all members. */
-  readonly list: () => Promise<readonly string[]>
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
-}
+type FollowMembersOptions = KnownMembers &
+  Pick<ClientContext, 'endpoints' | 'clock' | 'random' | 'log'> & {
+    /** The client URLs of all members. */
+    readonly list: () => Promise<readonly string[]>
+  }
 
 const syncIntervalMs = 10_000
 
@@ -55,9 +52,5 @@ export async function followMembers(options: FollowMembersOptions, signal: Abort
 }
 
 /** Lists the client URLs of all members, from the preferred endpoint. */
-export async function listClientUrls(connection: Connection, signal: AbortSignal): Promise<readonly string[]> {
-  const [endpoint = ''] = connection.endpoints.inOrder()
-  const request = { method: 'GET', target: '/v2/members', signal, idleTimeoutMs: connection.requestTimeoutMs } as const
-  const { body } = await fetchFrom(connection, endpoint, request)
-  return parseMembers(await readText(body, { sizeBytesMax: 64 * 1024 })).flatMap(({ clientUrls }) => clientUrls)
-}
+export const listClientUrls = async (connection: Connection, signal: AbortSignal): Promise<readonly string[]> =>
+  parseMembers(await fetchText(connection, '/v2/members', signal)).flatMap(({ clientUrls }) => clientUrls)

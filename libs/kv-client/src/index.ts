@@ -3,8 +3,9 @@
  * `connectEtcd2` uses only the v2 API, and `connectEtcd3` of `@cluster/kv-client/v3` only the v3 API.
  * @packageDocumentation
  */
-export { connectEtcd2, type EtcdConnectOptions, type EtcdStore } from './connect.ts'
+export { connectEtcd2 } from './connect.ts'
 export { type ApiMemory, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
+export type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 
 // The full v2 API, with members, users and roles, for administration tools.

@@ -2,11 +2,12 @@
  * Sends a request and follows redirects, keeping the method and body, but never from https to http. Credentials are
  * sent only to configured endpoints.
  */
-import { type FetchRequest, type FetchResponse, type HttpClient, headerOf } from '@cluster/http'
 
-export type RedirectableRequest = Pick<FetchRequest, 'method' | 'signal' | 'timeToHeadersMs' | 'idleTimeoutMs'> & {
-  readonly url: string
-  readonly body?: { readonly type: string; readonly text: string } | undefined
+import { type FetchRequest, type FetchResponse, type HttpClient, headerOf } from '@cluster/http'
+import type { EtcdConnectOptions } from './connect-options.ts'
+
+export type RedirectableRequest = Omit<FetchRequest, 'headers' | 'body'> & {
+  readonly body?: { readonly type: keyof typeof contentTypes; readonly text: string } | undefined
 }
 
 export type RedirectOptions = {
@@ -21,6 +22,11 @@ export type RedirectOptions = {
 }
 
 const redirectsMax = 10
+const contentTypes = { form: 'application/x-www-form-urlencoded', json: 'application/json' } as const
+
+/** The `Authorization` header for HTTP basic authentication; `undefined` without a user name. */
+export const basicAuthorization = ({ username, password = '' }: Pick<EtcdConnectOptions, 'username' | 'password'>) =>
+  username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
 
 /** Returns the first response that is not a redirect. @throws HttpError, or the error from `refuse` */
 export async function fetchWithRedirects(
@@ -31,7 +37,7 @@ export async function fetchWithRedirects(
   let url = first
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
     const headers: [string, string][] = []
-    if (body !== undefined) headers.push(['Content-Type', body.type])
+    if (body !== undefined) headers.push(['Content-Type', contentTypes[body.type]])
     if (authorization !== undefined && isEndpoint(new URL(url).origin)) headers.push(['Authorization', authorization])
     onRequest?.(url)
     const response = await client.fetch({ ...request, url, headers, body: body?.text })

@@ -2,8 +2,7 @@
  * Detects support for `refresh=true`, which renews a TTL without a watch event. Before etcd 2.3.7 it corrupts the event
  * history, and before 2.3 it empties the value, so the client checks the version first.
  */
-import { readText } from '@cluster/http'
-import { type Connection, fetchFrom } from './exchange.ts'
+import { type Connection, fetchText } from './exchange.ts'
 
 /**
  * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
@@ -12,21 +11,9 @@ import { type Connection, fetchFrom } from './exchange.ts'
 export function createRefreshCheck(connection: Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
   let answer: boolean | undefined
   return async (signal) => {
-    answer ??= await askVersion(connection, signal)
+    // A failed request is not cached, so the next call asks again.
+    answer ??= await fetchText(connection, '/version', signal).then(canRefresh, () => undefined)
     return answer ?? false
-  }
-}
-
-/** `undefined` if the request failed, so that the next call asks again. */
-async function askVersion(connection: Connection, signal: AbortSignal | undefined): Promise<boolean | undefined> {
-  const [endpoint] = connection.endpoints.inOrder()
-  if (endpoint === undefined) return undefined
-  try {
-    const request = { method: 'GET', target: '/version', signal, idleTimeoutMs: connection.requestTimeoutMs } as const
-    const { body } = await fetchFrom(connection, endpoint, request)
-    return canRefresh(await readText(body, { sizeBytesMax: 10_000 }))
-  } catch {
-    return undefined
   }
 }
 

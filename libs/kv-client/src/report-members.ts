@@ -1,15 +1,14 @@
 /**
  * Logs a warning when one of several members is down. Failover would otherwise hide it until the cluster loses quorum.
  */
-import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
 
-export type ReportMembersOptions = {
+import { describeError } from '@cluster/prelude'
+import type { ClientContext } from './connect-options.ts'
+
+type ReportMembersOptions = Pick<ClientContext, 'clock' | 'random' | 'log'> & {
   readonly endpoints: readonly string[]
   /** Checks one endpoint, and throws if it is unhealthy. */
   readonly ask: (endpoint: string) => Promise<void>
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
 }
 
 /** With 1,000 machines and three members, this interval costs about 100 small requests a second. */

@@ -1,11 +1,11 @@
 /** Lets one caller abort its wait without cancelling an operation that other callers share. */
-import { KvError } from '@cluster/kv'
+import { abortedError } from './errors.ts'
 
 /** @throws KvError `kv/aborted` */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(new KvError('kv/aborted', 'the caller gave up the request'))
+    const onAbort = (): void => reject(abortedError())
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort)
     void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))

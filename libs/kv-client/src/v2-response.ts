@@ -24,22 +24,25 @@ export type V2Node = {
   readonly ttlSeconds?: number | undefined
 }
 
-/** An event or an etcd error. `index` is the store's index at the time of the response. */
-export type KeysResponse =
-  | {
-      readonly kind: 'done'
-      readonly action: string
-      readonly node: V2Node
-      readonly previous: V2Node | undefined
-      readonly index: number
-    }
-  | {
-      readonly kind: 'refused'
-      readonly errorCode: number
-      readonly reason: string
-      readonly cause: string
-      readonly index: number
-    }
+/** A successful response. `index` is the store's index at the time of the response. */
+export type KeysEvent = {
+  readonly kind: 'done'
+  readonly action: string
+  readonly node: V2Node
+  readonly previous: V2Node | undefined
+  readonly index: number
+}
+
+/** An etcd error, such as 100 for "Key not found". */
+export type KeysError = {
+  readonly kind: 'refused'
+  readonly errorCode: number
+  readonly reason: string
+  readonly cause: string
+  readonly index: number
+}
+
+export type KeysResponse = KeysEvent | KeysError
 
 /** Describes an invalid response: `node.key: expected text, found number`. */
 export type InvalidResponse = { readonly found: string }
@@ -55,31 +58,22 @@ export function decodeKeysResponse(
   text: string,
   defaultIndex?: number,
 ): Result<KeysResponse, InvalidResponse> {
-  const body = parseJson(text)
-  if (!body.ok) return err({ found: `status ${status} with ${body.error}` })
-  const answer = body.value
-  if (!isObject(answer)) return err({ found: `status ${status} with ${kindOf(answer)} in place of an object` })
   try {
-    if (status >= 200 && status < 300) {
-      const index = indexHeader(headers) ?? defaultIndex
-      if (index === undefined) return err({ found: 'an answer without a valid X-Etcd-Index' })
-      const previous =
-        answer['prevNode'] === undefined ? undefined : nodeOf(answer['prevNode'], 'prevNode', defaultIndex)
+    const answer = parseObject(text)
+    const index = indexHeader(headers) ?? defaultIndex
+    if (status < 200 || status >= 300) {
       return ok({
-        kind: 'done',
-        action: textAt(answer, 'action', ''),
-        node: nodeOf(answer['node'], 'node', defaultIndex),
-        previous,
-        index,
+        kind: 'refused',
+        errorCode: indexAt(answer, 'errorCode', ''),
+        reason: fieldAt(answer, 'message', '', aText) ?? mismatch('message missing'),
+        cause: fieldAt(answer, 'cause', '', aText) ?? '',
+        index: indexAt(answer, 'index', '', index),
       })
     }
-    return ok({
-      kind: 'refused',
-      errorCode: wholeAt(answer, 'errorCode', ''),
-      reason: textAt(answer, 'message', ''),
-      cause: optionalTextAt(answer, 'cause', '') ?? '',
-      index: wholeAt(answer, 'index', '', indexHeader(headers) ?? defaultIndex),
-    })
+    if (index === undefined) return err({ found: 'an answer without a valid X-Etcd-Index' })
+    const previous = answer['prevNode'] === undefined ? undefined : nodeOf(answer['prevNode'], 'prevNode', defaultIndex)
+    const action = fieldAt(answer, 'action', '', aText) ?? mismatch('action missing')
+    return ok({ kind: 'done', action, node: nodeOf(answer['node'], 'node', defaultIndex), previous, index })
   } catch (error) {
     if (error instanceof Mismatch) return err({ found: `status ${status} with ${error.message}` })
     throw error
@@ -96,105 +90,73 @@ export function indexHeader(headers: HttpHeaders): number | undefined {
 
 class Mismatch extends Error {}
 
+function mismatch(found: string): never {
+  throw new Mismatch(found)
+}
+
 type JsonObject = Readonly<Record<string, unknown>>
 
 /** Decodes a node and its descendants. No recursion: any client of the store can create a very deep tree. */
 function nodeOf(top: unknown, topPath: string, defaultIndex: number | undefined): V2Node {
   const tops: V2Node[] = []
-  const open: Open[] = [{ value: top, path: topPath, below: undefined, into: tops }]
+  const open = [{ value: top, path: topPath, parentKey: '', into: tops }]
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    const { value, path, below, into } = next
-    if (!isObject(value)) throw new Mismatch(`${path}: expected an object, found ${kindOf(value)}`)
+    const { value, path, parentKey, into } = next
+    if (!isObject(value)) mismatch(`${path}: expected an object, found ${kindOf(value)}`)
+    const at = `${path}.`
+    const isDirectory = fieldAt(value, 'dir', at, aBoolean) ?? false
+    const key = fieldAt(value, 'key', at, aText) ?? ''
+    if (key !== '' && key[0] !== '/') mismatch(`${at}key: expected a path, found ${JSON.stringify(key.slice(0, 100))}`)
+    const modifiedIndex = indexAt(value, 'modifiedIndex', at, key === '' || key === '/' ? 0 : defaultIndex)
     const nodes: V2Node[] = []
-    const node = plainNodeOf(value, path, nodes, defaultIndex)
-    if (below !== undefined && !isBelow(below, node.key))
-      throw new Mismatch(`${path}.key: expected one below its parent`)
-    into.push(node)
-    const children = optionalAt(value, 'nodes', path, 'a list', isList) ?? []
+    into.push({
+      key,
+      value: fieldAt(value, 'value', at, aText),
+      isDirectory,
+      ttlSeconds: fieldAt(value, 'ttl', at, anInteger),
+      expiration: fieldAt(value, 'expiration', at, aText),
+      modifiedIndex,
+      createdIndex: indexAt(value, 'createdIndex', at, modifiedIndex),
+      nodes,
+    })
+    if (parentKey !== '' && !isBelow(parentKey, key)) mismatch(`${at}key: expected one below its parent`)
+    const children = fieldAt(value, 'nodes', at, aList) ?? []
     // Push in reverse, so that the stack pops the children in order.
-    for (let at = children.length - 1; at >= 0; at--)
-      open.push({ value: children[at], path: `${path}.nodes[${at}]`, below: node.key || '/', into: nodes })
+    for (let child = children.length - 1; child >= 0; child--)
+      open.push({ value: children[child], path: `${at}nodes[${child}]`, parentKey: key || '/', into: nodes })
   }
-  const [node] = tops
-  if (node === undefined) throw new Mismatch(`${topPath} missing`)
-  return node
-}
-
-type Open = {
-  readonly value: unknown
-  readonly path: string
-  readonly below: string | undefined
-  readonly into: V2Node[]
-}
-
-/** One node; `nodes` is filled later. */
-function plainNodeOf(
-  value: JsonObject,
-  path: string,
-  nodes: readonly V2Node[],
-  defaultIndex: number | undefined,
-): V2Node {
-  const isDirectory = optionalAt(value, 'dir', path, 'a truth value', isBoolean) ?? false
-  const key = optionalTextAt(value, 'key', path) ?? ''
-  if (key !== '' && !key.startsWith('/'))
-    throw new Mismatch(`${path}.key: expected a path, found ${JSON.stringify(key.slice(0, 100))}`)
-  const modifiedIndex = wholeAt(value, 'modifiedIndex', path, key === '' || key === '/' ? 0 : defaultIndex)
-  return {
-    key,
-    value: optionalTextAt(value, 'value', path),
-    isDirectory,
-    ttlSeconds: optionalAt(value, 'ttl', path, 'a whole number', isWhole),
-    expiration: optionalTextAt(value, 'expiration', path),
-    modifiedIndex,
-    createdIndex: wholeAt(value, 'createdIndex', path, modifiedIndex),
-    nodes,
-  }
+  return tops[0] ?? mismatch(`${topPath} missing`)
 }
 
 const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
-const isText = (value: unknown): value is string => typeof value === 'string'
-const isWhole = (value: unknown): value is number => Number.isSafeInteger(value)
-const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
-const isList = (value: unknown): value is readonly unknown[] => Array.isArray(value)
+const aText = { expected: 'text', is: (value: unknown) => typeof value === 'string' }
+const anInteger = { expected: 'a whole number', is: (value: unknown): value is number => Number.isSafeInteger(value) }
+const aBoolean = { expected: 'a truth value', is: (value: unknown) => typeof value === 'boolean' }
+const aList = { expected: 'a list', is: (value: unknown): value is readonly unknown[] => Array.isArray(value) }
 
 const kindOf = (value: unknown): string => (value === null ? 'null' : Array.isArray(value) ? 'a list' : typeof value)
 
-function optionalAt<T>(
-  object: JsonObject,
-  name: string,
-  path: string,
-  expected: string,
-  is: (value: unknown) => value is T,
-): T | undefined {
+type JsonType<T> = { readonly expected: string; readonly is: (value: unknown) => value is T }
+
+/** Reads an optional field. @param at the path of the object with a trailing dot, for the error message */
+function fieldAt<T>(object: JsonObject, name: string, at: string, { expected, is }: JsonType<T>): T | undefined {
   const value = object[name]
   if (value === undefined || is(value)) return value
-  const at = path === '' ? name : `${path}.${name}`
-  throw new Mismatch(`${at}: expected ${expected}, found ${kindOf(value)}`)
+  return mismatch(`${at}${name}: expected ${expected}, found ${kindOf(value)}`)
 }
 
-const optionalTextAt = (object: JsonObject, name: string, path: string): string | undefined =>
-  optionalAt(object, name, path, 'text', isText)
-
-const textAt = (object: JsonObject, name: string, path: string): string =>
-  present(optionalTextAt(object, name, path), name, path)
-
-function wholeAt(object: JsonObject, name: string, path: string, fallback?: number): number {
-  const value = present(optionalAt(object, name, path, 'a whole number', isWhole) ?? fallback, name, path)
-  if (value < 0)
-    throw new Mismatch(`${path === '' ? name : `${path}.${name}`}: expected a number from 0 on, found ${value}`)
-  return value
+function indexAt(object: JsonObject, name: string, at: string, fallback?: number): number {
+  const value = fieldAt(object, name, at, anInteger) ?? fallback ?? mismatch(`${at}${name} missing`)
+  return value >= 0 ? value : mismatch(`${at}${name}: expected a number from 0 on, found ${value}`)
 }
 
-function present<T>(value: T | undefined, name: string, path: string): T {
-  if (value === undefined) throw new Mismatch(`${path === '' ? name : `${path}.${name}`} missing`)
-  return value
-}
-
-function parseJson(text: string): Result<unknown, string> {
+function parseObject(text: string): JsonObject {
+  let value: unknown
   try {
-    return ok(JSON.parse(text))
+    value = JSON.parse(text)
   } catch {
-    return err(text === '' ? 'an empty body' : `what is not JSON: ${JSON.stringify(text.slice(0, 100))}`)
+    mismatch(text === '' ? 'an empty body' : `what is not JSON: ${JSON.stringify(text.slice(0, 100))}`)
   }
+  return isObject(value) ? value : mismatch(`${kindOf(value)} in place of an object`)
 }

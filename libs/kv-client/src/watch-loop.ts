@@ -14,24 +14,19 @@
 
 import { type FetchResponse, readText } from '@cluster/http'
 import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
-import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
+import { err, jitteredBackoffMs, ok, type Result } from '@cluster/prelude'
 import type { Endpoint } from './endpoints.ts'
 import { eventOf } from './etcd2-codec.ts'
 import { type Connection, clusterIdOf, exchange, fetchFrom, invalidAnswer, toKvError } from './exchange.ts'
-import { failOver } from './failover.ts'
-import { decodeKeysResponse, indexHeader, type KeysResponse } from './v2-response.ts'
+import { failOver, mostInformative, watchRetry } from './failover.ts'
+import { decodeKeysResponse, indexHeader, type KeysEvent } from './v2-response.ts'
 
-export type WatchOptions = {
-  readonly connection: Connection
-  readonly clock: Clock
-  readonly random: Random
+type WatchOptions = Connection & {
   /** The path of the prefix on the server, escaped: `/v2/keys/a`. */
   readonly path: string
   /** The prefix, including the client's namespace. */
-  readonly prefix: Key
+  readonly wirePrefix: Key
   readonly after: Revision
-  /** How often an idle watch checks that its server is alive. */
-  readonly probeMs: number
   readonly signal: AbortSignal
   /** The ID of the cluster that `after` belongs to, if known. */
   readonly clusterId: string | undefined
@@ -39,8 +34,6 @@ export type WatchOptions = {
 
 /** The maximum number of buffered events. A slower caller gets `kv/compacted` and must read again. */
 const pendingMax = 100_000
-const failuresInRowMax = 5
-const backoff = { initialMs: 50, maxMs: 2000 }
 
 /**
  * Events below the prefix, keys as on the wire; returns when the signal fires.
@@ -86,7 +79,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
 }
 
 async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Promise<void> {
-  const { connection, clock, random, prefix, signal } = options
+  const { endpoints, clock, random, log, wirePrefix: prefix, signal } = options
   let next = options.after + 1
   let failuresInRow = 0
   while (!signal.aborted) {
@@ -94,10 +87,10 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
     const opened = await openPoll(options, next)
     const outcome = await finishPoll(options, opened)
     if (signal.aborted) return
-    if (outcome.kind === 'events') {
-      connection.endpoints.succeeded(opened.endpoint)
+    if (outcome.ok) {
+      endpoints.succeeded(opened.endpoint)
       failuresInRow = 0
-      for (const answer of outcome.answers) {
+      for (const answer of outcome.value) {
         next = answer.node.modifiedIndex + 1
         const event = eventOf(answer, prefix)
         if (event !== undefined) emit(event)
@@ -105,12 +98,12 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
       continue
     }
     // A long-lived poll resets the backoff, however it ended.
-    if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
+    if (clock.monotonicMs() - openedAtMs > watchRetry.maxMs) failuresInRow = 0
     failuresInRow += 1
-    connection.endpoints.failed(opened.endpoint)
-    connection.log.debug('watch cut', { prefix, endpoint: opened.endpoint, reason: outcome.error.message, next })
-    if (failuresInRow >= failuresInRowMax) throw outcome.error
-    await clock.sleep(jitteredBackoffMs(backoff, failuresInRow - 1, random), signal)
+    endpoints.failed(opened.endpoint)
+    log.debug('watch cut', { prefix, endpoint: opened.endpoint, reason: outcome.error.message, next })
+    if (failuresInRow >= watchRetry.failuresMax) throw outcome.error
+    await clock.sleep(jitteredBackoffMs(watchRetry, failuresInRow - 1, random), signal)
   }
 }
 
@@ -118,10 +111,10 @@ type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; r
 
 /** Opens a long poll, trying each endpoint once. Resolves when the response headers have arrived. */
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
-  const { connection, path, signal, clusterId } = options
+  const { path, signal, clusterId } = options
   const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
   // An open poll is no success yet: `poll` reports one when events arrive.
-  const endpoints = { ...connection.endpoints, succeeded: () => undefined }
+  const endpoints = { ...options.endpoints, succeeded: () => undefined }
   const result = await failOver<Opened, KvError>(endpoints, { isIdempotent: true }, async (endpoint) => {
     const cut = new AbortController()
     const onAbort = (): void => cut.abort()
@@ -129,7 +122,7 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
     cut.signal.addEventListener('abort', () => signal.removeEventListener('abort', onAbort), { once: true })
     try {
       const request = { method: 'GET', target, signal: cut.signal, idleTimeoutMs: Number.POSITIVE_INFINITY } as const
-      const response = await fetchFrom(connection, endpoint, request)
+      const response = await fetchFrom(options, endpoint, request)
       if (response.status !== 200) throw await refusal(endpoint, response)
       const answering = clusterIdOf(response.headers)
       if (clusterId !== undefined && answering !== undefined && answering !== clusterId) {
@@ -147,13 +140,7 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
     }
   })
   if (result.ok) return result.value
-  throw result.error.failures.reduce(worse)
-}
-
-/** Picks the more informative error: an invalid response, then a timeout, then an unreachable endpoint. */
-function worse(one: KvError, other: KvError): KvError {
-  const rank = (error: KvError): number => ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'].indexOf(error.code)
-  return rank(other) > rank(one) ? other : one
+  throw mostInformative(result.error.failures)
 }
 
 async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvError> {
@@ -175,42 +162,40 @@ async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvE
  * A member whose index is below the last seen one either lags behind, or its store was restored or replaced. A quorum
  * read tells which, because it cannot lag.
  */
-async function checkNotRewound({ connection, path, signal }: WatchOptions, seen: number): Promise<void> {
-  const { answer, endpoint } = await exchange(connection, { method: 'GET', target: `${path}?quorum=true`, signal })
+async function checkNotRewound(options: WatchOptions, seen: number): Promise<void> {
+  const { path, signal } = options
+  const { answer, endpoint } = await exchange(options, { method: 'GET', target: `${path}?quorum=true`, signal })
   if (answer.index >= seen) return
   throw new KvError('kv/compacted', `${endpoint} is at index ${answer.index}, before ${seen} that was seen already`, {
     hint: 'the store was restored or replaced; read again',
   })
 }
 
-type PollOutcome =
-  | { readonly kind: 'events'; readonly answers: readonly (KeysResponse & { kind: 'done' })[] }
-  | { readonly kind: 'cut'; readonly error: KvError }
-
 /** Waits for the events of an open poll, and aborts it if the probe finds the server dead. */
-async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Opened): Promise<PollOutcome> {
+async function finishPoll(
+  options: WatchOptions,
+  { endpoint, response, cut }: Opened,
+): Promise<Result<readonly KeysEvent[], KvError>> {
   let dead: KvError | undefined
-  const done = new AbortController()
-  const probing = probe(options, endpoint, done.signal).then((error) => {
+  const probing = probe(options, endpoint, cut.signal).then((error) => {
     dead = error
-    if (error !== undefined) cut.abort()
+    cut.abort()
   })
   try {
     const text = await readText(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
     // A server that shuts down ends its polls with an empty body.
-    if (text === '') return { kind: 'cut', error: new KvError('kv/unavailable', `${endpoint} ended the watch`) }
-    const answers: (KeysResponse & { kind: 'done' })[] = []
+    if (text === '') return err(new KvError('kv/unavailable', `${endpoint} ended the watch`))
+    const answers: KeysEvent[] = []
     for (const line of text.split(/\n(?=\{)/)) {
       const decoded = decodeKeysResponse(response.status, response.headers, line)
-      if (!decoded.ok) return { kind: 'cut', error: invalidAnswer(endpoint, decoded.error.found) }
-      if (decoded.value.kind !== 'done') return { kind: 'cut', error: invalidAnswer(endpoint, decoded.value.reason) }
+      if (!decoded.ok) return err(invalidAnswer(endpoint, decoded.error.found))
+      if (decoded.value.kind !== 'done') return err(invalidAnswer(endpoint, decoded.value.reason))
       answers.push(decoded.value)
     }
-    return { kind: 'events', answers }
+    return ok(answers)
   } catch (error) {
-    return { kind: 'cut', error: dead ?? toKvError(error, endpoint) }
+    return err(dead ?? toKvError(error, endpoint))
   } finally {
-    done.abort()
     cut.abort()
     await probing
   }
@@ -218,16 +203,14 @@ async function finishPoll(options: WatchOptions, { endpoint, response, cut }: Op
 
 /** Probes the server until a probe fails, and returns that error; `undefined` when the signal aborts. */
 async function probe(options: WatchOptions, endpoint: Endpoint, signal: AbortSignal): Promise<KvError | undefined> {
-  const { connection, clock, path, probeMs } = options
+  const { clock, path, probeMs } = options
   for (;;) {
     await clock.sleep(probeMs, signal)
     if (signal.aborted) return undefined
     // A recent response to another request already proves that the server is alive.
-    if (clock.monotonicMs() - connection.endpoints.answeredAtMs(endpoint) < probeMs) continue
+    if (clock.monotonicMs() - options.endpoints.answeredAtMs(endpoint) < probeMs) continue
     try {
-      const { requestTimeoutMs } = connection
-      const request = { method: 'HEAD', target: path, signal, idleTimeoutMs: requestTimeoutMs } as const
-      const response = await fetchFrom(connection, endpoint, request)
+      const response = await fetchFrom(options, endpoint, { method: 'HEAD', target: path, signal })
       await readText(response.body)
     } catch (error) {
       return signal.aborted ? undefined : toKvError(error, endpoint)

@@ -2,10 +2,11 @@
  * The v2 auth API: enabling authentication, users and roles. Passwords are masked in the request log.
  * @see docs/rules/etcd-v2.md §4.3
  */
+
 import * as v from 'valibot'
-import { optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
 import type { V2Signal } from './keys.ts'
-import type { Requester, V2Call, V2Response } from './requester.ts'
+import type { Requester, V2Call } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }
@@ -35,26 +36,17 @@ export type V2Auth = {
 }
 
 // Depending on its version, etcd lists users and roles as names or as objects.
-const userName = v.union([
-  v.string(),
+const nameIn = (key: 'user' | 'role') =>
   v.pipe(
-    v.object({ user: optionalString }),
-    v.transform(({ user }) => user),
-  ),
-])
-const roleName = v.union([
-  v.string(),
-  v.pipe(
-    v.object({ role: optionalString }),
-    v.transform(({ role }) => role),
-  ),
-])
+    v.union([v.string(), v.object({ [key]: optionalString })]),
+    v.transform((item) => (typeof item === 'string' ? item : (item[key] ?? ''))),
+  )
 const patterns = optionalArray(v.string())
 
 const statusSchema = v.object({ enabled: v.nullish(v.boolean()) })
-const usersSchema = v.object({ users: optionalArray(userName) })
-const userSchema = v.object({ user: optionalString, roles: optionalArray(roleName) })
-const rolesSchema = v.object({ roles: optionalArray(roleName) })
+const usersSchema = v.object({ users: optionalArray(nameIn('user')) })
+const userSchema = v.object({ user: optionalString, roles: optionalArray(nameIn('role')) })
+const rolesSchema = v.object({ roles: optionalArray(nameIn('role')) })
 const roleSchema = v.object({
   role: optionalString,
   permissions: v.nullish(v.object({ kv: v.nullish(v.object({ read: patterns, write: patterns }), {}) }), {}),
@@ -62,58 +54,42 @@ const roleSchema = v.object({
 
 /** The auth API over a requester. All methods throw `V2ApiError`. */
 export function createV2Auth(requester: Requester): V2Auth {
-  const ask = async (
-    method: V2Call['method'],
-    path: string,
-    { body, signal }: V2Signal & { readonly body?: object } = {},
-  ): Promise<V2Response> => {
-    const target = `/v2/auth/${path}`
+  const ask = async (method: V2Call['method'], path: string, { signal }: V2Signal = {}, json?: object) => {
+    const target = `/v2/auth/${escapePath(path)}`
+    // The writes are not idempotent: a repeat fails with "already exists" or "granting duplicate".
     const answer = await requester.send({
       method,
       target,
-      // These writes are not idempotent: a repeat fails with "already exists" or "granting duplicate".
       isOnce: method !== 'GET',
       signal,
-      ...(body === undefined ? {} : { body: jsonOf(body) }),
+      body: json && jsonBody(json),
     })
     if (answer.status !== 200 && answer.status !== 201) throw plainRefusal(answer)
-    return answer
+    return answer.text
   }
-  const userPath = (name: string): string => `users/${escapePath(name)}`
-  const rolePath = (name: string): string => `roles/${escapePath(name)}`
+  const write = async (...request: Parameters<typeof ask>) => void (await ask(...request))
   return {
-    isEnabled: async (options) => parseBody(statusSchema, (await ask('GET', 'enable', options)).text).enabled === true,
-    enable: async (options) => void (await ask('PUT', 'enable', options)),
-    disable: async (options) => void (await ask('DELETE', 'enable', options)),
-    users: async (options) => parseBody(usersSchema, (await ask('GET', 'users', options)).text).users,
+    isEnabled: async (options) => parseBody(statusSchema, await ask('GET', 'enable', options)).enabled === true,
+    enable: (options) => write('PUT', 'enable', options),
+    disable: (options) => write('DELETE', 'enable', options),
+    users: async (options) => parseBody(usersSchema, await ask('GET', 'users', options)).users,
     user: async (name, options) => {
-      const { user, roles } = parseBody(userSchema, (await ask('GET', userPath(name), options)).text)
+      const { user, roles } = parseBody(userSchema, await ask('GET', `users/${name}`, options))
       return { name: user, roles }
     },
-    addUser: async (name, password, options) =>
-      void (await ask('PUT', userPath(name), { ...options, body: { user: name, password } })),
-    removeUser: async (name, options) => void (await ask('DELETE', userPath(name), options)),
-    setPassword: async (name, password, options) =>
-      void (await ask('PUT', userPath(name), { ...options, body: { user: name, password } })),
-    grantRoles: async (name, roles, options) =>
-      void (await ask('PUT', userPath(name), { ...options, body: { user: name, grant: roles } })),
-    revokeRoles: async (name, roles, options) =>
-      void (await ask('PUT', userPath(name), { ...options, body: { user: name, revoke: roles } })),
-    roles: async (options) => parseBody(rolesSchema, (await ask('GET', 'roles', options)).text).roles,
+    addUser: (user, password, options) => write('PUT', `users/${user}`, options, { user, password }),
+    removeUser: (user, options) => write('DELETE', `users/${user}`, options),
+    setPassword: (user, password, options) => write('PUT', `users/${user}`, options, { user, password }),
+    grantRoles: (user, grant, options) => write('PUT', `users/${user}`, options, { user, grant }),
+    revokeRoles: (user, revoke, options) => write('PUT', `users/${user}`, options, { user, revoke }),
+    roles: async (options) => parseBody(rolesSchema, await ask('GET', 'roles', options)).roles,
     role: async (name, options) => {
-      const { role, permissions } = parseBody(roleSchema, (await ask('GET', rolePath(name), options)).text)
+      const { role, permissions } = parseBody(roleSchema, await ask('GET', `roles/${name}`, options))
       return { name: role, permissions: permissions.kv }
     },
-    addRole: async (name, options) => void (await ask('PUT', rolePath(name), { ...options, body: { role: name } })),
-    removeRole: async (name, options) => void (await ask('DELETE', rolePath(name), options)),
-    grant: async (name, kv, options) =>
-      void (await ask('PUT', rolePath(name), { ...options, body: { role: name, grant: { kv } } })),
-    revoke: async (name, kv, options) =>
-      void (await ask('PUT', rolePath(name), { ...options, body: { role: name, revoke: { kv } } })),
+    addRole: (role, options) => write('PUT', `roles/${role}`, options, { role }),
+    removeRole: (role, options) => write('DELETE', `roles/${role}`, options),
+    grant: (role, kv, options) => write('PUT', `roles/${role}`, options, { role, grant: { kv } }),
+    revoke: (role, kv, options) => write('PUT', `roles/${role}`, options, { role, revoke: { kv } }),
   }
-}
-
-function jsonOf(body: object) {
-  const shown = 'password' in body ? { ...body, password: '[secret]' } : body
-  return { type: 'json', text: JSON.stringify(body), shown: JSON.stringify(shown) } as const
 }

@@ -1,5 +1,5 @@
 /** The errors of `createV2Api`, with the details from the server or the transport. */
-import { isClusterError } from '@cluster/prelude'
+import { type ClusterErrorOptions, isClusterError } from '@cluster/prelude'
 import { KvClientError, type KvClientErrorCode } from '../errors.ts'
 
 /** Why one endpoint gave no answer. */
@@ -34,21 +34,13 @@ export class V2ApiError extends KvClientError {
   override readonly name = 'V2ApiError'
   readonly failure: V2Failure
 
-  constructor(
-    code: KvClientErrorCode,
-    message: string,
-    { failure = { kind: 'other' }, hint, cause }: V2ApiErrorOptions = {},
-  ) {
-    super(code, message, { hint, cause })
-    this.failure = failure
+  constructor(code: KvClientErrorCode, message: string, options: V2ApiErrorOptions = {}) {
+    super(code, message, options)
+    this.failure = options.failure ?? { kind: 'other' }
   }
 }
 
-export type V2ApiErrorOptions = {
-  readonly failure?: V2Failure
-  readonly hint?: string
-  readonly cause?: unknown
-}
+type V2ApiErrorOptions = ClusterErrorOptions & { readonly failure?: V2Failure }
 
 /** Whether an error came from a request of the v2 API. */
 export const isV2ApiError = (error: unknown): error is V2ApiError =>

@@ -1,6 +1,8 @@
 /** Parses the JSON bodies of the members, auth and health APIs. */
+
 import * as v from 'valibot'
-import { notEtcd, refused } from './failure.ts'
+import { notEtcd, refused, type V2ApiError } from './failure.ts'
+import type { V2Call, V2Response } from './requester.ts'
 
 /** A string; absent and `null` mean the empty string. */
 export const optionalString = v.nullish(v.string(), '')
@@ -19,10 +21,7 @@ export function parseBody<Schema extends v.GenericSchema>(schema: Schema, text: 
 }
 
 /** Parses a body; `undefined` if it does not match the schema. */
-export function tryParseBody<Schema extends v.GenericSchema>(
-  schema: Schema,
-  text: string,
-): v.InferOutput<Schema> | undefined {
+export function tryParseBody<Output>(schema: v.GenericSchema<unknown, Output>, text: string): Output | undefined {
   const result = v.safeParse(schema, parseJson(text))
   return result.success ? result.output : undefined
 }
@@ -32,8 +31,13 @@ export const messageIn = (text: string): string | undefined =>
   tryParseBody(v.object({ message: v.string() }), text)?.message
 
 /** Creates the error for a response that has only a message, and no etcd error code. */
-export function plainRefusal({ status, text }: { readonly status: number; readonly text: string }) {
-  return refused({ kind: 'plain', status, message: messageIn(text) })
+export const plainRefusal = ({ status, text }: V2Response): V2ApiError =>
+  refused({ kind: 'plain', status, message: messageIn(text) })
+
+/** A JSON request body, with its password masked for the request log. */
+export function jsonBody(body: object): V2Call['body'] {
+  const shown = 'password' in body ? { ...body, password: '[secret]' } : body
+  return { type: 'json', text: JSON.stringify(body), shown: JSON.stringify(shown) }
 }
 
 /** `undefined` for invalid JSON, and for an array, which valibot would accept as an object. */

@@ -66,64 +66,39 @@ export type V2Keys = {
 export function createV2Keys(requester: Requester): V2Keys {
   const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.send(call))
   return {
-    get: (key, { isRecursive = false, isSorted = false, isQuorum = false, signal } = {}) => {
-      const query: Fields = [
-        ['quorum', String(isQuorum)],
-        ['recursive', String(isRecursive)],
-        ['sorted', String(isSorted)],
-      ]
-      return ask({ method: 'GET', target: keyTarget(key, query), signal })
-    },
+    get: (key, { isRecursive: recursive = false, isSorted: sorted = false, isQuorum: quorum = false, signal } = {}) =>
+      ask({ method: 'GET', target: keyTarget(key, fieldsOf({ quorum, recursive, sorted })), signal }),
     set: (key, value, options = {}) => {
-      const { isDirectory = false, isRefresh = false, prevExist, signal } = options
-      const query: Fields = [
-        ...(isDirectory ? [['dir', 'true'] as const] : []),
-        ...conditions(isDirectory ? { ...options, prevValue: '' } : options),
-        ...(prevExist === undefined ? [] : [['prevExist', String(prevExist)] as const]),
-      ]
-      const form: Fields = [
-        ...(isDirectory || isRefresh ? [] : [['value', value] as const]),
-        ...timeToLive(options.ttlSeconds),
-        ...(isRefresh ? [['refresh', 'true'] as const] : []),
-      ]
-      const isOnce = prevExist === false || conditions(options).length > 0
-      return ask({ method: 'PUT', target: keyTarget(key, query), body: formOf(form), isOnce, signal })
+      const { isDirectory, isRefresh, prevExist, ttlSeconds, signal } = options
+      const { prevIndex, prevValue } = conditionsOf(options)
+      const query = fieldsOf({ prevIndex, prevExist, ...(isDirectory ? { dir: true } : { prevValue }) })
+      const body = formOf(
+        { value: isDirectory || isRefresh ? undefined : value, refresh: isRefresh || undefined },
+        ttlSeconds,
+      )
+      const isOnce = prevExist === false || prevIndex !== undefined || prevValue !== undefined
+      return ask({ method: 'PUT', target: keyTarget(key, query), body, isOnce, signal })
     },
     createInOrder: (directory, value, { ttlSeconds, signal } = {}) =>
-      ask({
-        method: 'POST',
-        target: keyTarget(directory),
-        body: formOf([['value', value], ...timeToLive(ttlSeconds)]),
-        isOnce: true,
-        signal,
-      }),
-    delete: (key, options = {}) => {
-      const { isRecursive = false, isDirectory = false, signal } = options
-      const query: Fields = [
-        ...(isDirectory ? [['dir', 'true'] as const] : []),
-        ...conditions(options),
-        ...(isRecursive ? [['recursive', 'true'] as const] : []),
-      ]
+      ask({ method: 'POST', target: keyTarget(directory), body: formOf({ value }, ttlSeconds), isOnce: true, signal }),
+    delete: (key, { isRecursive, isDirectory, signal, ...options } = {}) => {
+      const query = fieldsOf({
+        dir: isDirectory || undefined,
+        recursive: isRecursive || undefined,
+        ...conditionsOf(options),
+      })
       return ask({ method: 'DELETE', target: keyTarget(key, query), isOnce: true, signal })
     },
     watch: (key, options = {}) => watch(requester, key, options),
   }
 }
 
-async function* watch(
-  requester: Requester,
-  key: string,
-  { isRecursive = false, afterIndex = 0, signal }: V2WatchOptions,
-): AsyncGenerator<V2Event, void, undefined> {
+async function* watch(requester: Requester, key: string, options: V2WatchOptions): AsyncGenerator<V2Event> {
+  const { isRecursive: recursive = false, afterIndex = 0, signal } = options
   let waitIndex = BigInt(afterIndex) === 0n ? 0n : BigInt.asUintN(64, BigInt(afterIndex) + 1n)
   let cuts = 0
   for (;;) {
-    const query: Fields = [
-      ['recursive', String(isRecursive)],
-      ['wait', 'true'],
-      ['waitIndex', String(waitIndex)],
-    ]
-    const target = keyTarget(key, query)
+    const target = keyTarget(key, fieldsOf({ recursive, wait: true, waitIndex }))
     const answer = await requester.send({ method: 'GET', target, isLongPoll: true, signal }).catch(cutAnswer)
     // A server that shuts down ends its polls with an empty body, so poll again.
     if (answer === 'cut' || (answer.status === 200 && answer.text.trim() === '')) {
@@ -149,17 +124,21 @@ function cutAnswer(error: unknown): 'cut' {
   throw error
 }
 
-const conditions = ({ prevValue = '', prevIndex = 0 }: V2Conditions): Fields => [
-  ...(BigInt(prevIndex) === 0n ? [] : [['prevIndex', String(BigInt.asUintN(64, BigInt(prevIndex)))] as const]),
-  ...(prevValue === '' ? [] : [['prevValue', prevValue] as const]),
-]
+const conditionsOf = ({ prevValue, prevIndex = 0 }: V2Conditions) => ({
+  prevIndex: BigInt(prevIndex) === 0n ? undefined : BigInt.asUintN(64, BigInt(prevIndex)),
+  prevValue: prevValue || undefined,
+})
 
-const timeToLive = (seconds: bigint | number = 0): Fields => (seconds > 0 ? [['ttl', String(seconds)]] : [])
+/** The parameters of a query or form by name. Those that are `undefined` are not sent. */
+type FormValues = Readonly<Record<string, V2Value | boolean | number | bigint | undefined>>
 
-function formOf(fields: Fields): { readonly type: 'form'; readonly text: string; readonly shown: string } {
-  const text = encodeFields(fields)
-  return { type: 'form', text, shown: text }
-}
+const fieldsOf = (parameters: FormValues): Fields =>
+  Object.entries(parameters).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, typeof value === 'object' ? value : String(value)] as const],
+  )
+
+const formOf = (parameters: FormValues, ttl: bigint | number = 0) =>
+  ({ type: 'form', text: encodeFields(fieldsOf({ ...parameters, ttl: ttl > 0 ? ttl : undefined })) }) as const
 
 function eventOf(response: V2Response): V2Event {
   const decoded = decodeKeysResponse(response.status, response.headers, response.text, 0)

@@ -2,10 +2,11 @@
  * The v2 members API: list, add, update and remove members.
  * @see docs/rules/etcd-v2.md §3.1
  */
+
 import * as v from 'valibot'
-import { optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
 import type { V2Signal } from './keys.ts'
-import type { Requester, V2Response } from './requester.ts'
+import type { Requester, V2Call } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
@@ -44,41 +45,21 @@ export const parseMembers = (text: string): readonly V2Member[] =>
 
 /** The members API over a requester. All methods throw `V2ApiError`. */
 export function createV2Members(requester: Requester): V2Members {
-  const body = (peerUrls: readonly string[]) => {
-    const text = JSON.stringify({ peerURLs: peerUrls })
-    return { type: 'json', text, shown: text } as const
+  const ask = async (status: number, call: V2Call, options?: V2Signal): Promise<string> => {
+    const answer = await requester.send({ ...call, target: `/v2/members${call.target}`, signal: options?.signal })
+    if (answer.status !== status) throw plainRefusal(answer)
+    return answer.text
   }
   return {
-    list: async ({ signal } = {}) => {
-      const answer = await requester.send({ method: 'GET', target: '/v2/members', signal })
-      return parseMembers(expect(answer, 200).text)
+    list: async (options) => parseMembers(await ask(200, { method: 'GET', target: '' }, options)),
+    leader: async (options) => parseBody(memberSchema, await ask(200, { method: 'GET', target: '/leader' }, options)),
+    add: async (peerURLs, options) => {
+      const call = { method: 'POST', target: '?learner=true', body: jsonBody({ peerURLs }), isOnce: true } as const
+      return parseBody(memberSchema, await ask(201, call, options))
     },
-    leader: async ({ signal } = {}) => {
-      const answer = await requester.send({ method: 'GET', target: '/v2/members/leader', signal })
-      return parseBody(memberSchema, expect(answer, 200).text)
-    },
-    add: async (peerUrls, { signal } = {}) => {
-      const call = {
-        method: 'POST',
-        target: '/v2/members?learner=true',
-        body: body(peerUrls),
-        isOnce: true,
-        signal,
-      } as const
-      return parseBody(memberSchema, expect(await requester.send(call), 201).text)
-    },
-    update: async (id, peerUrls, { signal } = {}) => {
-      const target = `/v2/members/${escapePath(id)}`
-      expect(await requester.send({ method: 'PUT', target, body: body(peerUrls), signal }), 204)
-    },
-    remove: async (id, { signal } = {}) => {
-      const target = `/v2/members/${escapePath(id)}`
-      expect(await requester.send({ method: 'DELETE', target, isOnce: true, signal }), 204)
-    },
+    update: async (id, peerURLs, options) =>
+      void (await ask(204, { method: 'PUT', target: `/${escapePath(id)}`, body: jsonBody({ peerURLs }) }, options)),
+    remove: async (id, options) =>
+      void (await ask(204, { method: 'DELETE', target: `/${escapePath(id)}`, isOnce: true }, options)),
   }
-}
-
-function expect(answer: V2Response, wanted: number): V2Response {
-  if (answer.status === wanted) return answer
-  throw plainRefusal(answer)
 }

@@ -7,9 +7,10 @@ import { type HttpClient, type HttpHeaders, readText, wasNotSent } from '@cluste
 import { isClusterError, type Random } from '@cluster/prelude'
 import { failOver } from '../failover.ts'
 import { answerSizeBytesMax } from '../limits.ts'
-import { fetchWithRedirects } from '../redirects.ts'
+import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
 import { notEtcd, V2ApiError, type V2Attempt } from './failure.ts'
 import { messageIn } from './json.ts'
+import type { V2ApiOptions } from './v2-api.ts'
 
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
 export type V2Request = { readonly method: string; readonly url: string; readonly body?: string | undefined }
@@ -19,7 +20,8 @@ export type V2Call = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** The escaped path and query. */
   readonly target: string
-  readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown: string }
+  /** `shown` is the text for `onRequest`, if that differs because it has a password. */
+  readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown?: string } | undefined
   /** The request is not idempotent, so it is not retried if it may have arrived. */
   readonly isOnce?: boolean
   /** The body may take any time to arrive, so there is no idle timeout. */
@@ -27,39 +29,40 @@ export type V2Call = {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A complete response and its endpoint. A 5xx response always has the store's JSON error body. */
-export type V2Response = {
-  readonly endpoint: string
-  readonly status: number
-  readonly headers: HttpHeaders
-  readonly text: string
-}
+/** A complete response. A 5xx response always has the store's JSON error body. */
+export type V2Response = { readonly status: number; readonly headers: HttpHeaders; readonly text: string }
 
-export type Requester = {
-  readonly endpoints: () => readonly string[]
-  readonly replaceEndpoints: (endpoints: readonly string[]) => void
-  /** @throws V2ApiError `kv-client/unavailable`, `kv-client/aborted`, `kv-client/not-etcd` */
-  readonly send: (call: V2Call) => Promise<V2Response>
-  /** Sends a GET to one URL, without failover. @throws HttpError */
-  readonly getUrl: (url: string, signal?: AbortSignal) => Promise<V2Response>
-}
-
-export type RequesterOptions = {
-  readonly client: HttpClient
-  readonly endpoints: readonly string[]
-  readonly authorization: string | undefined
-  readonly requestTimeoutMs: number
-  readonly random: Random
-  readonly onRequest: (request: V2Request) => void
-}
+export type Requester = ReturnType<typeof createRequester>
 
 /** Minimum timeout for the response headers of a watch. */
 const longPollToHeadersMs = 30_000
 
 /** Creates the requester that all APIs of one client share. */
-export function createRequester(options: RequesterOptions): Requester {
-  let endpoints = options.endpoints
+export function createRequester(client: HttpClient, options: V2ApiOptions) {
+  const { requestTimeoutMs = 1000, onRequest, random } = options
+  const authorization = basicAuthorization(options)
+  let { endpoints } = options
   let first = 0
+
+  /** @param trusted the endpoints that may see the credentials */
+  async function fetchWhole(
+    url: string,
+    trusted: readonly string[],
+    call: Omit<V2Call, 'target'>,
+  ): Promise<V2Response> {
+    const { method, body, isLongPoll = false, signal } = call
+    const report = (url: string) => onRequest?.({ method, url, body: body?.shown ?? body?.text })
+    const timeToHeadersMs = isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs
+    const idleTimeoutMs = isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs
+    const response = await fetchWithRedirects(
+      { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcd },
+      { url, method, body, timeToHeadersMs, idleTimeoutMs, signal },
+    )
+    const text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
+    return { status: response.status, headers: response.headers, text }
+  }
+
+  /** @throws V2ApiError `kv-client/unavailable`, `kv-client/aborted`, `kv-client/not-etcd` */
 
   const send = async (call: V2Call): Promise<V2Response> => {
     const asked = endpoints
@@ -73,98 +76,48 @@ export function createRequester(options: RequesterOptions): Requester {
       failed: () => undefined,
     }
     let explained: V2Response | undefined
-    const result = await failOver<V2Response, V2Attempt>(
-      rotation,
-      { isIdempotent: call.isOnce !== true },
-      async (endpoint) => {
-        const tried = await tryEndpoint(options, asked, endpoint, call)
-        if (tried.kind === 'unreachable')
-          return { kind: 'failed', failure: tried, mayHaveExecuted: !wasNotSent(tried.error) }
-        if (tried.answer.status < 500) return { kind: 'answered', value: tried.answer }
-        if (messageIn(tried.answer.text) !== undefined) explained ??= tried.answer
-        return { kind: 'failed', failure: serverError(tried.answer), mayHaveExecuted: true }
-      },
-    )
+    const result = await failOver<V2Response, V2Attempt>(rotation, { isIdempotent: !call.isOnce }, async (endpoint) => {
+      try {
+        const answer = await fetchWhole(endpoint + call.target, asked, call)
+        const { status, text } = answer
+        if (status < 500) return { kind: 'answered', value: answer }
+        if (messageIn(text) !== undefined) explained ??= answer
+        return { kind: 'failed', failure: { kind: 'server-error', endpoint, status }, mayHaveExecuted: true }
+      } catch (error) {
+        if (call.signal?.aborted === true || isClusterError(error, 'http/aborted')) {
+          throw new V2ApiError('kv-client/aborted', 'the request was given up', { cause: error })
+        }
+        if (error instanceof V2ApiError) throw error
+        return {
+          kind: 'failed',
+          failure: { kind: 'unreachable', endpoint, error },
+          mayHaveExecuted: !wasNotSent(error),
+        }
+      }
+    })
     if (result.ok) return result.value
     if (explained !== undefined) return explained
     const attempts = result.error.failures
+    const errors = attempts.flatMap((attempt) => (attempt.kind === 'unreachable' ? [attempt.error] : []))
     throw new V2ApiError('kv-client/unavailable', `none of ${asked.length} endpoints answered`, {
       failure: { kind: 'unavailable', attempts },
       hint: `check that the store runs and can be reached: ${asked.join(', ')}`,
-      cause: new AggregateError(
-        attempts.flatMap((attempt) => (attempt.kind === 'unreachable' ? [attempt.error] : [])),
-        '',
-      ),
+      cause: new AggregateError(errors, ''),
     })
   }
 
   return {
     endpoints: () => endpoints,
     send,
-    getUrl: async (url, signal) => {
-      const { origin } = new URL(url)
-      return await fetchWhole(options, [], origin, { method: 'GET', target: url.slice(origin.length), signal })
-    },
-    replaceEndpoints: (replacement) => {
-      const isSame = [...replacement].sort().join() === [...endpoints].sort().join()
-      if (isSame) return
-      endpoints = shuffled(replacement, options.random)
+    /** Sends a GET to one URL, without failover and without credentials. @throws HttpError */
+    getUrl: (url: string, signal?: AbortSignal) => fetchWhole(url, [], { method: 'GET', signal }),
+    replaceEndpoints: (replacement: readonly string[]) => {
+      if (replacement.toSorted().join() === endpoints.toSorted().join()) return
+      endpoints = shuffled(replacement, random)
       first = 0
     },
   }
 }
-
-type Tried =
-  | { readonly kind: 'answered'; readonly answer: V2Response }
-  | Extract<V2Attempt, { readonly kind: 'unreachable' }>
-
-const serverError = ({ endpoint, status }: V2Response): V2Attempt => ({ kind: 'server-error', endpoint, status })
-
-async function tryEndpoint(
-  options: RequesterOptions,
-  endpoints: readonly string[],
-  endpoint: string,
-  call: V2Call,
-): Promise<Tried> {
-  try {
-    return { kind: 'answered', answer: await fetchWhole(options, endpoints, endpoint, call) }
-  } catch (error) {
-    if (call.signal?.aborted === true || isClusterError(error, 'http/aborted')) {
-      throw new V2ApiError('kv-client/aborted', 'the request was given up', { cause: error })
-    }
-    if (error instanceof V2ApiError) throw error
-    return { kind: 'unreachable', endpoint, error }
-  }
-}
-
-async function fetchWhole(
-  { client, authorization, requestTimeoutMs, onRequest }: RequesterOptions,
-  endpoints: readonly string[],
-  endpoint: string,
-  { method, target, body, isLongPoll = false, signal }: V2Call,
-): Promise<V2Response> {
-  const response = await fetchWithRedirects(
-    {
-      client,
-      authorization,
-      endpoints,
-      onRequest: (url) => onRequest({ method, url, body: body?.shown }),
-      refuse: notEtcd,
-    },
-    {
-      url: endpoint + target,
-      method,
-      body: body === undefined ? undefined : { type: contentTypes[body.type], text: body.text },
-      timeToHeadersMs: isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs,
-      idleTimeoutMs: isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs,
-      signal,
-    },
-  )
-  const text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
-  return { endpoint, status: response.status, headers: response.headers, text }
-}
-
-const contentTypes = { form: 'application/x-www-form-urlencoded', json: 'application/json' } as const
 
 function shuffled(endpoints: readonly string[], random: Random): readonly string[] {
   const mixed = [...endpoints]

@@ -1,4 +1,5 @@
 /** Encodes paths, queries and forms as Go's net/url does, so that requests match those of etcd's own client. */
+import { posix } from 'node:path'
 
 /** Maps each byte to its output character, or to 0 if it must be percent-encoded. */
 type Alphabet = Uint8Array
@@ -57,14 +58,8 @@ export const encodeFields = (fields: Fields): string =>
  * Cleans a key as the store does: a leading slash, no empty segments, no `.` or `..`. A trailing slash is kept, because
  * permissions are checked on the path as sent. The result never escapes the root.
  */
-export function canonicalKey(key: string): string {
-  const parts: string[] = []
-  for (const part of key.split('/')) {
-    if (part === '' || part === '.') continue
-    if (part === '..') parts.pop()
-    else parts.push(part)
-  }
-  const path = `/${parts.join('/')}`
+export const canonicalKey = (key: string): string => {
+  const path = posix.resolve('/', key)
   return key.endsWith('/') && path !== '/' ? `${path}/` : path
 }
 

@@ -1,8 +1,10 @@
 /** A typed client for etcd's whole v2 API, for tools like etcdctl that need more than the `Kv` port. */
 
-import { type ClientTls, createHttpClient } from '@cluster/http'
+import { createHttpClient } from '@cluster/http'
 import type { Random } from '@cluster/prelude'
 import * as v from 'valibot'
+import type { EtcdConnectOptions } from '../connect-options.ts'
+import { endpointHint, parseEndpointUrl } from '../endpoints.ts'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
 import { parseBody, plainRefusal, tryParseBody } from './json.ts'
@@ -10,15 +12,9 @@ import { createV2Keys, type V2Keys, type V2Signal } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
 import { createRequester, type V2Request } from './requester.ts'
 
-export type V2ApiOptions = {
+export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 'tls' | 'requestTimeoutMs'> & {
   /** `http://HOST:PORT` or `https://HOST:PORT`, at least one; asked in this order until one has answered. */
   readonly endpoints: readonly string[]
-  readonly username?: string | undefined
-  readonly password?: string | undefined
-  /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
-  readonly tls?: ClientTls | undefined
-  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
-  readonly requestTimeoutMs?: number
   /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
   readonly random: Random
   /** Called before each request is sent, including redirects and failover. */
@@ -59,28 +55,11 @@ export type V2Api = AsyncDisposable & {
  * with `V2ApiError`.
  * @throws V2ApiError `kv-client/invalid-endpoint`
  */
-export function createV2Api({
-  endpoints,
-  username,
-  password = '',
-  tls,
-  requestTimeoutMs = 1000,
-  random,
-  onRequest = () => undefined,
-}: V2ApiOptions): V2Api {
-  for (const endpoint of endpoints) checkEndpoint(endpoint)
+export function createV2Api(options: V2ApiOptions): V2Api {
+  const endpoints = options.endpoints.map(normalizeEndpoint)
   if (endpoints.length === 0) throw invalidEndpoint('no endpoint of the store was given')
-  const client = createHttpClient({ tls })
-  const authorization =
-    username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
-  const requester = createRequester({
-    client,
-    endpoints: endpoints.map(withoutSlash),
-    authorization,
-    requestTimeoutMs,
-    random,
-    onRequest,
-  })
+  const client = createHttpClient(options)
+  const requester = createRequester(client, { ...options, endpoints })
   const members = createV2Members(requester)
   return {
     endpoints: requester.endpoints,
@@ -91,8 +70,8 @@ export function createV2Api({
           hint: 'start the members with --advertise-client-urls, or do not ask for the members (kvctl --no-sync)',
         })
       }
-      for (const endpoint of published) checkEndpoint(endpoint)
-      requester.replaceEndpoints([...new Set(published.map(withoutSlash))])
+
+      requester.replaceEndpoints([...new Set(published.map(normalizeEndpoint))])
     },
     keys: createV2Keys(requester),
     members,
@@ -103,16 +82,14 @@ export function createV2Api({
       return parseBody(v.object({ movedMs: v.number() }), answer.text).movedMs
     },
     health: async (clientUrl, { signal } = {}) => {
-      checkEndpoint(clientUrl)
-      const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/health`, signal)
+      const { text } = await requester.getUrl(`${normalizeEndpoint(clientUrl)}/health`, signal)
       const { health, reason } = tryParseBody(healthSchema, text) ?? {}
       if (health === 'true' || health === true) return { kind: 'healthy' }
       if (health === undefined) return { kind: 'unclear' }
       return { kind: 'unhealthy', ...(reason ? { reason } : {}) }
     },
     status: async (clientUrl, { signal } = {}) => {
-      checkEndpoint(clientUrl)
-      const { text } = await requester.getUrl(`${withoutSlash(clientUrl)}/status`, signal)
+      const { text } = await requester.getUrl(`${normalizeEndpoint(clientUrl)}/status`, signal)
       const { member, problems = [] } = tryParseBody(statusSchema, text) ?? {}
       return { memberId: member, problems }
     },
@@ -123,20 +100,11 @@ export function createV2Api({
 const healthSchema = v.object({ health: v.optional(v.unknown()), reason: v.fallback(v.string(), '') })
 const statusSchema = v.object({ member: v.optional(v.string()), problems: v.array(v.string()) })
 
-const withoutSlash = (endpoint: string): string => endpoint.replace(/\/+$/, '')
-
-function checkEndpoint(endpoint: string): void {
-  if (!URL.canParse(endpoint)) throw invalidEndpoint(`the endpoint ${JSON.stringify(endpoint)} is not a URL`)
-  const { protocol, username, password, host } = new URL(endpoint)
-  if (protocol !== 'http:' && protocol !== 'https:') {
-    throw invalidEndpoint(`the endpoint ${JSON.stringify(endpoint)} is neither http nor https`)
-  }
-  if (username !== '' || password !== '') {
-    throw invalidEndpoint(`the endpoint at ${host} contains a user name or password`)
-  }
+/** Validates an endpoint, which may have a path, and removes its trailing slashes. */
+function normalizeEndpoint(endpoint: string): string {
+  parseEndpointUrl(endpoint, invalidEndpoint)
+  return endpoint.replace(/\/+$/, '')
 }
 
 const invalidEndpoint = (message: string): V2ApiError =>
-  new V2ApiError('kv-client/invalid-endpoint', message, {
-    hint: 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379',
-  })
+  new V2ApiError('kv-client/invalid-endpoint', message, { hint: endpointHint })

@@ -2,8 +2,9 @@
  * Classifies a failed v3 call: which `KvError` it is, and whether to try another member. Pure.
  * @see docs/rules/etcd-v3.md §7
  */
+
 import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
-import { KvError } from '@cluster/kv'
+import { KvError, type KvErrorCode } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 
 export type ClassifiedFailure = {
@@ -54,12 +55,7 @@ export function classifyFailure(failure: GrpcError, endpoint: string): Classifie
   const { details, cause, hint } = failure
   const code = failure.code === 'grpc/unknown' ? codeByMessage(details) : failure.code
   const said = details === '' ? failure.message : details
-  const classified = (
-    kind: ClassifiedFailure['kind'],
-    kvCode: KvError['code'],
-    message: string,
-    remedy: string | undefined = hint,
-  ): ClassifiedFailure => {
+  const classified = (kind: ClassifiedFailure['kind'], kvCode: KvErrorCode, message: string, remedy = hint) => {
     const error = new KvError(kvCode, message, { hint: remedy, cause })
     return { error, kind, mayHaveExecuted: kind !== 'final' && failure.mayHaveArrived }
   }
@@ -75,14 +71,12 @@ export function classifyFailure(failure: GrpcError, endpoint: string): Classifie
       return classified('final', 'kv/compacted', `${endpoint}: ${said}`, 'read again')
     case 'grpc/unauthenticated':
       return classified('log-in', 'kv/refused', `${endpoint} refused: ${said}`, 'check user and password')
-    case 'grpc/invalid-argument': {
-      const isLogin = details.includes('user name is empty') || details.includes('revision of auth store is old')
-      const remedy = isLogin
-        ? 'this etcd requires a login: give a user and a password, or a client certificate'
-        : undefined
-      return classified(isLogin ? 'log-in' : 'final', 'kv/refused', `${endpoint} refused: ${said}`, remedy)
-    }
+    case 'grpc/invalid-argument':
     case 'grpc/not-found':
+      if (/user name is empty|revision of auth store is old/.test(details)) {
+        const remedy = 'this etcd requires a login: give a user and a password, or a client certificate'
+        return classified('log-in', 'kv/refused', `${endpoint} refused: ${said}`, remedy)
+      }
       return classified('final', 'kv/refused', `${endpoint} refused: ${said}`)
     case 'grpc/deadline-exceeded':
       return classified('failed', 'kv/timeout', said, 'check that the server is not overloaded or stopped')

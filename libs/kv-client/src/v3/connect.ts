@@ -1,9 +1,5 @@
 /** Connects to an etcd by its v3 API. */
-import { checkPrefix } from '@cluster/kv'
-import { silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
-import type { EtcdConnectOptions, EtcdStore } from '../connect.ts'
-import { createEndpoints } from '../endpoints.ts'
+import { createClientContext, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
 import { createEtcd3Kv } from './etcd3.ts'
 import { createMembers } from './members.ts'
 
@@ -19,34 +15,11 @@ export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd3({
-  endpoints: urls,
-  prefix: root = '/',
-  username,
-  password = '',
-  tls,
-  socketPath,
-  requestTimeoutMs = 1000,
-  clock = systemClock,
-  random = systemRandom,
-  log = silentLogger,
-}: Etcd3ConnectOptions): EtcdStore {
-  checkPrefix(root)
-  const endpoints = createEndpoints(urls, clock, random)
-  const members = createMembers({
-    endpoints,
-    tls,
-    socketPath,
-    username,
-    password,
-    requestTimeoutMs,
-    clock,
-    random,
-    log,
-  })
-  const kv = createEtcd3Kv({ members, endpoints, clock, random, log, root })
+export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
+  const context = createClientContext(options)
+  const members = createMembers(context)
   return {
-    ...kv,
+    ...createEtcd3Kv(members, context),
     api: () => 'v3',
     check: members.check,
     addresses: members.addresses,

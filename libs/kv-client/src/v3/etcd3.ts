@@ -3,6 +3,7 @@
  * fails.
  * @see docs/rules/etcd-v3.md §4
  */
+
 import {
   ancestorsOf,
   type Conflict,
@@ -13,7 +14,6 @@ import {
   type Key,
   type Kv,
   type KvEntry,
-  KvError,
   type PutOptions,
   parseDeleteOptions,
   parsePutOptions,
@@ -21,24 +21,15 @@ import {
   toRevision,
   toWellFormed,
 } from '@cluster/kv'
-import { type Clock, err, isClusterError, type Logger, ok, type Random, type Result } from '@cluster/prelude'
-import type { Endpoints } from '../endpoints.ts'
+import { err, isClusterError, ok, type Result } from '@cluster/prelude'
+import type { ClientContext } from '../connect-options.ts'
+import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import { comparisonsOf, isAbsent, isPresent } from './comparisons.ts'
-import { createLeases, type LeaseId } from './leases.ts'
+import { createLeases, type LeaseId, type TtlByLease } from './leases.ts'
 import type { Members } from './members.ts'
 import { type Compare, type KeyValue, type Operation, range, txn } from './messages.ts'
 import { watchLoop } from './watch-loop.ts'
-
-export type Etcd3Options = {
-  readonly members: Members
-  readonly endpoints: Endpoints
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
-  /** The namespace of all keys; `/` for the whole store. */
-  readonly root: Key
-}
 
 /** The page size of a range. All pages are read at the same revision. */
 const pageSize = 5000
@@ -48,8 +39,11 @@ const pageSize = 5000
  */
 const directoriesMax = 100
 
+type RangeResult = { readonly revision: Revision; readonly clusterId: bigint | undefined; readonly found: KeyValue[] }
+
 /** Creates a `Kv` on the members of one cluster. */
-export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: Etcd3Options): Kv {
+export function createEtcd3Kv(members: Members, context: ClientContext): Kv {
+  const { clock, random, root } = context
   const leases = createLeases(members, clock, random)
   const base = root === '/' ? '' : root
   let clusterId: bigint | undefined
@@ -61,10 +55,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
   /** The key range below a prefix; `0` is the character after `/`. */
   const below = (prefix: Key) => ({ key: `${onWire(prefix)}/`, rangeEnd: `${onWire(prefix)}0` })
 
-  const entryOf = (
-    { key, value, modRevision, createRevision, lease }: KeyValue,
-    left: ReadonlyMap<LeaseId, number>,
-  ): KvEntry => ({
+  const entryOf = ({ key, value, modRevision, createRevision, lease }: KeyValue, left: TtlByLease): KvEntry => ({
     key: fromWire(key),
     value,
     revision: toRevision(modRevision),
@@ -78,12 +69,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
   const conflict = async (key: Key, found: KeyValue | undefined): Promise<Result<Revision, Conflict>> =>
     err({ kind: 'conflict', key, found: await readEntry(found) })
 
-  const write = async (
-    key: Key,
-    compare: readonly Compare[],
-    operation: Operation,
-    signal: AbortSignal | undefined,
-  ): Promise<Result<Revision, Conflict>> => {
+  const write = async (key: Key, compare: readonly Compare[], operation: Operation, signal?: AbortSignal) => {
     const above = mayReadAncestors ? ancestorsOf(key).slice(-directoriesMax).map(onWire) : []
     const request = {
       compare: [...above.map(isAbsent), ...compare],
@@ -95,9 +81,7 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
     const [found, ...blocking] = responses.map((response) => response.range?.kvs[0])
     const blocked = blocking.find((value) => value !== undefined)
     if (blocked === undefined) return conflict(key, found)
-    throw new KvError('kv/invalid-key', `key ${key} leads through the value ${fromWire(blocked.key)}`, {
-      hint: 'choose another key, or remove that value',
-    })
+    throw ancestorIsValueError(key, fromWire(blocked.key))
   }
 
   const putOnce = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
@@ -177,23 +161,14 @@ export function createEtcd3Kv({ members, endpoints, clock, random, log, root }: 
     async *watch(prefix, after, signal, { needsExpiry = () => true } = {}) {
       checkWatch(prefix, after, signal)
       const { key: first, rangeEnd: end } = below(prefix)
-      const shared = { members, leases, endpoints, clock, random, log }
+      const shared = { ...context, members, leases }
       yield* watchLoop({ ...shared, first, end, keyOf: fromWire, after, clusterId, needsExpiry, signal })
     },
   }
 }
 
 /** Reads the range [first, end) page by page, at one revision. */
-async function readRange(
-  members: Members,
-  first: string,
-  end: string,
-  signal: AbortSignal | undefined,
-): Promise<{
-  readonly revision: Revision
-  readonly clusterId: bigint | undefined
-  readonly found: readonly KeyValue[]
-}> {
+async function readRange(members: Members, first: string, end: string, signal?: AbortSignal): Promise<RangeResult> {
   const readPage = (key: string, revision: number) =>
     members.call(range, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
   const found: KeyValue[] = []

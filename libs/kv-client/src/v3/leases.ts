@@ -9,6 +9,7 @@ import type { Members } from './members.ts'
 import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
 
 export type LeaseId = bigint
+export type TtlByLease = ReadonlyMap<LeaseId, number>
 
 export type Leases = {
   /** Returns a lease that lasts at least `ttlSeconds` from now. */
@@ -23,12 +24,12 @@ export type Leases = {
    */
   readonly refresh: (key: Key, value: string, ttlSeconds: number) => Promise<Revision | undefined>
   /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
-  readonly secondsLeft: (leases: readonly LeaseId[]) => Promise<ReadonlyMap<LeaseId, number>>
+  readonly secondsLeft: (leases: readonly LeaseId[]) => Promise<TtlByLease>
   /** Like `secondsLeft`, but for a short lease it returns the full TTL from the lease ID, without a request. */
-  readonly lifetimes: (leases: readonly LeaseId[]) => Promise<ReadonlyMap<LeaseId, number>>
+  readonly lifetimes: (leases: readonly LeaseId[]) => Promise<TtlByLease>
 }
 
-export type Written = {
+type Written = {
   readonly value: string
   readonly revision: Revision
   readonly lease: LeaseId

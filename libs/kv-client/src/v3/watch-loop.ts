@@ -2,22 +2,21 @@
  * A v3 watch that reconnects: each new stream starts after the last event, on the preferred endpoint.
  * @see docs/rules/etcd-v3.md §5
  */
+
 import { GrpcError } from '@cluster/grpc'
 import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
-import { type Clock, jitteredBackoffMs, type Logger, type Random } from '@cluster/prelude'
-import type { Endpoint, Endpoints } from '../endpoints.ts'
+import { jitteredBackoffMs } from '@cluster/prelude'
+import type { ClientContext } from '../connect-options.ts'
+import type { Endpoint } from '../endpoints.ts'
+import { watchRetry } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
 import type { LeaseId, Leases } from './leases.ts'
 import type { Members } from './members.ts'
 import { type Event, range, type WatchResponse, watch } from './messages.ts'
 
-export type WatchOptions = {
+type WatchOptions = Omit<ClientContext, 'members'> & {
   readonly members: Members
   readonly leases: Leases
-  readonly endpoints: Endpoints
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
   /** The watched range is [first, end). */
   readonly first: string
   readonly end: string
@@ -29,9 +28,6 @@ export type WatchOptions = {
   readonly needsExpiry: (key: Key) => boolean
   readonly signal: AbortSignal
 }
-
-const failuresInRowMax = 5
-const backoff = { initialMs: 50, maxMs: 2000 }
 
 /**
  * Events in the batches that the server makes; returns when the signal fires.
@@ -72,11 +68,11 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       if (!(error instanceof KvError) || isFinal(error)) throw error
       endpoints.failed(endpoint)
       // A long-lived stream resets the backoff, however it ended.
-      if (clock.monotonicMs() - openedAtMs > backoff.maxMs) failuresInRow = 0
+      if (clock.monotonicMs() - openedAtMs > watchRetry.maxMs) failuresInRow = 0
       failuresInRow += 1
       log.debug('watch cut', { endpoint, reason: error.message, next })
-      if (failuresInRow >= failuresInRowMax) throw error
-      await clock.sleep(jitteredBackoffMs(backoff, failuresInRow - 1, random), signal)
+      if (failuresInRow >= watchRetry.failuresMax) throw error
+      await clock.sleep(jitteredBackoffMs(watchRetry, failuresInRow - 1, random), signal)
     }
   }
 }

@@ -1,0 +1,61 @@
+/** The options and the result of `connectEtcd`, `connectEtcd2` and `connectEtcd3`. */
+import type { ClientTls, HttpClient } from '@cluster/http'
+import { checkPrefix, type Key, type Kv } from '@cluster/kv'
+import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
+import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { createEndpoints } from './endpoints.ts'
+import type { KnownMembers } from './follow-members.ts'
+
+export type EtcdConnectOptions = {
+  /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
+  readonly endpoints: readonly string[]
+  /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
+  readonly members?: KnownMembers | undefined
+  /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
+  readonly prefix?: Key
+  readonly username?: string | undefined
+  readonly password?: string | undefined
+  /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
+  readonly tls?: ClientTls | undefined
+  /** Connect through this Unix socket, such as the local end of an SSH tunnel. */
+  readonly socketPath?: string | undefined
+  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
+  readonly requestTimeoutMs?: number
+  /**
+   * How often an idle watch checks that its server is alive. Default 1000. Keep this plus the request timeout well
+   * below the TTLs in the store: a store that stalls for longer expires keys when it resumes, and a watch that missed
+   * the stall would report their owners as lost.
+   */
+  readonly probeMs?: number
+  /** Default: the system's clock and random source. */
+  readonly clock?: Clock | undefined
+  readonly random?: Random | undefined
+  readonly log?: Logger | undefined
+}
+
+/** A `Kv` backed by etcd. Dispose of it to close its connections. */
+export type EtcdStore = Kv &
+  AsyncDisposable &
+  Pick<HttpClient, 'addresses'> & {
+    /** The API in use, for hints that name a command. `v2` until it has been detected. */
+    readonly api: () => 'v2' | 'v3'
+    /** Checks the health of one endpoint. Throws as `get`. */
+    readonly check: (endpoint: string) => Promise<void>
+  }
+
+/** What all requests of one client share: its options with their defaults, and the health of its endpoints. */
+export type ClientContext = ReturnType<typeof createClientContext>
+
+/**
+ * Validates the options and fills in their defaults.
+ *
+ * @throws KvClientError `kv-client/invalid-endpoint`
+ * @throws KvError `kv/invalid-key` for an invalid prefix
+ */
+export function createClientContext(options: EtcdConnectOptions) {
+  const { prefix = '/', password = '', requestTimeoutMs = 1000, probeMs = 1000 } = options
+  const { clock = systemClock, random = systemRandom, log = silentLogger } = options
+  checkPrefix(prefix)
+  const endpoints = createEndpoints(options.endpoints, clock, random)
+  return { ...options, endpoints, root: prefix, password, requestTimeoutMs, probeMs, clock, random, log }
+}
