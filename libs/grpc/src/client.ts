@@ -1,31 +1,12 @@
 /** A gRPC client for one server, with unary and streaming calls. */
+
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
-import type { ClientTls } from '@cluster/http'
-import type { Logger } from '@cluster/prelude'
-import { receive } from './call.ts'
-import { Connection, setTimeoutAfterIo } from './connection.ts'
+import { type ReceiveOptions, receive } from './call.ts'
+import { Connection, type GrpcClientOptions, setTimeoutAfterIo } from './connection.ts'
 import { GrpcError } from './errors.ts'
 import { encodeFrame } from './frame.ts'
 import { renderTimeout } from './headers.ts'
 import type { Method } from './method.ts'
-
-export type GrpcClientOptions = {
-  /** `http://HOST:PORT`, or `https://` for TLS. */
-  readonly url: string
-  /** Connect to this unix socket; `url` then only names the server. */
-  readonly socketPath?: string | undefined
-  readonly tls?: ClientTls | undefined
-  /** Logs reloads of the TLS files. */
-  readonly log?: Logger | undefined
-  /** Default 5000. */
-  readonly connectTimeoutMs?: number | undefined
-  /** Interval of keepalive pings while calls are open. Default 10,000; many servers reject less than 5000. */
-  readonly keepAliveMs?: number | undefined
-  /** Timeout of a keepalive ping. Default 5000. */
-  readonly keepAliveTimeoutMs?: number | undefined
-  /** Maximum size of a response message. Default 4 MiB. */
-  readonly messageSizeBytesMax?: number | undefined
-}
 
 /** gRPC metadata: lower-case names and ASCII values. */
 export type Metadata = Readonly<Record<string, string>>
@@ -79,17 +60,9 @@ export type GrpcClient = AsyncDisposable & {
 }
 
 /** Creates a client for one server. It connects at the first call. */
-export function createGrpcClient({
-  url,
-  socketPath,
-  tls = {},
-  log,
-  connectTimeoutMs = 5000,
-  keepAliveMs = 10_000,
-  keepAliveTimeoutMs = 5000,
-  messageSizeBytesMax: sizeBytesMax = 4 * 1024 * 1024,
-}: GrpcClientOptions): GrpcClient {
-  const connection = new Connection({ socketPath, url, tls, log, connectTimeoutMs, keepAliveMs, keepAliveTimeoutMs })
+export function createGrpcClient(options: GrpcClientOptions): GrpcClient {
+  const { url, messageSizeBytesMax: sizeBytesMax = 4 * 1024 * 1024 } = options
+  const connection = new Connection(options)
   const headersFor = (path: string, metadata: Metadata | undefined) => ({
     ...metadata,
     [constants.HTTP2_HEADER_METHOD]: 'POST',
@@ -102,13 +75,13 @@ export function createGrpcClient({
     address: () => connection.address(),
     [Symbol.asyncDispose]: () => connection[Symbol.asyncDispose](),
 
-    async call(method, request, { metadata, timeoutMs, idleTimeoutMs, endsAfterAnswer, signal } = {}) {
-      const place = url + method.path
-      const headers = headersFor(method.path, metadata)
-      if (timeoutMs !== undefined) Object.assign(headers, { 'grpc-timeout': renderTimeout(timeoutMs) })
+    async call(method, request, options = {}) {
+      const headers = headersFor(method.path, options.metadata)
+      if (options.timeoutMs !== undefined) Object.assign(headers, { 'grpc-timeout': renderTimeout(options.timeoutMs) })
       const frame = encodeFrame(method.encode(request))
-      const call = { place, headers, frame, sizeBytesMax, timeoutMs, idleTimeoutMs, endsAfterAnswer, signal }
-      return method.decode(await callOnce(connection, call))
+      return method.decode(
+        await callOnce(connection, { place: url + method.path, headers, frame, sizeBytesMax }, options),
+      )
     },
 
     async open(method, { metadata, signal } = {}) {
@@ -163,20 +136,12 @@ export function createGrpcClient({
   }
 }
 
-type Call = {
-  readonly place: string
-  readonly headers: OutgoingHttpHeaders
-  readonly frame: Buffer
-  readonly sizeBytesMax: number
-  readonly timeoutMs: number | undefined
-  readonly idleTimeoutMs: number | undefined
-  readonly endsAfterAnswer: boolean | undefined
-  readonly signal: AbortSignal | undefined
-}
+type UnaryCall = Pick<ReceiveOptions, 'place' | 'sizeBytesMax'> & { headers: OutgoingHttpHeaders; frame: Buffer }
 
 /** Sends one request message and resolves with the response message. */
-function callOnce(connection: Connection, call: Call): Promise<Buffer> {
-  const { place, headers, frame, sizeBytesMax, timeoutMs, idleTimeoutMs, endsAfterAnswer, signal } = call
+function callOnce(connection: Connection, call: UnaryCall, options: CallOptions): Promise<Buffer> {
+  const { place, headers, frame, sizeBytesMax } = call
+  const { timeoutMs, idleTimeoutMs, endsAfterAnswer, signal } = options
   return new Promise((resolve, reject) => {
     let answer: Buffer | undefined
     let isSettled = false

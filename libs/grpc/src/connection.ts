@@ -16,14 +16,22 @@ import {
 import type { Logger } from '@cluster/prelude'
 import { GrpcError } from './errors.ts'
 
-export type ConnectionOptions = {
+export type GrpcClientOptions = {
+  /** `http://HOST:PORT`, or `https://` for TLS. */
   readonly url: string
-  readonly socketPath: string | undefined
-  readonly tls: ClientTls
-  readonly log: Logger | undefined
-  readonly connectTimeoutMs: number
-  readonly keepAliveMs: number
-  readonly keepAliveTimeoutMs: number
+  /** Connect to this unix socket; `url` then only names the server. */
+  readonly socketPath?: string | undefined
+  readonly tls?: ClientTls | undefined
+  /** Logs reloads of the TLS files. */
+  readonly log?: Logger | undefined
+  /** Default 5000. */
+  readonly connectTimeoutMs?: number | undefined
+  /** Interval of keepalive pings while calls are open. Default 10,000; many servers reject less than 5000. */
+  readonly keepAliveMs?: number | undefined
+  /** Timeout of a keepalive ping. Default 5000. */
+  readonly keepAliveTimeoutMs?: number | undefined
+  /** Maximum size of a response message. Default 4 MiB. */
+  readonly messageSizeBytesMax?: number | undefined
 }
 
 /**
@@ -31,16 +39,18 @@ export type ConnectionOptions = {
  */
 const windowSizeBytes = 4 * 1024 * 1024
 
+const defaults = { connectTimeoutMs: 5000, keepAliveMs: 10_000, keepAliveTimeoutMs: 5000 }
+
 export class Connection {
-  readonly #options: ConnectionOptions
+  readonly #options: GrpcClientOptions
   #session: Promise<ClientHttp2Session> | undefined
   #tls: ReturnType<typeof openConnectionTls> | undefined
   #openCalls = 0
-  #doubtedMs = Number.NEGATIVE_INFINITY
+  #pingedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
   #address: string | undefined
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: GrpcClientOptions) {
     this.#options = options
   }
 
@@ -60,10 +70,8 @@ export class Connection {
     try {
       stream = session.request(headers)
     } catch (cause) {
-      throw new GrpcError('grpc/unavailable', `${this.#options.url} has just ended the connection`, {
-        cause,
-        mayHaveArrived: false,
-      })
+      const message = `${this.#options.url} has just ended the connection`
+      throw new GrpcError('grpc/unavailable', message, { cause, mayHaveArrived: false })
     }
     this.#openCalls += 1
     stream.on('close', () => {
@@ -75,12 +83,9 @@ export class Connection {
   /** Pings the server now, because a call has timed out. At most once in each keepalive interval. */
   pingNow(): void {
     const nowMs = performance.now()
-    if (nowMs - this.#doubtedMs < this.#options.keepAliveMs) return
-    this.#doubtedMs = nowMs
-    void this.#session?.then(
-      (session) => this.#checkAlive(session),
-      () => undefined,
-    )
+    if (nowMs - this.#pingedMs < (this.#options.keepAliveMs ?? defaults.keepAliveMs)) return
+    this.#pingedMs = nowMs
+    this.#session?.then((session) => this.#checkAlive(session)).catch(() => undefined)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -90,7 +95,7 @@ export class Connection {
   }
 
   async #secure(): Promise<TlsConnectionOptions> {
-    const { url, tls, log } = this.#options
+    const { url, tls = {}, log } = this.#options
     if (!url.startsWith('https:')) return {}
     this.#tls ??= openConnectionTls(tls, log)
     try {
@@ -111,12 +116,14 @@ export class Connection {
 
   /** @param forget called when the session accepts no new streams */
   #open(secure: TlsConnectionOptions, forget: () => void): Promise<ClientHttp2Session> {
-    const { url, socketPath, connectTimeoutMs, keepAliveMs } = this.#options
-    if (this.#isClosed) {
-      return Promise.reject(
-        new GrpcError('grpc/cancelled', `the client of ${url} is closed`, { mayHaveArrived: false }),
-      )
-    }
+    const {
+      url,
+      socketPath,
+      connectTimeoutMs = defaults.connectTimeoutMs,
+      keepAliveMs = defaults.keepAliveMs,
+    } = this.#options
+    if (this.#isClosed)
+      throw new GrpcError('grpc/cancelled', `the client of ${url} is closed`, { mayHaveArrived: false })
     return new Promise<ClientHttp2Session>((resolve, reject) => {
       const session = connect(url, {
         ...secure,
@@ -155,7 +162,7 @@ export class Connection {
   }
 
   #checkAlive(session: ClientHttp2Session): void {
-    const { url, keepAliveTimeoutMs } = this.#options
+    const { url, keepAliveTimeoutMs = defaults.keepAliveTimeoutMs } = this.#options
     if (session.destroyed) return
     let hasAnswered = false
     const timer = setTimeoutAfterIo(keepAliveTimeoutMs, () => {

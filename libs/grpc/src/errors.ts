@@ -40,14 +40,10 @@ export class GrpcError extends ClusterError<GrpcErrorCode> {
   /** `false` if the call certainly never reached the server, so that a retry elsewhere is safe. */
   readonly mayHaveArrived: boolean
 
-  constructor(
-    code: GrpcErrorCode,
-    message: string,
-    { details = '', mayHaveArrived = true, ...rest }: GrpcErrorOptions = {},
-  ) {
-    super(code, message, rest)
-    this.details = details
-    this.mayHaveArrived = mayHaveArrived
+  constructor(code: GrpcErrorCode, message: string, options: GrpcErrorOptions = {}) {
+    super(code, message, options)
+    this.details = options.details ?? ''
+    this.mayHaveArrived = options.mayHaveArrived ?? true
   }
 }
 
@@ -58,22 +54,12 @@ export function codeOfStatus(status: number): GrpcErrorCode | undefined {
 }
 
 /** The error code of an HTTP status from a proxy or from a server that does not speak gRPC. */
-export function codeOfHttpStatus(status: number): GrpcErrorCode {
-  switch (status) {
-    case 400:
-      return 'grpc/internal'
-    case 401:
-      return 'grpc/unauthenticated'
-    case 403:
-      return 'grpc/permission-denied'
-    case 404:
-      return 'grpc/unimplemented'
-    case 429:
-    case 502:
-    case 503:
-    case 504:
-      return 'grpc/unavailable'
-    default:
-      return 'grpc/unknown'
-  }
+export const codeOfHttpStatus = (status: number): GrpcErrorCode =>
+  [429, 502, 503, 504].includes(status) ? 'grpc/unavailable' : `grpc/${failuresByHttpStatus[status] ?? 'unknown'}`
+
+const failuresByHttpStatus: Readonly<Record<number, Failure>> = {
+  400: 'internal',
+  401: 'unauthenticated',
+  403: 'permission-denied',
+  404: 'unimplemented',
 }

@@ -7,11 +7,11 @@ export {
   type CallOptions,
   createGrpcClient,
   type GrpcClient,
-  type GrpcClientOptions,
   type GrpcStream,
   type Metadata,
   type StreamOptions,
 } from './client.ts'
+export type { GrpcClientOptions } from './connection.ts'
 export { GrpcError, type GrpcErrorCode } from './errors.ts'
 export { type Field, field, type InputOf, type Message, message, type ValueOf } from './message.ts'
 export { type Method, method } from './method.ts'

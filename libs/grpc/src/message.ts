@@ -89,7 +89,7 @@ export function message<const Table extends Fields>(
     return compiled
   }
 
-  const toWire = (input: WireMessage): unknown => {
+  const toWire = (input: WireMessage): object => {
     const wire: Record<string, unknown> = {}
     for (const [fieldName, { isRepeated, isOptional, toWire }] of fields) {
       const value = input[fieldName]
@@ -117,12 +117,10 @@ export function message<const Table extends Fields>(
   }
 
   return {
-    encode: (input) =>
-      asBuffer(
-        type()
-          .encode(toWire(input as WireMessage) as object)
-          .finish(),
-      ),
+    encode: (input) => {
+      const wire = toWire(input as WireMessage)
+      return asBuffer(type().encode(wire).finish())
+    },
     decode: (bytes) => {
       try {
         const reader = protobuf.Reader.create(asBuffer(bytes))
