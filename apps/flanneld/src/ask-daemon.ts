@@ -1,7 +1,9 @@
 /** The client of the control socket of the flanneld on this machine. */
+
 import { resolve } from 'node:path'
 import { createHttpClient, readJson } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
+import * as v from 'valibot'
 import type { NetworkFile } from './config.ts'
 import { FlanneldError } from './errors.ts'
 import { socketPathOf } from './socket-path.ts'
@@ -26,27 +28,18 @@ export async function askDaemon(networks: readonly NetworkFile[], path: string, 
   const socket = resolve(socketPathOf(networks))
   const client = createHttpClient()
   try {
-    const response = await client.fetch({
-      url: `http://flanneld${path}`,
-      socketPath: socket,
-      signal,
-      timeToHeadersMs: 10_000,
-    })
+    const response = await client.fetch({ url: `http://flanneld${path}`, socketPath: socket, signal })
     const answer = await readJson(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
     if (response.status === 200) return answer
     throw refusal(answer, response.status)
   } catch (cause) {
     if (isClusterError(cause, 'http/permission-denied')) {
-      throw new FlanneldError('flanneld/no-permission', `only root can ask the flanneld at ${socket}`, {
-        hint: 'run this as root',
-        cause,
-      })
+      const hint = 'run this as root'
+      throw new FlanneldError('flanneld/no-permission', `only root can ask the flanneld at ${socket}`, { hint, cause })
     }
     if (!isDaemonAbsent(cause)) throw cause
-    throw new FlanneldError('flanneld/not-running', `no flanneld answers at ${socket}`, {
-      hint: 'start it, or name its subnet file with --subnet-file: the socket is in the same directory',
-      cause,
-    })
+    const hint = 'start it, or name its subnet file with --subnet-file: the socket is in the same directory'
+    throw new FlanneldError('flanneld/not-running', `no flanneld answers at ${socket}`, { hint, cause })
   } finally {
     await client[Symbol.asyncDispose]()
   }
@@ -56,15 +49,9 @@ export async function askDaemon(networks: readonly NetworkFile[], path: string, 
 export const isDaemonAbsent = (error: unknown): boolean =>
   isClusterError(error, 'http/no-such-socket') || isClusterError(error, 'http/connection-refused')
 
-function refusal(answer: unknown, status: number): FlanneldError {
-  const [message, hint] = [fieldOf(answer, 'message'), fieldOf(answer, 'hint')]
-  const options = typeof hint === 'string' ? { hint } : {}
-  return new FlanneldError(
-    'flanneld/bad-answer',
-    typeof message === 'string' ? message : `flanneld answered with status ${status}`,
-    options,
-  )
-}
+const errorSchema = v.object({ message: v.string(), hint: v.optional(v.string()) })
 
-const fieldOf = (value: unknown, name: string): unknown =>
-  typeof value === 'object' && value !== null ? Object.entries(value).find(([one]) => one === name)?.[1] : undefined
+function refusal(answer: unknown, status: number): FlanneldError {
+  const { message, hint } = v.is(errorSchema, answer) ? answer : { message: `flanneld answered with status ${status}` }
+  return new FlanneldError('flanneld/bad-answer', message, { hint })
+}

@@ -2,18 +2,20 @@
  * Builds the running daemon from its configuration: creates the adapters, passes them to the service, and closes them
  * in reverse order.
  */
+
 import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions, runNetworks } from '@cluster/flannel'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError, type Logger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig, NetworkFile } from './config.ts'
 import { connectStore } from './connect-store.ts'
-import { controlHandler, healthHandler } from './control.ts'
+import { type ControlOptions, controlHandler, healthHandler } from './control.ts'
 import { FlanneldError } from './errors.ts'
 import { createFindExternal } from './external.ts'
+import { originalMessages } from './flannel-messages.ts'
 import { openMachineKernel } from './machine-kernel.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { socketPathOf } from './socket-path.ts'
@@ -61,8 +63,8 @@ export async function runFlanneld(
     storeAddresses: kv.addresses,
     storeApi: kv.api,
     config: serviceConfig(config),
-    clock: systemClock,
-    random: systemRandom,
+    messages:
+      config.logForm === 'glog' ? originalMessages(networks.map((one) => one.subnetFile).join(', ')) : undefined,
     log,
     meter: metrics.meter,
   } satisfies Omit<FlannelOptions, 'subnetFile' | 'kernel'>
@@ -70,10 +72,7 @@ export async function runFlanneld(
     createFlannel({ ...shared, name: network.name, kernel, subnetFile: subnetFileOf(network) }),
   )
 
-  const handled = {
-    services,
-    metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
-  }
+  const handled = { services, metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }) }
   if (config.health !== undefined) {
     const { serve } = await import('@cluster/http')
     log.info(`Start healthz server on ${config.health.host}:${config.health.port}`)
@@ -120,7 +119,7 @@ const lazyUdpTunnel =
 /** Opens the control socket for the commands. The overlay works without it, so a failure is only a warning. */
 async function openControl(
   networks: readonly NetworkFile[],
-  handled: Parameters<typeof controlHandler>[0],
+  handled: ControlOptions,
   onClose: DaemonContext['onClose'],
   log: Logger,
 ): Promise<void> {
@@ -135,9 +134,7 @@ async function openControl(
     })
   } catch (error) {
     if (!isClusterError(error) && !(error instanceof Error && 'code' in error)) throw error
-    log.warn('cannot open the socket for flanneld status, check and plan; the overlay works without it', {
-      path,
-      error,
-    })
+    const message = 'cannot open the socket for flanneld status, check and plan; the overlay works without it'
+    log.warn(message, { path, error })
   }
 }

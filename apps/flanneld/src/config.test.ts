@@ -2,16 +2,10 @@ import { expect, it } from 'vitest'
 import { configOf, type FlanneldConfig } from './config.ts'
 import { readFlags } from './flags.ts'
 
-function read(argv: readonly string[], environment: Record<string, string> = {}): ReturnType<typeof configOf> {
+function config(argv: readonly string[], environment: Record<string, string> = {}): FlanneldConfig {
   const outcome = readFlags(argv, environment, [], '')
   if (outcome.kind !== 'run') throw new Error(JSON.stringify(outcome))
   return configOf(outcome.settings)
-}
-
-function config(argv: readonly string[], environment?: Record<string, string>): FlanneldConfig {
-  const outcome = read(argv, environment)
-  if (!outcome.ok) throw new Error(outcome.error.message)
-  return outcome.value
 }
 
 it("has flannel's defaults", () => {
@@ -79,13 +73,13 @@ it.each([
     '--etcd-password and --etcd-password-file cannot be used together',
   ],
 ])('%j cannot be', (argv, message) => {
-  const outcome = read(argv)
-  expect(outcome.ok ? undefined : outcome.error.message).toBe(message)
+  expect(() => config(argv)).toThrow(expect.objectContaining({ code: 'flanneld/usage', message: message }))
 })
 
 it('names the variable that is wrong', () => {
-  const outcome = read([], { FLANNELD_HEALTHZ_PORT: '70000' })
-  expect(outcome.ok ? undefined : outcome.error.message).toBe('FLANNELD_HEALTHZ_PORT is 70000')
+  expect(() => config([], { FLANNELD_HEALTHZ_PORT: '70000' })).toThrow(
+    expect.objectContaining({ code: 'flanneld/usage', message: 'FLANNELD_HEALTHZ_PORT is 70000' }),
+  )
 })
 
 it.each([

@@ -1,7 +1,9 @@
 /** flanneld's HTTP handlers: health checks for the health port, and its state for the local control socket. */
+
 import type { Flannel } from '@cluster/flannel'
 import { type Handler, type HttpResponse, jsonResponse, textResponse } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
+import { checkInNetworks } from './check-in-networks.ts'
 import { version } from './version.ts'
 
 /** The running services, one per network. */
@@ -48,7 +50,9 @@ export function controlHandler(options: ControlOptions): Handler {
           networks: await Promise.all(services.map((service) => service.plan(request.signal))),
         }))
       case '/v1/check':
-        return answer(() => check(services, request.query.get('peer') ?? '', request.signal))
+        return answer(() =>
+          checkInNetworks(services, (one) => one.check(request.query.get('peer') ?? '', request.signal)),
+        )
       default:
         return health(request)
     }
@@ -70,17 +74,5 @@ async function answer(ask: () => Promise<unknown>): Promise<HttpResponse> {
   } catch (error) {
     if (!isClusterError(error)) throw error
     return jsonResponse(409, { code: error.code, message: error.message, hint: error.hint })
-  }
-}
-
-/** Asks each network in turn. If none knows the peer, throws the last network's error. */
-async function check(services: Services, peer: string, signal: AbortSignal): Promise<unknown> {
-  const [first, ...others] = services
-  if (first === undefined) return undefined
-  try {
-    return await first.check(peer, signal)
-  } catch (error) {
-    if (others.length === 0 || !isClusterError(error, 'flannel/unknown-peer')) throw error
-    return check(others, peer, signal)
   }
 }

@@ -14,7 +14,7 @@ export type FlanneldErrorCode =
   | 'flanneld/no-permission'
   /** The daemon's response was an error, or had an unexpected shape. */
   | 'flanneld/bad-answer'
-  /** A command's flags are invalid or conflict. */
+  /** Flags or variables are invalid or conflict. */
   | 'flanneld/usage'
   /** The subnet file that a command reads is missing or invalid. */
   | 'flanneld/subnet-file'
@@ -24,6 +24,6 @@ export class FlanneldError extends ClusterError<FlanneldErrorCode> {
   override readonly name = 'FlanneldError'
 }
 
-/** Turns a mistake in the flags of a command into the error that the command throws. */
-export const usageError = ({ message, remedy }: { readonly message: string; readonly remedy: string }): FlanneldError =>
-  new FlanneldError('flanneld/usage', message, { hint: remedy })
+/** The error for an invalid flag or variable. */
+export const usageError = (message: string, hint: string): FlanneldError =>
+  new FlanneldError('flanneld/usage', message, { hint })

@@ -1,6 +1,6 @@
 /** Finds the external interface and logs it with flannel's messages (docs/rules/flannel.md §6). */
 
-import type { ExternalInterface, FindExternal } from '@cluster/flannel'
+import type { FindExternal } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
 import type { Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -20,7 +20,7 @@ export function createFindExternal({ external }: Pick<FlanneldConfig, 'external'
         hint: `give ${device} an IPv4 address, or name another interface with --iface`,
       })
     }
-    const result: ExternalInterface = {
+    const result = {
       device,
       mtu,
       interfaceAddress: address,

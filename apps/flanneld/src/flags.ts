@@ -1,5 +1,5 @@
 /** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
-import { type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
+import { type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoConfigNotice, type GoConfigResult, readGoConfig } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
 import { environmentPrefix, flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
@@ -71,13 +71,9 @@ function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string
     case 'bad-value': {
       const { source, flag, text, reason } = read
       const wrong = `is ${JSON.stringify(text)}: ${reason}`
-      return source.kind === 'environment'
-        ? {
-            kind: 'refused',
-            message: `variable ${source.variable} ${wrong}`,
-            remedy: 'correct the variable or remove it',
-          }
-        : { kind: 'usage', message: `flag --${flag} ${wrong}`, remedy: seeHelp }
+      if (source.kind !== 'environment') return { kind: 'usage', message: `flag --${flag} ${wrong}`, remedy: seeHelp }
+      const remedy = 'correct the variable or remove it'
+      return { kind: 'refused', message: `variable ${source.variable} ${wrong}`, remedy }
     }
     default:
       return read satisfies never
@@ -141,10 +137,7 @@ ${Object.entries(flagGroups)
 exit codes: 0 stopped by a signal; 1 failed, or another machine has taken the subnet; 2 wrong usage
 `
 
-function flagLines([name, { default: initial, defaultText, help }]: [
-  string,
-  (typeof flags)[keyof typeof flags],
-]): string {
+function flagLines([name, { default: initial, defaultText, help }]: [string, Flag<unknown>]): string {
   const shown = typeof initial === 'boolean' ? `=${defaultText}` : ` ${defaultText === '' ? "''" : defaultText}`
   return `  --${flagName(name)}${shown}\n      ${help}\n`
 }

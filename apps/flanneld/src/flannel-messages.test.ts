@@ -1,23 +1,11 @@
-import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { goDuration, withFlannelMessages } from './flannel-messages.ts'
+import { goDuration, originalMessages } from './flannel-messages.ts'
 
-it('says what flannel says, too, in its words, and all else as it is', () => {
-  const lines: string[] = []
-  const log = withFlannelMessages(
-    { ...silentLogger, info: (message) => lines.push(message) },
-    '/run/flannel/subnet.env',
-  )
-  log.info('network configuration found', { backend: 'vxlan' })
-  log.info('subnet file written', { subnet: '10.5.34.0/24', mtu: 1450 })
-  log.debug('lease will be renewed', { inSeconds: 82_799 })
-  log.info('peers changed')
-  expect(lines).toEqual([
-    'Found network config - Backend type: vxlan',
-    'Wrote subnet file to /run/flannel/subnet.env',
-    'Waiting for 22h59m59s to renew lease',
-    'peers changed',
-  ])
+it('words the events that the original flanneld also logs as the original does', () => {
+  const { configFound, subnetFileWritten, leaseRenews } = originalMessages('/run/flannel/subnet.env')
+  expect(configFound({ backend: 'vxlan' })).toBe('Found network config - Backend type: vxlan')
+  expect(subnetFileWritten({ subnet: '10.5.34.0/24', mtu: 1450 })).toBe('Wrote subnet file to /run/flannel/subnet.env')
+  expect(leaseRenews({ inSeconds: 82_799 })).toBe('Waiting for 22h59m59s to renew lease')
 })
 
 it.each([

@@ -10,7 +10,6 @@ import {
 } from '@cluster/cli'
 import type { Context } from './command.ts'
 import { networkFilesOf, storeConfigOf } from './config.ts'
-import { usageError } from './errors.ts'
 import { commandFlags, environmentPrefix, flags } from './flag-table.ts'
 import { machinePorts } from './machine-ports.ts'
 import { version } from './version.ts'
@@ -97,7 +96,5 @@ export function contextOf(io: Io, { values, sources }: ParsedFlags<typeof comman
   )
   const settings = withDefaults(flags, globals)
   const [networks, store] = [networkFilesOf(settings), storeConfigOf(settings)]
-  if (!networks.ok) throw usageError(networks.error)
-  if (!store.ok) throw usageError(store.error)
-  return { io, networks: networks.value, store: store.value, globals, machine: machinePorts, signal }
+  return { io, networks, store, globals, machine: machinePorts, signal }
 }

@@ -25,15 +25,10 @@ async function main(): Promise<void> {
       return complain(outcome, 2)
     case 'refused':
       return complain(outcome, 1)
-    case 'command': {
-      const { runFlanneldCommand } = await import('./flanneld.ts')
-      return endWith(await runFlanneldCommand(argv))
-    }
-    case 'run': {
-      const { runAsDaemon } = await import('./daemon.ts')
-      const fault = await runAsDaemon(outcome)
-      return fault === undefined ? undefined : complain(fault, 1)
-    }
+    case 'command':
+      return endWith(await (await import('./flanneld.ts')).runFlanneldCommand(argv))
+    case 'run':
+      return (await import('./daemon.ts')).runAsDaemon(outcome.settings, outcome.warnings)
     default:
       return outcome satisfies never
   }

@@ -1,13 +1,15 @@
 /** The commands' fallback when no daemon is running: they read the store and the kernel directly. */
+
 import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
 import { assert, isClusterError, type Random } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { parseVariables } from '@cluster/subnet'
+import * as v from 'valibot'
 import { askDaemon } from './ask-daemon.ts'
 import type { Context } from './command.ts'
 import { configOf, type FlanneldConfig, type NetworkFile } from './config.ts'
-import { usageError } from './errors.ts'
+import { FlanneldError, usageError } from './errors.ts'
 import type { machineFlags } from './flag-table.ts'
 import { readEnvironment } from './flags.ts'
 import { subnetFileOf } from './subnet-file.ts'
@@ -15,20 +17,27 @@ import { subnetFileOf } from './subnet-file.ts'
 /** The options for reading one network directly. */
 export type NetworkToRead = ReadOverlayOptions & { readonly random: Random }
 
+/** A request to the control socket, and the fields that its answer must have. */
+type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
+
 /**
  * Asks the daemon. If none is running, says so on stderr and returns the result of `read` instead.
  *
  * @throws FlanneldError; without a daemon also KvError, FlannelError and the kernel adapter's errors
  */
-export async function askOrRead(
+export async function askOrRead<Answer>(
   context: Context,
   invocation: Invocation<typeof machineFlags>,
-  path: string,
-  read: (networks: readonly NetworkToRead[]) => Promise<unknown>,
-): Promise<unknown> {
+  { path, shape }: ControlRoute,
+  read: (networks: readonly NetworkToRead[]) => Promise<Answer>,
+): Promise<Answer> {
   const { io, networks, signal } = context
   try {
-    return await askDaemon(networks, path, signal)
+    const answer = await askDaemon(networks, path, signal)
+    // Only the daemon can answer on its socket, so a check of the shape is enough.
+    if (v.is(shape, answer)) return answer as Answer
+    const hint = 'check that the daemon and this command have the same version'
+    throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', { hint })
   } catch (error) {
     if (!isClusterError(error, 'flanneld/not-running')) throw error
     io.stderr.write(`${error.message}; read from the store and the kernel instead\n`)
@@ -76,9 +85,7 @@ function configFor({ io, globals }: Context, { flags, given }: Invocation<typeof
     if (Reflect.get(given, key)) preset.set(key, { value, source: { kind: 'flag', flag: `--${flagName(key)}` } })
   }
   const outcome = readEnvironment(io.env, preset)
-  if ('message' in outcome) throw usageError(outcome)
+  if ('message' in outcome) throw usageError(outcome.message, outcome.remedy)
   assert(outcome.kind === 'run', 'without arguments, only the environment is read')
-  const config = configOf(outcome.settings)
-  if (config.ok) return config.value
-  throw usageError(config.error)
+  return configOf(outcome.settings)
 }

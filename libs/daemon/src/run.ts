@@ -21,6 +21,8 @@ export type DaemonContext = {
 }
 
 export type DaemonOptions = {
+  /** The log line with which the shutdown starts. */
+  readonly stoppingMessage?: string | undefined
   readonly name: string
   /**
    * The daemon's main loop. If it returns, the exit code is 0; if it throws, the error is printed and the code is not
@@ -48,6 +50,7 @@ export async function runDaemon({
   shutdownTimeoutMs = 30_000,
   clock = systemClock,
   host = nodeHost,
+  stoppingMessage = 'stopping',
 }: DaemonOptions): Promise<void> {
   const stop = new AbortController()
   const ended = new AbortController()
@@ -57,7 +60,7 @@ export async function runDaemon({
 
   const end = (reason: string): void => {
     if (stop.signal.aborted) return
-    log.info('stopping', { reason })
+    log.info(stoppingMessage, { reason })
     stop.abort()
     void clock.sleep(shutdownTimeoutMs, ended.signal).then(() => {
       if (ended.signal.aborted) return

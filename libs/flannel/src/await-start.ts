@@ -1,11 +1,10 @@
 /** Waits for the two prerequisites of a start: the network configuration and the external interface. */
-import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
+
+import { jitteredBackoffMs } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4, parseNetworkConfig } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
-import type { FlannelEvents } from './events.ts'
-import type { ExternalInterface, FindExternal } from './external.ts'
-import type { Keyspace } from './leases/keyspace.ts'
-import type { NetworkView } from './leases/network-view.ts'
+import type { ExternalInterface } from './external.ts'
+import type { NetworkContext } from './membership.ts'
 
 /** A parsed network configuration, or the reason why it is unusable. */
 export type ConfigResult =
@@ -25,12 +24,8 @@ export function readConfig(text: string | undefined): ConfigResult {
 }
 
 /** Waits without a timeout for a usable configuration; `undefined` on abort. Each problem is logged once. */
-export async function awaitConfig(
-  view: NetworkView,
-  keyspace: Keyspace,
-  events: FlannelEvents,
-  signal: AbortSignal,
-): Promise<NetworkConfig | undefined> {
+export async function awaitConfig(context: NetworkContext, signal: AbortSignal): Promise<NetworkConfig | undefined> {
+  const { view, keyspace, events } = context
   let told: string | undefined
   while (!signal.aborted) {
     if (view.isKnown()) {
@@ -42,7 +37,7 @@ export async function awaitConfig(
       if (finding.problem !== told) events.configProblem({ key: keyspace.config, problem: finding.problem })
       told = finding.problem
     }
-    await view.next(signal)
+    await view.changes.next(signal)
   }
   return undefined
 }
@@ -55,21 +50,11 @@ const backoff = { initialMs: 200, maxMs: 5000 }
  * @throws FlannelError `flannel/no-external-interface` after the deadline
  */
 export async function awaitExternal(
-  {
-    findExternal,
-    deadlineMs,
-    clock,
-    random,
-    events,
-  }: {
-    readonly findExternal: FindExternal
-    readonly deadlineMs: number
-    readonly clock: Clock
-    readonly random: Random
-    readonly events: FlannelEvents
-  },
+  context: NetworkContext,
   signal: AbortSignal,
 ): Promise<ExternalInterface | undefined> {
+  const { findExternal, settings, clock, random, events } = context
+  const deadlineMs = settings.externalDeadlineMs
   const startedMs = clock.monotonicMs()
   for (let failures = 0; !signal.aborted; failures++) {
     try {
@@ -78,11 +63,9 @@ export async function awaitExternal(
       if (signal.aborted) return undefined
       const leftMs = deadlineMs - (clock.monotonicMs() - startedMs)
       if (leftMs <= 0) {
-        throw new FlannelError(
-          'flannel/no-external-interface',
-          `no external interface within ${Math.round(deadlineMs / 1000)} s`,
-          { cause, hint: 'set --iface, or add a default route' },
-        )
+        const message = `no external interface within ${Math.round(deadlineMs / 1000)} s`
+        const hint = 'set --iface, or add a default route'
+        throw new FlannelError('flannel/no-external-interface', message, { cause, hint })
       }
       if (failures === 0) events.externalMissing(cause)
       await clock.sleep(Math.min(leftMs, jitteredBackoffMs(backoff, failures, random)), signal)
@@ -93,19 +76,10 @@ export async function awaitExternal(
 
 /** @throws FlannelError `flannel/no-external-interface` if an address is not valid IPv4 */
 export function checkExternal(external: ExternalInterface): ExternalInterface {
-  for (const [name, text] of [
-    ['interface address', external.interfaceAddress],
-    ['public address', external.publicIp],
-  ] as const) {
-    if (parseIp4(text) === undefined) {
-      throw new FlannelError(
-        'flannel/no-external-interface',
-        `the ${name} ${JSON.stringify(text)} is not an IPv4 address`,
-        {
-          hint: 'use an address such as 10.78.0.11',
-        },
-      )
-    }
+  for (const [name, text] of Object.entries({ interface: external.interfaceAddress, public: external.publicIp })) {
+    if (parseIp4(text) !== undefined) continue
+    const message = `the ${name} address ${JSON.stringify(text)} is not an IPv4 address`
+    throw new FlannelError('flannel/no-external-interface', message, { hint: 'use an address such as 10.78.0.11' })
   }
   return external
 }

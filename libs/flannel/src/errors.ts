@@ -35,3 +35,11 @@ export type FlannelErrorCode =
 export class FlannelError extends ClusterError<FlannelErrorCode> {
   override readonly name = 'FlannelError'
 }
+
+/** Why the overlay cannot work on this machine, and the remedy. */
+export type Problem = { readonly message: string; readonly hint: string }
+
+/** Throws the problem, if there is one. */
+export function throwIfProblem(code: FlannelErrorCode, problem: Problem | undefined): void {
+  if (problem !== undefined) throw new FlannelError(code, problem.message, { hint: problem.hint })
+}

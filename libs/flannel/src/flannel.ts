@@ -3,24 +3,22 @@
  * leases of all machines into the kernel, until it stops. Only a lost lease leads back to an earlier step.
  */
 
-import type { NetworkState } from '@cluster/linux-net/state'
-import { defaultNetworkPrefix, type Subnet } from '@cluster/subnet'
+import { defaultNetworkPrefix } from '@cluster/subnet'
 import { readConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
 import { createEvents } from './events.ts'
-import type { ExternalInterface } from './external.ts'
-import { type CheckReport, checkPackets } from './inspect/check.ts'
+import { checkPackets } from './inspect/check.ts'
 import { type Overlay, planOf } from './inspect/overlay.ts'
-import type { Plan } from './inspect/plan.ts'
 import { statusOf } from './inspect/service-status.ts'
-import type { FlannelPhase, FlannelStatus } from './inspect/status.ts'
-import { joinNetwork } from './join-network.ts'
+import type { FlannelPhase } from './inspect/status.ts'
+import { type Joined, joinNetwork } from './join-network.ts'
 import { acquireLease } from './leases/acquire-lease.ts'
 import { createKeyspace } from './leases/keyspace.ts'
 import { createNetworkView } from './leases/network-view.ts'
-import { attributesOf, type Membership } from './membership.ts'
+import { Listeners } from './listeners.ts'
+import { attributesOf } from './membership.ts'
 import { type Flannel, type FlannelEnd, type FlannelOptions, withPorts } from './options.ts'
-import { createService, type Service } from './serve-lease.ts'
+import { createService, runService, type Service } from './serve-lease.ts'
 import { withDefaults } from './settings.ts'
 
 /**
@@ -29,79 +27,59 @@ import { withDefaults } from './settings.ts'
  */
 export function createFlannel(given: FlannelOptions): Flannel {
   const options = withPorts(given)
-  const { kv, kernel, clock, random, log, meter, name } = options
+  const { kernel, clock, log, meter, name } = options
   const settings = withDefaults(options.config)
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, name)
-  const events = createEvents(log, meter, name ?? '', clock, options.storeApi)
-  const view = createNetworkView({ kv, keyspace, clock, random, log, events })
-  const waiting = new Set<() => void>()
+  const events = createEvents(log, meter, name ?? '', clock, options)
+  const view = createNetworkView({ ...options, keyspace, events })
+  const readyOrStopped = new Listeners()
   let phase: FlannelPhase = 'starting'
   let service: Service | undefined
-  let membership: Membership | undefined
-  let configTextInUse: string | undefined
+  let joined: Joined | undefined
   let isConfigStale = false
   let wasReady = false
 
   const setPhase = (next: FlannelPhase): void => {
     phase = next
   }
-  const tellWaiting = (): void => {
-    for (const tell of [...waiting]) tell()
-  }
 
-  async function work(signal: AbortSignal): Promise<FlannelEnd> {
-    const joined = await joinNetwork({ options, settings, keyspace, view, events }, setPhase, signal)
+  /** Joins the network, acquires a lease and runs the service. With `onLeaseTaken: 'reallocate'`, it acquires another. */
+  async function serve(signal: AbortSignal): Promise<FlannelEnd> {
+    joined = await joinNetwork({ ...options, settings, keyspace, view, events }, setPhase, signal)
     if (joined === undefined) return 'stopped'
-    membership = joined.membership
-    configTextInUse = joined.configText
-    return serve(joined.membership, joined.external, joined.previous, signal)
-  }
-
-  /** Acquires a lease and runs the service. With `onLeaseTaken: 'reallocate'`, a lost lease starts this again. */
-  async function serve(
-    member: Membership,
-    firstExternal: ExternalInterface,
-    firstPrevious: Subnet | undefined,
-    signal: AbortSignal,
-  ): Promise<FlannelEnd> {
-    const { config, backend, mac } = member
-    let external = firstExternal
-    let previous = firstPrevious
+    const { membership } = joined
+    let { external, previous } = joined
     while (!signal.aborted) {
       phase = 'acquiring'
-      const attributes = attributesOf(backend, external, mac)
-      const { publicIp } = attributes
-      const applicant = { config, publicIp, previous }
+      const attributes = attributesOf(membership, external)
+      const applicant = { config: membership.config, publicIp: attributes.publicIp, previous }
       const deadlineMs = settings.acquireDeadlineMs
-      const lease = await acquireLease(
-        { kv, keyspace, applicant, attributes, deadlineMs, clock, random, events },
-        signal,
-      )
+      const lease = await acquireLease({ ...membership, applicant, attributes, deadlineMs }, signal)
       if (lease === undefined) return 'stopped'
       phase = 'programming'
-      await using current = await createService(member, lease, external)
+      await using current = await createService(membership, lease, external)
       service = current
-      const end = await current.run(() => {
-        phase = 'running'
-        wasReady = true
-        tellWaiting()
-      }, signal)
-      if (end === 'stopped') return 'stopped'
+      if ((await runService(current, becomeReady, signal)) === 'stopped') return 'stopped'
       if (settings.onLeaseTaken === 'stop') return 'lease-lost'
-      external = current.external()
+      external = current.link.external()
       previous = undefined
     }
     return 'stopped'
   }
 
+  function becomeReady(): void {
+    phase = 'running'
+    wasReady = true
+    readyOrStopped.emit()
+  }
+
   /** Detects a changed configuration in the store. It applies only after a restart, because subnets could move. */
   function noticeConfig(): void {
-    if (configTextInUse === undefined || membership === undefined) return
+    if (joined === undefined) return
     const text = view.configText()
-    const finding = readConfig(text)
-    const before = readConfig(configTextInUse)
-    const isStale = text !== undefined && JSON.stringify(finding) !== JSON.stringify(before)
-    if (isStale && !isConfigStale) events.configChanged({ key: keyspace.config })
+    const isStale =
+      text !== undefined && JSON.stringify(readConfig(text)) !== JSON.stringify(readConfig(joined.configText))
+    if (isStale && !isConfigStale) events.configChanged(keyspace.config)
     isConfigStale = isStale
   }
 
@@ -112,9 +90,15 @@ export function createFlannel(given: FlannelOptions): Flannel {
         hint: 'flanneld status and the log say what it waits for',
       })
     }
-    const observed: NetworkState = await kernel.observe(current.ownership(), signal)
-    const filter = await kernel.filter.observe(current.filter.network, signal)
-    return current.overlay(observed, filter)
+    const observed = await kernel.observe(current.ownership(), signal)
+    const filter = { wanted: current.filter, observed: await kernel.filter.observe(current.filter.network, signal) }
+    return {
+      local: current.local(),
+      decisions: current.peers.decisions(),
+      ownership: current.ownership(),
+      observed,
+      filter,
+    }
   }
 
   return {
@@ -126,11 +110,9 @@ export function createFlannel(given: FlannelOptions): Flannel {
         followFailure = { error }
         stop.abort()
       })
-      const forget = view.onChange(({ configChanged }) => {
-        if (configChanged) noticeConfig()
-      })
+      const forget = view.changes.add(({ configChanged }) => configChanged && noticeConfig())
       try {
-        const end = await work(both)
+        const end = await serve(both)
         if (followFailure !== undefined) throw followFailure.error
         events.stopped({ end })
         return end
@@ -140,23 +122,15 @@ export function createFlannel(given: FlannelOptions): Flannel {
         forget()
         stop.abort()
         await following
-        tellWaiting()
+        readyOrStopped.emit()
       }
     },
-    ready: (signal) =>
-      new Promise((resolve) => {
-        if (wasReady || signal.aborted || phase === 'stopped') return resolve(wasReady)
-        const done = (): void => {
-          waiting.delete(done)
-          signal.removeEventListener('abort', done)
-          resolve(wasReady)
-        }
-        waiting.add(done)
-        signal.addEventListener('abort', done, { once: true })
-      }),
-    status: (): FlannelStatus =>
-      statusOf({ phase, name, view, service, membership, isConfigStale, nowMs: clock.monotonicMs() }),
-    plan: async (signal): Promise<Plan> => planOf(await look(signal)),
-    check: async (peer, signal): Promise<CheckReport> => checkPackets(await look(signal), peer, kernel, signal),
+    async ready(signal) {
+      if (!wasReady && phase !== 'stopped') await readyOrStopped.next(signal)
+      return wasReady
+    },
+    status: () => statusOf({ phase, name, view, service, joined, isConfigStale, nowMs: clock.monotonicMs() }),
+    plan: async (signal) => planOf(await look(signal)),
+    check: async (peer, signal) => checkPackets(await look(signal), peer, kernel, signal),
   }
 }

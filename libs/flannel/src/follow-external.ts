@@ -1,9 +1,11 @@
 /** Tracks the external interface while the service runs, and finds it again when its MTU or address changes. */
+
 import type { NetworkState } from '@cluster/linux-net/state'
-import { type Clock, createTrigger } from '@cluster/prelude'
+import { createTrigger } from '@cluster/prelude'
 import { checkExternal } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
-import type { ExternalInterface, FindExternal } from './external.ts'
+import type { ExternalInterface } from './external.ts'
+import type { NetworkContext } from './membership.ts'
 
 export type ExternalFollower = {
   readonly external: () => ExternalInterface
@@ -13,15 +15,13 @@ export type ExternalFollower = {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-export type ExternalFollowerOptions = {
+type ExternalFollowerOptions = Pick<NetworkContext, 'findExternal' | 'clock'> & {
   readonly first: ExternalInterface
-  readonly findExternal: FindExternal
   /** Throws if the overlay cannot use the new interface; the previous one then stays in use. */
   readonly check: (found: ExternalInterface, signal: AbortSignal) => Promise<void>
   /** Called after the switch to the new interface. */
   readonly onChange: (found: ExternalInterface, before: ExternalInterface, signal: AbortSignal) => Promise<void>
   readonly intervalMs: number
-  readonly clock: Clock
   readonly events: Pick<FlannelEvents, 'externalChanged' | 'externalMissing'>
 }
 
@@ -71,7 +71,4 @@ export function createExternalFollower(options: ExternalFollowerOptions): Extern
 }
 
 const isSame = (one: ExternalInterface, other: ExternalInterface): boolean =>
-  one.device === other.device &&
-  one.mtu === other.mtu &&
-  one.interfaceAddress === other.interfaceAddress &&
-  one.publicIp === other.publicIp
+  (['device', 'mtu', 'interfaceAddress', 'publicIp'] as const).every((field) => one[field] === other[field])

@@ -4,10 +4,11 @@
  * @packageDocumentation
  */
 export { FlannelError, type FlannelErrorCode } from './errors.ts'
+export type { FlannelMessages } from './events.ts'
 export type { ExternalInterface, FindExternal } from './external.ts'
 export { createFlannel } from './flannel.ts'
 export type { CheckReport, Hop } from './inspect/check.ts'
-export type { Plan } from './inspect/plan.ts'
+
 export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
 export type { Flannel, FlannelConfig, FlannelEnd, FlannelOptions } from './options.ts'
 export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
@@ -16,7 +17,7 @@ export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 export { checkPackets, checkPeer } from './inspect/check.ts'
 export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'
-export { type Overlay, planOf } from './inspect/overlay.ts'
+export { type Overlay, type Plan, planOf } from './inspect/overlay.ts'
 export { planStart } from './inspect/plan-start.ts'
 export type { ReadOverlayOptions } from './inspect/read-network.ts'
 export { readOverlay } from './inspect/read-overlay.ts'

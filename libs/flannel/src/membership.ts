@@ -11,13 +11,16 @@ import type { NetworkView } from './leases/network-view.ts'
 import type { FlannelPorts } from './options.ts'
 import type { Settings } from './settings.ts'
 
-/** The parts that do not change while the service runs. */
-export type Membership = {
-  readonly options: FlannelPorts
+/** The ports and settings that all parts of one network's service share. */
+export type NetworkContext = Omit<FlannelPorts, 'config'> & {
   readonly settings: Settings
   readonly keyspace: Keyspace
   readonly view: NetworkView
   readonly events: FlannelEvents
+}
+
+/** What a machine knows once it has joined a network. It does not change while the service runs. */
+export type Membership = NetworkContext & {
   readonly config: NetworkConfig
   readonly backend: Backend
   /** The tunnel device's hardware address, where it has one. */
@@ -32,17 +35,11 @@ export type Membership = {
 
 /** The kernel objects that this network may change or delete. */
 export function ownershipOf(
-  {
-    config,
-    backend,
-    keyspace,
-    formerNetworks,
-    formerDevices,
-    takesOver,
-  }: Omit<Membership, 'options' | 'settings' | 'view' | 'events'>,
+  basis: Omit<Membership, keyof NetworkContext> & Pick<Membership, 'keyspace'>,
   external: ExternalInterface,
-  tunDevice: string | undefined,
+  tunDevice?: string,
 ): Ownership {
+  const { config, backend, keyspace, formerNetworks, formerDevices, takesOver } = basis
   const devices: OwnedDevice[] = []
   if (backend.device !== undefined) devices.push({ name: backend.device, kind: 'vxlan' })
   if (tunDevice !== undefined) devices.push({ name: tunDevice, kind: 'tun' })
@@ -64,12 +61,6 @@ export const formerDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, bac
     .map(({ name }) => name)
 
 /** The attributes that this machine publishes in its lease. */
-export const attributesOf = (
-  backend: Backend,
-  external: ExternalInterface,
-  mac: string | undefined,
-): LeaseAttributes => ({
-  publicIp: parseIp4(external.publicIp) ?? toIp4(0),
-  backendType: backend.leaseType,
-  backendData: backend.data(mac),
-})
+export function attributesOf({ backend, mac }: Membership, { publicIp }: ExternalInterface): LeaseAttributes {
+  return { publicIp: parseIp4(publicIp) ?? toIp4(0), backendType: backend.leaseType, backendData: backend.data?.(mac) }
+}

@@ -1,11 +1,13 @@
 /** The types for callers of the service: its options and what it returns. */
+
 import type { Key, Kv } from '@cluster/kv'
 import type { Kernel, OpenUdpTunnel } from '@cluster/linux-net/state'
 import { type Clock, type Logger, type Meter, type Random, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
+import type { FlannelMessages } from './events.ts'
 import type { FindExternal } from './external.ts'
 import type { CheckReport } from './inspect/check.ts'
-import type { Plan } from './inspect/plan.ts'
+import type { Plan } from './inspect/overlay.ts'
 import type { FlannelStatus } from './inspect/status.ts'
 import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
@@ -50,6 +52,7 @@ export type FlannelOptions = {
   readonly storeAddresses?: () => readonly string[]
   /** The API of etcd that the store has, so that hints show the right command. Default: v2. */
   readonly storeApi?: () => 'v2' | 'v3'
+  readonly messages?: FlannelMessages | undefined
   readonly config?: FlannelConfig
   /** Default: the system's clock and random source. */
   readonly clock?: Clock | undefined
@@ -59,12 +62,8 @@ export type FlannelOptions = {
   readonly meter?: Meter | undefined
 }
 
-type WithDefault = 'subnetFile' | 'clock' | 'random' | 'log' | 'meter'
-
 /** The options with all defaults filled in. */
-export type FlannelPorts = Omit<FlannelOptions, WithDefault> & {
-  readonly [Name in WithDefault]-?: NonNullable<FlannelOptions[Name]>
-}
+export type FlannelPorts = ReturnType<typeof withPorts>
 
 export const withPorts = ({
   subnetFile = createMemorySubnetFile(),
@@ -73,7 +72,7 @@ export const withPorts = ({
   log = silentLogger,
   meter = silentMeter,
   ...options
-}: FlannelOptions): FlannelPorts => ({ ...options, subnetFile, clock, random, log, meter })
+}: FlannelOptions) => ({ ...options, subnetFile, clock, random, log, meter })
 
 /** How a run ended without a failure: on the caller's signal, or because another machine holds our subnet. */
 export type FlannelEnd = 'stopped' | 'lease-lost'

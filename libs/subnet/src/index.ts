@@ -68,7 +68,7 @@ export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts
 export { type AllocationPolicy, originalPolicy } from './allocate.ts'
 export { backendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
 export { configLengthMax } from './config-members.ts'
-export { isMachineAddress, size4, toIp4 } from './ip-net.ts'
+export { isMachineAddress, size4, toIp4, unsetIp4 } from './ip-net.ts'
 export { jsonDepthMax } from './json-text.ts'
 export {
   describeSubnet,

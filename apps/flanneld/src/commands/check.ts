@@ -1,11 +1,13 @@
 /** `flanneld check PEER`: finds the first broken hop on the path to a peer. */
+
 import { type Command, defineCommand, outputFlag, printTable } from '@cluster/cli'
-import type { CheckReport, Hop } from '@cluster/flannel'
-import { isClusterError } from '@cluster/prelude'
+import * as v from 'valibot'
+import { checkInNetworks } from '../check-in-networks.ts'
 import type { Context } from '../command.ts'
-import { FlanneldError } from '../errors.ts'
 import { machineFlags } from '../flag-table.ts'
-import { askOrRead, type NetworkToRead } from '../without-daemon.ts'
+import { askOrRead } from '../without-daemon.ts'
+
+const shape = v.object({ subnet: v.string(), hops: v.array(v.unknown()) })
 
 export const check: Command<Context> = defineCommand({
   usage: '[--output FORM] PEER',
@@ -24,49 +26,22 @@ export const check: Command<Context> = defineCommand({
       io.stderr.write('flanneld check needs one peer\nname it by its subnet, an address in it, or its public address\n')
       return 2
     }
-    const answer = await askOrRead(context, invocation, `/v1/check?peer=${encodeURIComponent(peer)}`, (networks) =>
-      checkDirectly(networks, peer, signal),
-    )
-    if (!isCheckReport(answer)) {
-      throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
-        hint: 'check that the daemon and this command have the same version',
-      })
-    }
+    const route = { path: `/v1/check?peer=${encodeURIComponent(peer)}`, shape }
+    const answer = await askOrRead(context, invocation, route, async (networks) => {
+      const { checkPackets, readOverlay } = await import('@cluster/flannel')
+      return checkInNetworks(networks, async (one) =>
+        checkPackets(await readOverlay(one, signal), peer, one.kernel, signal),
+      )
+    })
     printTable(io, flags.output, {
       heading: ['HOP', 'STATE', 'FOUND'],
       rows: answer.hops.map(({ name, state, found }) => [name, state, found]),
       json: answer,
     })
-    if (answer.broken === undefined) return 0
-    for (const complaint of describeBrokenHop(answer)) io.stderr.write(`${complaint}\n`)
+    const hop = answer.hops.find(({ name }) => name === answer.broken)
+    if (hop === undefined) return 0
+    io.stderr.write(`packets to ${answer.subnet} (${answer.publicIp}) stop at ${hop.name}: ${hop.found}\n`)
+    if (hop.remedy !== undefined) io.stderr.write(`${hop.remedy}\n`)
     return 1
   },
 })
-
-/** Runs the check in the first network that knows the peer. If none does, throws the last network's error. */
-async function checkDirectly(
-  [network, ...others]: readonly NetworkToRead[],
-  peer: string,
-  signal: AbortSignal,
-): Promise<unknown> {
-  if (network === undefined) return undefined
-  const { checkPackets, readOverlay } = await import('@cluster/flannel')
-  try {
-    return await checkPackets(await readOverlay(network, signal), peer, network.kernel, signal)
-  } catch (error) {
-    if (others.length === 0 || !isClusterError(error, 'flannel/unknown-peer')) throw error
-    return checkDirectly(others, peer, signal)
-  }
-}
-
-/** The lines for stderr: the broken hop, and its remedy. */
-export function describeBrokenHop({ subnet, publicIp, hops, broken }: CheckReport): readonly string[] {
-  const hop = hops.find(({ name }) => name === broken)
-  if (hop === undefined) return []
-  return [`packets to ${subnet} (${publicIp}) stop at ${hop.name}: ${hop.found}`, ...remedy(hop)]
-}
-
-const remedy = (hop: Hop): readonly string[] => (hop.remedy === undefined ? [] : [hop.remedy])
-
-const isCheckReport = (value: unknown): value is CheckReport =>
-  typeof value === 'object' && value !== null && 'subnet' in value && 'hops' in value && Array.isArray(value.hops)

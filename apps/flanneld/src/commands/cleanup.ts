@@ -27,8 +27,7 @@ export const cleanup: Command<Context> = defineCommand({
   },
   argsMax: 0,
   run: async ({ io, networks, store, signal }, { flags }) => {
-    const releaseLease = flags.releaseLease
-    const publicIp = flags.publicIp
+    const { releaseLease, publicIp } = flags
     if (releaseLease && publicIp === '') {
       io.stderr.write('--release-lease needs --public-ip, the address to which the lease belongs\n')
       return 2
@@ -42,18 +41,9 @@ export const cleanup: Command<Context> = defineCommand({
     await using kv = await connectStore(store, silentLogger, memory)
     const reports = []
     for (const network of networks) {
-      const { name } = network
       await using kernel = await openMachineKernel({ filter: 'auto' })
-      const options = {
-        kv,
-        kernel,
-        prefix: store.prefix,
-        subnetFile: subnetFileOf(network),
-        releaseLease,
-        name,
-        publicIp,
-      }
-      reports.push(await cleanUp(options, signal))
+      const options = { ...network, kv, kernel, prefix: store.prefix, releaseLease, publicIp }
+      reports.push(await cleanUp({ ...options, subnetFile: subnetFileOf(network) }, signal))
     }
     const [removed, failures] = [reports.flatMap((one) => one.removed), reports.flatMap((one) => one.failures)]
     if (memory !== undefined && failures.length === 0) await rm(memory.path, { force: true })

@@ -60,21 +60,9 @@ export const dockerOptions: Command<Context> = defineCommand({
     const file = fileNamed(context, invocation)
     const text = await readSubnetFile(file)
     if (text === undefined && (context.io.env['FLANNEL_SUBNET'] ?? '') === '') throw missing(file)
-    const rendered = renderDockerOptions(
-      text === undefined ? undefined : parseVariables(text),
-      {
-        individual: flags.i,
-        combined: flags.c,
-        withoutIpMasq: flags.m,
-        combinedKey: flags.k,
-      },
-      context.io.env,
-    )
-    if (!rendered.ok) {
-      throw new FlanneldError('flanneld/subnet-file', `${file}: ${rendered.error.message}`, {
-        hint: rendered.error.hint,
-      })
-    }
+    const options = { individual: flags.i, combined: flags.c, withoutIpMasq: flags.m, combinedKey: flags.k }
+    const rendered = renderDockerOptions(text === undefined ? undefined : parseVariables(text), options, context.io.env)
+    if (!rendered.ok) throw invalid(file, rendered.error)
     const json = (): unknown => Object.fromEntries(parseVariables(rendered.value))
     await give(context, flags, rendered.value, json)
     return 0
@@ -122,9 +110,7 @@ export const nspawnOptions: Command<Context> = defineCommand({
     { line: 'flanneld nspawn-opts', about: 'To look at' },
     { line: 'flanneld nspawn-opts -d / && networkctl reload', about: 'To use them' },
   ],
-  flags: {
-    ...containerFlags('systemd-networkd'),
-  },
+  flags: containerFlags('systemd-networkd'),
   argsMax: 0,
   run: async (context, invocation) => {
     const { flags } = invocation
@@ -143,12 +129,7 @@ export const nspawnOptions: Command<Context> = defineCommand({
   },
 })
 
-async function give(
-  { io }: Context,
-  flags: ContainerInvocation['flags'],
-  text: string,
-  json: () => unknown,
-): Promise<void> {
+async function give({ io }: Context, flags: ContainerInvocation['flags'], text: string, json: () => unknown) {
   const file = flags.d
   if (file !== '') await writeTarget(file, text)
   else if (flags.output === 'json') printJson(io, json())
@@ -181,11 +162,14 @@ const missing = (file: string): FlanneldError =>
     hint: 'start flanneld, which writes it, or name another file with -f',
   })
 
+const invalid = (file: string, { message, hint }: { readonly message: string; readonly hint: string }): FlanneldError =>
+  new FlanneldError('flanneld/subnet-file', `${file}: ${message}`, { hint })
+
 async function subnetEnv(context: Context, invocation: ContainerInvocation): Promise<SubnetEnv> {
   const file = fileNamed(context, invocation)
   const text = await readSubnetFile(file)
   if (text === undefined) throw missing(file)
   const read = parseSubnetEnv(text)
   if (read.ok) return read.value
-  throw new FlanneldError('flanneld/subnet-file', `${file}: ${read.error.message}`, { hint: read.error.hint })
+  throw invalid(file, read.error)
 }

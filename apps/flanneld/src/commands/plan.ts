@@ -1,12 +1,12 @@
 /** `flanneld plan`: shows the kernel changes that the daemon would make. */
+
 import { type Command, defineCommand, outputFlag, printJson } from '@cluster/cli'
-import type { Plan } from '@cluster/flannel'
+import * as v from 'valibot'
 import type { Context } from '../command.ts'
-import { FlanneldError } from '../errors.ts'
 import { machineFlags } from '../flag-table.ts'
 import { askOrRead } from '../without-daemon.ts'
 
-type PlanAnswer = { readonly networks: readonly Plan[] }
+const shape = v.object({ networks: v.array(v.object({ lines: v.array(v.string()), notes: v.array(v.string()) })) })
 
 export const plan: Command<Context> = defineCommand({
   usage: '[--output FORM]',
@@ -21,15 +21,11 @@ export const plan: Command<Context> = defineCommand({
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
-    const answer = await askOrRead(context, invocation, '/v1/plan', async (networks) => {
+    const answer = await askOrRead(context, invocation, { path: '/v1/plan', shape }, async (networks) => {
       const { planStart } = await import('@cluster/flannel')
       return { networks: await Promise.all(networks.map((network) => planStart(network, signal))) }
     })
-    if (!isPlanAnswer(answer)) {
-      throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
-        hint: 'check that the daemon and this command have the same version',
-      })
-    }
+
     if (invocation.flags.output === 'json') {
       printJson(io, answer)
       return 0
@@ -41,10 +37,3 @@ export const plan: Command<Context> = defineCommand({
     return 0
   },
 })
-
-const isPlanAnswer = (value: unknown): value is PlanAnswer =>
-  typeof value === 'object' &&
-  value !== null &&
-  'networks' in value &&
-  Array.isArray(value.networks) &&
-  value.networks.every((one: unknown) => typeof one === 'object' && one !== null && 'lines' in one && 'notes' in one)

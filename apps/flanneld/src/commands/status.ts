@@ -1,14 +1,15 @@
 /** `flanneld status`: shows this machine's lease, its peers and their state. */
+
 import { type Command, defineCommand, outputFlag, printJson, printTable } from '@cluster/cli'
 import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
+import * as v from 'valibot'
 import type { Context } from '../command.ts'
-import { FlanneldError } from '../errors.ts'
 import { machineFlags } from '../flag-table.ts'
 import { goDuration } from '../flannel-messages.ts'
 import { version } from '../version.ts'
 import { askOrRead } from '../without-daemon.ts'
 
-type StatusAnswer = { readonly version: string; readonly networks: readonly FlannelStatus[] }
+const shape = v.object({ networks: v.array(v.object({ phase: v.string(), peers: v.array(v.unknown()) })) })
 
 export const status: Command<Context> = defineCommand({
   usage: '[--output FORM]',
@@ -23,15 +24,11 @@ export const status: Command<Context> = defineCommand({
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
-    const answer = await askOrRead(context, invocation, '/v1/status', async (networks) => {
+    const answer = await askOrRead(context, invocation, { path: '/v1/status', shape }, async (networks) => {
       const { readStatus } = await import('@cluster/flannel')
       return { version, networks: await Promise.all(networks.map((network) => readStatus(network, signal))) }
     })
-    if (!isStatusAnswer(answer)) {
-      throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', {
-        hint: 'check that the daemon and this command have the same version',
-      })
-    }
+
     const form = invocation.flags.output
     if (form === 'json') printJson(io, answer)
     else {
@@ -44,34 +41,17 @@ export const status: Command<Context> = defineCommand({
   },
 })
 
-/** Only the daemon can answer on its socket, so a shallow check is enough. */
-const isStatusAnswer = (value: unknown): value is StatusAnswer =>
-  typeof value === 'object' &&
-  value !== null &&
-  'networks' in value &&
-  Array.isArray(value.networks) &&
-  value.networks.every((one: unknown) => typeof one === 'object' && one !== null && 'phase' in one && 'peers' in one)
-
 /** The summary above the table of peers, one fact per line. */
 export function statusLines(status: FlannelStatus): readonly string[] {
   const { name, network, backend, lease, external, publicIp, device, mtu, store, kernel, drops, problems } = status
-  const overlay = [
-    ...(name === undefined ? [] : [`${name}:`]),
-    network ?? 'no configuration yet',
-    ...(backend === undefined ? [] : [`by ${backend}`]),
-  ].join(' ')
+  const overlay = [name && `${name}:`, network ?? 'no configuration yet', backend !== undefined && `by ${backend}`]
+  const link = external && `${external.device} (${external.interfaceAddress}, MTU ${external.mtu})`
+  const through = device === undefined ? '' : `, through ${device}`
   return [
-    line('overlay', `${overlay}, ${status.ready ? 'ready' : 'not ready'} (${status.phase})`),
+    line('overlay', `${overlay.filter(Boolean).join(' ')}, ${status.ready ? 'ready' : 'not ready'} (${status.phase})`),
     line('subnet', lease === undefined ? 'none yet' : `${lease.subnet}${leaseEnd(lease)}`),
-    line(
-      'link',
-      external === undefined
-        ? 'none'
-        : `${external.device} (${external.interfaceAddress}, MTU ${external.mtu}), known as ${publicIp ?? 'nobody'}`,
-    ),
-    ...(mtu === undefined
-      ? []
-      : [line('containers', `MTU ${mtu}${device === undefined ? '' : `, through ${device}`}`)]),
+    line('link', link === undefined ? 'none' : `${link}, known as ${publicIp ?? 'nobody'}`),
+    ...(mtu === undefined ? [] : [line('containers', `MTU ${mtu}${through}`)]),
     line('store', store.reachable ? 'answers' : `away for ${goDuration(store.unreachableSeconds ?? 0)}`),
     line('kernel', kernelText(kernel)),
     ...kernel.failures.map((failure) => line('refused', failure)),

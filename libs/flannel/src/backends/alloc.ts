@@ -8,11 +8,7 @@ export function createAlloc(): Backend {
     type: 'alloc',
     leaseType: '',
     mtu: (linkMtu) => linkMtu,
-    problemWith: () => undefined,
-    data: () => undefined,
-    link: () => undefined,
     read: () => ({ kind: 'unusable', cause: 'backend', reason: 'the alloc backend moves no packets' }),
-    direct: () => undefined,
     desired: () => emptyState,
   }
 }

@@ -1,7 +1,9 @@
 /** The interface of the four backends. A backend computes the kernel state that carries packets to its peers. Pure. */
+
 import type { JsonValue } from '@cluster/go-text'
 import type { Link, NetworkState } from '@cluster/linux-net/state'
 import type { Ip4, LeaseAttributes, Net4 } from '@cluster/subnet'
+import type { Problem } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 
 /** Another machine that this one can send packets to. Addresses are in the notation of `ip`. */
@@ -33,6 +35,9 @@ export type LocalNode = {
   readonly mac?: string | undefined
 }
 
+/** Finds the device on whose link an address is; `undefined` if its best route has a gateway. */
+export type DeviceLookup = (ip: Ip4) => string | undefined
+
 export type Backend = {
   readonly type: 'vxlan' | 'host-gw' | 'udp' | 'alloc'
   /** The `BackendType` written into leases; empty for udp and alloc. */
@@ -44,18 +49,14 @@ export type Backend = {
   /** The MTU for containers, given the MTU of the external interface. */
   readonly mtu: (linkMtu: number) => number
   /** The reason why the backend cannot use this external interface, if any. */
-  readonly problemWith: (external: ExternalInterface) => { readonly message: string; readonly hint: string } | undefined
+  readonly problemWith?: (external: ExternalInterface) => Problem | undefined
   /** The `BackendData` to publish in this machine's lease. */
-  readonly data: (mac: string | undefined) => JsonValue | undefined
+  readonly data?: (mac: string | undefined) => JsonValue | undefined
   /** The desired state of `device`. */
-  readonly link: (external: ExternalInterface, mac: string | undefined) => Link | undefined
+  readonly link?: (external: ExternalInterface, mac: string | undefined) => Link
   readonly read: (attributes: LeaseAttributes) => PeerData
-  /** The device that reaches a peer without a tunnel, if any. `linkTo` finds the device on whose link an address is. */
-  readonly direct: (
-    publicIp: Ip4,
-    external: ExternalInterface,
-    linkTo: (ip: Ip4) => string | undefined,
-  ) => string | undefined
+  /** The device that reaches a peer without a tunnel, if any. */
+  readonly direct?: (publicIp: Ip4, external: ExternalInterface, linkTo: DeviceLookup) => string | undefined
   /** The desired kernel state: links, addresses, routes, neighbours and FDB entries. */
   readonly desired: (localNode: LocalNode, peers: readonly Peer[]) => NetworkState
 }

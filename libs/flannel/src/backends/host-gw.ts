@@ -14,13 +14,7 @@ export function createHostGw(): Backend {
     problemWith: ({ publicIp, interfaceAddress }) =>
       publicIp === interfaceAddress
         ? undefined
-        : {
-            message:
-              "your PublicIP differs from interface IP, meaning that probably you're on a NAT, which is not supported by host-gw backend",
-            hint: `remove --public-ip ${publicIp}, or set Backend.Type to vxlan or udp`,
-          },
-    data: () => undefined,
-    link: () => undefined,
+        : { message: behindNat, hint: `remove --public-ip ${publicIp}, or set Backend.Type to vxlan or udp` },
     read: ({ backendType }) =>
       backendType === 'host-gw'
         ? { kind: 'usable' }
@@ -34,3 +28,6 @@ export function createHostGw(): Backend {
     }),
   }
 }
+
+const behindNat =
+  "your PublicIP differs from interface IP, meaning that probably you're on a NAT, which is not supported by host-gw backend"

@@ -1,8 +1,12 @@
 /** Supervises the udp tunnel: if it fails, reopens it with the same peers. */
-import type { OpenUdpTunnel, UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
-import { backoffMs, type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
+
+import type { UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
+import { backoffMs, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
+import { formatIp4, type Net4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
-import type { FlannelEvents } from '../events.ts'
+import type { ExternalInterface } from '../external.ts'
+import { Listeners } from '../listeners.ts'
+import type { Membership } from '../membership.ts'
 import type { Peer } from './backend.ts'
 
 export type UdpTunnelSupervisor = AsyncDisposable & {
@@ -16,67 +20,54 @@ export type UdpTunnelSupervisor = AsyncDisposable & {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-export type UdpTunnelSupervisorOptions = {
-  readonly open: OpenUdpTunnel
-  /** First address of our subnet. */
-  readonly address: string
-  readonly bind: { readonly address: string; readonly port: number }
-  readonly isSenderChecked: boolean
-  /** Called after each reopen, because the device name may have changed. */
-  readonly onChange: () => void
-  readonly clock: Clock
-  readonly random: Random
-  readonly events: FlannelEvents
-}
-
 const backoff = { initialMs: 200, maxMs: 10_000 }
 
 /**
- * Opens the tunnel, and returns its supervisor.
+ * Opens the tunnel, and returns its supervisor; `undefined` for a backend other than udp.
+ *
+ * @param onChange called after each reopen, because the device name may have changed
  * @throws FlannelError `flannel/unusable-backend` if the first open fails
  */
-export async function openUdpTunnelSupervisor(options: UdpTunnelSupervisorOptions): Promise<UdpTunnelSupervisor> {
-  const { open, address, isSenderChecked, onChange, clock, random, events } = options
-  let { bind } = options
+export async function openUdpTunnelSupervisor(
+  { openUdpTunnel, backend: { udpPort: port }, settings, clock, random, events }: Membership,
+  own: Net4,
+  { interfaceAddress }: ExternalInterface,
+  onChange: () => void,
+): Promise<UdpTunnelSupervisor | undefined> {
+  if (port === undefined) return undefined
+  if (openUdpTunnel === undefined) {
+    const hint = 'set Backend.Type to vxlan or host-gw'
+    throw new FlannelError('flannel/unusable-backend', 'this program has no udp backend', { hint })
+  }
+  let bind = { address: interfaceAddress, port }
+  const open = async (): Promise<UdpTunnel> =>
+    openUdpTunnel({ name: 'flannel%d', address: formatIp4(own.ip), bind, isSenderChecked: settings.checkSources })
   let peers: readonly Peer[] = []
-  let tunnel: UdpTunnel | undefined = await openFirst()
+  let tunnel: UdpTunnel | undefined = await open().catch((cause: unknown) => {
+    const needs = `flanneld needs CAP_NET_ADMIN, /dev/net/tun, and UDP port ${port} on ${bind.address}, which must be free`
+    const hint = (isClusterError(cause) ? cause.hint : undefined) ?? needs
+    throw new FlannelError('flannel/unusable-backend', 'cannot open the udp tunnel', { cause, hint })
+  })
   let failures = 0
   let closing = new AbortController()
-
-  async function openFirst(): Promise<UdpTunnel> {
-    try {
-      return await open({ name: 'flannel%d', address, bind, isSenderChecked })
-    } catch (cause) {
-      throw new FlannelError('flannel/unusable-backend', 'cannot open the udp tunnel', {
-        cause,
-        hint:
-          (isClusterError(cause) ? cause.hint : undefined) ??
-          `flanneld needs CAP_NET_ADMIN, /dev/net/tun, and UDP port ${bind.port} on ${bind.address}, which must be free`,
-      })
-    }
-  }
 
   async function reopen(signal: AbortSignal): Promise<void> {
     await clock.sleep(jitteredBackoffMs(backoff, failures, random), signal)
     failures += 1
     try {
-      if (!signal.aborted) tunnel = await open({ name: 'flannel%d', address, bind, isSenderChecked })
+      if (!signal.aborted) tunnel = await open()
       tunnel?.setPeers(peers)
       onChange()
     } catch (error) {
-      events.tunnelEnded(error, { retryInMs: backoffMs(backoff, failures - 1) })
+      events.tunnelEnded(error, backoffMs(backoff, failures - 1))
     }
   }
 
   async function closed(old: UdpTunnel, signal: AbortSignal): Promise<void> {
-    const stop = AbortSignal.any([signal, closing.signal])
-    const stopped = new Promise<undefined>((resolve) => {
-      if (stop.aborted) resolve(undefined)
-      else stop.addEventListener('abort', () => resolve(undefined), { once: true })
-    })
+    const stopped = new Listeners().next(AbortSignal.any([signal, closing.signal]))
     const error = await Promise.race([old.failed, stopped])
     tunnel = undefined
-    if (error !== undefined) events.tunnelEnded(error, { retryInMs: backoff.initialMs })
+    if (error !== undefined) events.tunnelEnded(error, backoff.initialMs)
     await old[Symbol.asyncDispose]()
   }
 

@@ -14,12 +14,8 @@ export function createUdp({ port }: UdpOptions): Backend {
     leaseType: '',
     udpPort: port,
     mtu,
-    problemWith: () => undefined,
-    data: () => undefined,
-    link: () => undefined,
     // Accept every lease: udp leases have no `BackendType`, so there is nothing to compare.
     read: () => ({ kind: 'usable' }),
-    direct: () => undefined,
     desired({ external, network, own, device }) {
       if (device === undefined) return emptyState
       return {

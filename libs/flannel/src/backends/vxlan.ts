@@ -15,7 +15,8 @@ const kernelPort = 8472
 
 /** The vxlan backend. With `DirectRouting`, peers on the same link get plain routes. */
 export function createVxlan(options: VxlanOptions): Backend {
-  const { vni, port, gbp, learning, directRouting } = options
+  const { vni, gbp, learning, directRouting } = options
+  const port = options.port === 0 ? kernelPort : options.port
   const device = `flannel.${vni}`
   const mtu = (linkMtu: number): number => (options.mtu ?? linkMtu) - overheadBytes
 
@@ -25,14 +26,7 @@ export function createVxlan(options: VxlanOptions): Backend {
     mtu: mtu(external.mtu),
     up: true,
     mac,
-    vxlan: {
-      vni,
-      underlay: external.device,
-      local: external.interfaceAddress,
-      port: port === 0 ? kernelPort : port,
-      learning,
-      gbp,
-    },
+    vxlan: { vni, underlay: external.device, local: external.interfaceAddress, port, learning, gbp },
   })
 
   return {
@@ -40,7 +34,6 @@ export function createVxlan(options: VxlanOptions): Backend {
     leaseType: 'vxlan',
     device,
     mtu,
-    problemWith: () => undefined,
     data: (mac) => (mac === undefined ? undefined : { VtepMAC: mac }),
     link,
     read: ({ backendType, backendData }) =>

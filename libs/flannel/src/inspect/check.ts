@@ -5,10 +5,20 @@ import { FlannelError } from '../errors.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import { desiredOf, filterDifferences, type Overlay } from './overlay.ts'
 
-const hopNames = ['lease', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival'] as const
+const hopChecks = {
+  lease: (_: Overlay, { lease }: AcceptedPeer): Finding => fine(`${lease.subnetText} belongs to ${lease.publicIpText}`),
+  link: checkLink,
+  route: checkRoute,
+  neighbour: checkNeighbour,
+  forwarding: checkForwarding,
+  firewall: checkFirewall,
+  mtu: checkMtu,
+  arrival: checkArrival,
+}
+const hopNames = Object.keys(hopChecks) as readonly HopName[]
 
 /** The hops in the order in which a packet needs them. */
-export type HopName = (typeof hopNames)[number]
+export type HopName = keyof typeof hopChecks
 
 export type Hop = {
   readonly name: HopName
@@ -30,7 +40,7 @@ export type CheckReport = {
   readonly broken?: HopName | undefined
 }
 
-type Finding = Omit<Hop, 'name'>
+type Finding = Pick<Hop, 'state' | 'found' | 'remedy'>
 
 const fine = (found: string): Finding => ({ state: 'ok', found })
 const broken = (found: string, remedy: string): Finding => ({ state: 'broken', found, remedy })
@@ -62,24 +72,12 @@ export async function checkPackets(
 export function checkPeer(overlay: Overlay, peer: string): CheckReport {
   const decision = findPeer(overlay.decisions, peer)
   const { subnetText: subnet, publicIpText: publicIp } = decision.lease
-  if (decision.kind !== 'peer') {
-    const lease: Hop = {
-      name: 'lease',
-      ...broken(decision.reason, 'check this lease in the store, and flanneld on that machine'),
-    }
-    const rest = hopNames.slice(1).map((name): Hop => ({ name, ...skipped('that machine cannot be reached') }))
-    return { subnet, publicIp, hops: [lease, ...rest], broken: 'lease' }
+  const check = (name: HopName): Finding => {
+    if (decision.kind === 'peer') return hopChecks[name](overlay, decision)
+    if (name !== 'lease') return skipped('that machine cannot be reached')
+    return broken(decision.reason, 'check this lease in the store, and flanneld on that machine')
   }
-  const hops: readonly Hop[] = [
-    { name: 'lease', ...fine(`${subnet} belongs to ${publicIp}`) },
-    { name: 'link', ...checkLink(overlay, decision) },
-    { name: 'route', ...checkRoute(overlay, decision) },
-    { name: 'neighbour', ...checkNeighbour(overlay, decision) },
-    { name: 'forwarding', ...checkForwarding(overlay, decision) },
-    { name: 'firewall', ...checkFirewall(overlay) },
-    { name: 'mtu', ...checkMtu(overlay) },
-    { name: 'arrival', ...checkArrival(overlay) },
-  ]
+  const hops = hopNames.map((name) => ({ name, ...check(name) }))
   return { subnet, publicIp, hops, broken: hops.find(({ state }) => state === 'broken')?.name }
 }
 
@@ -95,15 +93,10 @@ function findPeer(decisions: readonly PeerDecision[], text: string): PeerDecisio
   }
   const found = decisions.find(matches)
   if (found !== undefined) return found
-  throw new FlannelError('flannel/unknown-peer', `no other machine has a lease for ${JSON.stringify(text)}`, {
-    hint:
-      decisions.length === 0
-        ? 'this machine is the only one of the network'
-        : `name one of ${decisions
-            .slice(0, 5)
-            .map(({ lease }) => lease.subnetText)
-            .join(', ')}, or its public address`,
-  })
+  const examples = decisions.slice(0, 5).map(({ lease }) => lease.subnetText)
+  const choices = `name one of ${examples.join(', ')}, or its public address`
+  const hint = decisions.length === 0 ? 'this machine is the only one of the network' : choices
+  throw new FlannelError('flannel/unknown-peer', `no other machine has a lease for ${JSON.stringify(text)}`, { hint })
 }
 
 type AcceptedPeer = PeerDecision & { readonly kind: 'peer' }
@@ -119,10 +112,8 @@ function checkLink({ local, observed }: Overlay, { peer }: AcceptedPeer): Findin
   if (link === undefined) return broken(`${name} is not there`, comesBack)
   if (!link.up) return broken(`${name} is down`, peer.direct === undefined ? comesBack : `ip link set ${name} up`)
   if (peer.direct === undefined && local.mac !== undefined && link.mac !== local.mac) {
-    return broken(
-      `${name} has the address ${link.mac ?? '?'}, but the lease of this machine says ${local.mac}`,
-      comesBack,
-    )
+    const found = `${name} has the address ${link.mac ?? '?'}, but the lease of this machine says ${local.mac}`
+    return broken(found, comesBack)
   }
   return fine(`${name} is up`)
 }
@@ -143,13 +134,9 @@ function checkRoute(overlay: Overlay, { lease, peer }: AcceptedPeer): Finding {
     const inner = parseNet4(route.destination)
     return inner !== undefined && inner.length > net.length && contains4(net, inner.ip)
   })
-  if (longer !== undefined) {
-    return broken(
-      `${routeText(longer)} takes packets for a part of ${peer.subnet}`,
-      `ip route delete ${routeText(longer)}`,
-    )
-  }
-  return fine(routeText(way))
+  if (longer === undefined) return fine(routeText(way))
+  const text = routeText(longer)
+  return broken(`${text} takes packets for a part of ${peer.subnet}`, `ip route delete ${text}`)
 }
 
 function checkNeighbour({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {

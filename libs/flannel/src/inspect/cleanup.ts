@@ -12,21 +12,14 @@ import {
   removal,
   routeProtocol,
 } from '@cluster/linux-net/state'
-import {
-  contains4,
-  defaultNetworkPrefix,
-  formatNet4,
-  type Net4,
-  parseIp4,
-  parseNet4,
-  parseVariables,
-} from '@cluster/subnet'
+import { contains4, defaultNetworkPrefix, formatNet4, parseIp4, parseNet4 } from '@cluster/subnet'
 import { readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace, deviceAliasOf, type Keyspace } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
 import type { FlannelPorts } from '../options.ts'
+import { networkInSubnetFile } from '../previous-run.ts'
 
 /** One line for each object that was removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
@@ -47,17 +40,15 @@ export type CleanupOptions = Pick<FlannelPorts, 'kv' | 'prefix' | 'name' | 'kern
 export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Promise<CleanupReport> {
   const { kernel, subnetFile } = options
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
-  const networks = [
-    ...new Set([await networkInFile(options, signal), await networkInStore(options, keyspace, signal)]),
-  ].filter((network) => network !== undefined)
+  const found = [
+    networkInSubnetFile((await subnetFile.read(signal)) ?? ''),
+    await networkInStore(options, keyspace, signal),
+  ]
+  const networks = [...new Set(found.flatMap((network) => (network === undefined ? [] : [formatNet4(network)])))]
   if (networks.length === 0) {
-    throw new FlannelError(
-      'flannel/unknown-network',
-      'neither the store nor the subnet file says which network this is',
-      {
-        hint: `write ${keyspace.config} again, or name the subnet file of the last run with --subnet-file`,
-      },
-    )
+    const hint = `write ${keyspace.config} again, or name the subnet file of the last run with --subnet-file`
+    const message = 'neither the store nor the subnet file says which network this is'
+    throw new FlannelError('flannel/unknown-network', message, { hint })
   }
   const released = options.releaseLease === true ? await releaseLeases(options, keyspace, signal) : []
 
@@ -73,13 +64,9 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   const failed = new Set(failures.map(({ command }) => commandText(command)))
   const hadFile = (await subnetFile.read(signal).catch(() => undefined)) !== undefined
   await subnetFile.remove()
+  const removed = planned.filter((line) => !failed.has(line))
   return {
-    removed: [
-      ...planned.filter((line) => !failed.has(line)),
-      ...filters,
-      ...(hadFile ? ['subnet file'] : []),
-      ...released,
-    ],
+    removed: [...removed, ...filters, ...(hadFile ? ['subnet file'] : []), ...released],
     failures: failures.map(({ command, text }) => `${commandText(command)}: ${text}`),
   }
 }
@@ -94,63 +81,35 @@ function ourDevices({ links, addresses }: NetworkState, { mark, networks }: Owne
     const net = parseNet4(address)
     return net !== undefined && nets.some((outer) => contains4(outer, net.ip))
   }
+  const isOriginal = (name: string): boolean =>
+    /^flannel\.\d+$/.test(name) && addresses.some(({ device, address }) => device === name && isInside(address))
   return links
-    .filter(({ name, kind, alias }) => {
-      if (kind !== 'vxlan') return false
-      if (alias === mark) return true
-      return (
-        /^flannel\.\d+$/.test(name) && addresses.some(({ device, address }) => device === name && isInside(address))
-      )
-    })
+    .filter(({ name, kind, alias }) => kind === 'vxlan' && (alias === mark || isOriginal(name)))
     .map(({ name }) => ({ name, kind: 'vxlan' }))
 }
 
-async function networkInFile(
-  { subnetFile }: CleanupOptions,
-  signal: AbortSignal | undefined,
-): Promise<string | undefined> {
-  const text = await subnetFile.read(signal)
-  if (text === undefined) return undefined
-  const network: Net4 | undefined = parseNet4(parseVariables(text).get('FLANNEL_NETWORK') ?? '')
-  return network === undefined ? undefined : formatNet4(network)
-}
-
 /** The network from the store's configuration; `undefined` if the store is unreachable or has none. */
-async function networkInStore(
-  { kv }: CleanupOptions,
-  keyspace: Keyspace,
-  signal: AbortSignal | undefined,
-): Promise<string | undefined> {
+async function networkInStore({ kv }: CleanupOptions, keyspace: Keyspace, signal?: AbortSignal) {
   try {
     const finding = readConfig((await kv.get(keyspace.config, signal))?.value)
-    return finding.kind === 'config' ? formatNet4(finding.config.network) : undefined
+    return finding.kind === 'config' ? finding.config.network : undefined
   } catch (error) {
     if (isKvError(error) && signal?.aborted !== true) return undefined
     throw error
   }
 }
 
-async function releaseLeases(
-  { kv, publicIp }: CleanupOptions,
-  keyspace: Keyspace,
-  signal: AbortSignal | undefined,
-): Promise<readonly string[]> {
+async function releaseLeases({ kv, publicIp }: CleanupOptions, keyspace: Keyspace, signal?: AbortSignal) {
   const ip = parseIp4(publicIp ?? '')
   if (ip === undefined) {
-    throw new FlannelError(
-      'flannel/bad-option',
-      'cannot release the lease without the public address of this machine',
-      {
-        hint: 'set it with --public-ip',
-      },
-    )
+    const message = 'cannot release the lease without the public address of this machine'
+    throw new FlannelError('flannel/bad-option', message, { hint: 'set it with --public-ip' })
   }
   const released: string[] = []
   for (const entry of (await kv.range(keyspace.subnets, signal)).entries) {
-    const { key, value, revision } = entry
     const reading = readStoredLease(keyspace.subnets, entry)
     if (reading?.kind !== 'lease' || reading.lease.attributes.publicIp !== ip) continue
-    if ((await releaseLease(kv, { key, value, revision }, signal)).ok) released.push(`lease ${key}`)
+    if ((await releaseLease(kv, entry, signal)).ok) released.push(`lease ${entry.key}`)
   }
   return released
 }

@@ -2,11 +2,18 @@
  * A snapshot of the overlay on one machine: leases, external interface and kernel state. Status, plan and check are
  * computed from it, in the daemon and in commands. Pure.
  */
-import type { NetworkState, ObservedFilter, OverlayFilter, Ownership, PacketDrops } from '@cluster/linux-net/state'
-import { commandText, diff, filterPlan } from '@cluster/linux-net/state'
+import {
+  commandText,
+  diff,
+  filterPlan,
+  type NetworkState,
+  type ObservedFilter,
+  type OverlayFilter,
+  type Ownership,
+  type PacketDrops,
+} from '@cluster/linux-net/state'
 import { refusalText } from '../kernel/kernel-reconciler.ts'
 import { type LocalContext, type PeerDecision, peersOf } from '../peers/evaluate-lease.ts'
-import type { Plan } from './plan.ts'
 
 export type Overlay = {
   readonly local: LocalContext
@@ -23,14 +30,20 @@ export type Overlay = {
 export const desiredOf = ({ local, decisions }: Pick<Overlay, 'local' | 'decisions'>): NetworkState =>
   local.backend.desired(local, peersOf(decisions))
 
+/** The difference between the desired and the observed kernel state, as readable lines. */
+export type Plan = {
+  /** Shell commands such as `ip route replace 10.5.34.0/24 …`. Empty if the kernel is up to date. */
+  readonly lines: readonly string[]
+  /** Explains each lease or route that the plan leaves out. */
+  readonly notes: readonly string[]
+}
+
 /** The changes that a daemon would make to the kernel now. */
 export function planOf(overlay: Overlay): Plan {
   const { commands, refusals } = diff(desiredOf(overlay), overlay.observed, overlay.ownership)
-  const notes = overlay.decisions.flatMap((decision) =>
-    decision.kind === 'peer'
-      ? []
-      : [`${decision.lease.subnetText} of ${decision.lease.publicIpText}: ${decision.reason}`],
-  )
+  const notes = overlay.decisions
+    .filter((decision) => decision.kind !== 'peer')
+    .map(({ lease, reason }) => `${lease.subnetText} of ${lease.publicIpText}: ${reason}`)
   return {
     lines: [...commands.map(commandText), ...filterDifferences(overlay.filter)],
     notes: [...refusals.map((refusal) => refusalText(refusal).join(': ')), ...notes],

@@ -1,12 +1,12 @@
 /** A dry run of a start: the kernel changes, and the subnet that the service would request. */
+
 import type { Random } from '@cluster/prelude'
-import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, toIp4 } from '@cluster/subnet'
+import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, unsetIp4 } from '@cluster/subnet'
 import { checkExternal } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { listingOf } from '../leases/acquire-lease.ts'
 import { networkProblem } from '../peers/evaluate-lease.ts'
-import { type Overlay, planOf } from './overlay.ts'
-import type { Plan } from './plan.ts'
+import { type Overlay, type Plan, planOf } from './overlay.ts'
 import { configIn, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
 import { overlayWith } from './read-overlay.ts'
 
@@ -21,7 +21,7 @@ export async function planStart(
 ): Promise<Plan> {
   const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
   const external = checkExternal(found)
-  const unusable = createBackend(configIn(reading)).problemWith(external)
+  const unusable = createBackend(configIn(reading)).problemWith?.(external)
   if (unusable !== undefined) return { lines: [], notes: [failure(unusable)] }
   const request = requestOf(reading, external.publicIp, options.random)
   if (request.kind === 'refused') return { lines: [], notes: [failure({ message: request.text })] }
@@ -40,10 +40,9 @@ const failure = ({ message, hint }: { readonly message: string; readonly hint?: 
 /** The subnet that a start would request first, with explanatory notes. */
 function requestOf(reading: NetworkReading, publicIpText: string, random: Random) {
   const { entries, keyspace, previous } = reading
-  const config = configIn(reading)
   const applicant = {
-    config,
-    publicIp: parseIp4(publicIpText) ?? toIp4(0),
+    config: configIn(reading),
+    publicIp: parseIp4(publicIpText) ?? unsetIp4,
     previous: previous.subnet,
   }
   const { deletions, outcome } = planAllocation(applicant, listingOf(entries, keyspace), random)

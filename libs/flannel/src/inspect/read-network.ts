@@ -1,14 +1,14 @@
 /** Reads one network for a command: from the store, and from the subnet file of the last run. */
 
-import type { KvEntry } from '@cluster/kv'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix, type NetworkConfig, parseIp4 } from '@cluster/subnet'
-import { type ConfigResult, readConfig } from '../await-start.ts'
+import { readConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
-import { createKeyspace, type Keyspace } from '../leases/keyspace.ts'
-import { createLeaseCache, type KnownLease, type LeaseCache } from '../leases/known-lease.ts'
+import { createKeyspace } from '../leases/keyspace.ts'
+import { createLeaseCache, type KnownLease } from '../leases/known-lease.ts'
 import type { FlannelOptions } from '../options.ts'
-import { type PreviousRun, readPreviousRun } from '../previous-run.ts'
+import { readPreviousRun } from '../previous-run.ts'
+import { createMemorySubnetFile } from '../subnet-file.ts'
 
 /**
  * Options of the commands that read the store and the kernel without a daemon. Without `subnetFile` they assume no
@@ -20,22 +20,15 @@ export type ReadOverlayOptions = Pick<
 >
 
 /** One network's keys at one revision, and the previous run's subnet file. */
-export type NetworkReading = {
-  readonly keyspace: Keyspace
-  readonly entries: readonly KvEntry[]
-  readonly book: LeaseCache
-  readonly finding: ConfigResult
-  readonly previous: PreviousRun
-  readonly atMs: number
-}
+export type NetworkReading = Awaited<ReturnType<typeof readNetwork>>
 
 /** @throws KvError when the store does not answer; FlannelError `flannel/subnet-file` */
-export async function readNetwork(options: ReadOverlayOptions, signal: AbortSignal): Promise<NetworkReading> {
+export async function readNetwork(options: ReadOverlayOptions, signal: AbortSignal) {
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
-  const { subnetFile } = options
+  const { subnetFile = createMemorySubnetFile() } = options
   const [{ entries }, previous] = await Promise.all([
     options.kv.range(keyspace.root, signal),
-    subnetFile === undefined ? {} : readPreviousRun(subnetFile, signal),
+    readPreviousRun(subnetFile, signal),
   ])
   const atMs = (options.clock ?? systemClock).monotonicMs()
   const book = createLeaseCache(keyspace.subnets)

@@ -1,4 +1,6 @@
 /** Reads the overlay of this machine from the store and the kernel, for commands that run without a daemon. */
+
+import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
 import { checkExternal } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
@@ -7,7 +9,7 @@ import type { ExternalInterface } from '../external.ts'
 import { formerDevicesIn, ownershipOf } from '../membership.ts'
 import { evaluateLease, type LocalContext, topologyOf } from '../peers/evaluate-lease.ts'
 import { resolveConflicts } from '../peers/resolve-conflicts.ts'
-import { followsOriginal } from '../previous-run.ts'
+import { followsOriginal, formerNetworksOf } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
 import type { Overlay } from './overlay.ts'
 import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
@@ -38,7 +40,7 @@ export type LocalSubnet = {
   readonly own: Net4
   readonly ownKey: string
   /** The `BackendData` of its lease; absent if it has no lease yet. */
-  readonly data?: unknown
+  readonly data?: JsonValue | undefined
 }
 
 /**
@@ -57,46 +59,26 @@ export async function overlayWith(
   const backend = createBackend(config)
   const { network } = config
   const networkText = formatNet4(network)
-  const former = previous.network === undefined ? networkText : formatNet4(previous.network)
-  const formerNetworks = former === networkText ? [] : [former]
+  const formerNetworks = formerNetworksOf(previous, networkText)
   const basis = { config, backend, keyspace, formerNetworks, formerDevices: [], takesOver: false }
-  const observed = await kernel.observe(ownershipOf(basis, external, undefined), signal)
-  const tun = observed.links.find(
-    ({ name, kind }) =>
-      kind === 'tun' &&
-      observed.addresses.some(({ device, address }) => device === name && address.startsWith(`${formatIp4(own.ip)}/`)),
-  )
-  const takesOver = await followsOriginal({ kernel, previous, state: observed, keyspace, network: networkText }, signal)
+  const observed = await kernel.observe(ownershipOf(basis, external), signal)
+  const hasOwnAddress = (name: string): boolean =>
+    observed.addresses.some(({ device, address }) => device === name && address.startsWith(`${formatIp4(own.ip)}/`))
+  const tun = observed.links.find(({ name, kind }) => kind === 'tun' && hasOwnAddress(name))
+  const takesOver = await followsOriginal({ kernel, keyspace, previous, network: networkText }, observed, signal)
   const tunDevice = backend.udpPort === undefined ? undefined : tun?.name
-  const ownership = ownershipOf(
-    { ...basis, formerDevices: formerDevicesIn(observed, keyspace, backend), takesOver },
-    external,
-    tunDevice,
-  )
+  const formerDevices = formerDevicesIn(observed, keyspace, backend)
+  const ownership = ownershipOf({ ...basis, formerDevices, takesOver }, external, tunDevice)
   const filter = await kernel.filter.observe(networkText, signal)
 
   const devices = new Set(ownership.devices.map(({ name }) => name))
   const device = backend.device ?? tunDevice
-  const mac = macIn(data) ?? observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
+  const published = isJsonObject(data) ? data['VtepMAC'] : undefined
+  const existing = observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
+  const mac = typeof published === 'string' ? published.toLowerCase() : existing
   const local: LocalContext = { backend, network, ownKey, own, external, device, mac, devices }
   const topology = topologyOf(observed, local, storeAddresses?.() ?? [])
-  return {
-    local,
-    decisions: resolveConflicts(
-      [...book.leases.values()].flatMap((candidate) => evaluateLease(candidate, local, topology) ?? []),
-    ),
-    ownership,
-    observed,
-    filter: {
-      wanted: { network: networkText, subnet: formatNet4(own), masquerade, forward },
-      observed: filter,
-    },
-  }
-}
-
-/** The `VtepMAC` in a lease's `BackendData`. */
-function macIn(data: unknown): string | undefined {
-  return typeof data === 'object' && data !== null && 'VtepMAC' in data && typeof data.VtepMAC === 'string'
-    ? data.VtepMAC.toLowerCase()
-    : undefined
+  const decisions = [...book.leases.values()].flatMap((candidate) => evaluateLease(candidate, local, topology) ?? [])
+  const wanted = { network: networkText, subnet: formatNet4(own), masquerade, forward }
+  return { local, decisions: resolveConflicts(decisions), ownership, observed, filter: { wanted, observed: filter } }
 }

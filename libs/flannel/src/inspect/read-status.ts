@@ -1,4 +1,5 @@
 /** Reads the status of a machine without a running service, from the store, the link and the kernel. */
+
 import { excerpt, isClusterError } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
 import { checkExternal } from '../await-start.ts'
@@ -6,9 +7,9 @@ import { createBackend } from '../backends/create-backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import { expiresInSeconds } from '../leases/known-lease.ts'
 import { planOf } from './overlay.ts'
-import { leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
+import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
 import { overlayWith } from './read-overlay.ts'
-import { invalidKeyProblems, peerStatus } from './service-status.ts'
+import { externalFields, invalidKeyProblems, peerStatus } from './service-status.ts'
 import type { FlannelStatus } from './status.ts'
 
 /**
@@ -61,14 +62,9 @@ async function machineFields(
   external: ExternalInterface,
   signal: AbortSignal,
 ): Promise<Partial<FlannelStatus> & Pick<FlannelStatus, 'problems'>> {
-  const { finding, keyspace, atMs } = reading
-  if (finding.kind !== 'config') return { problems: [] }
-  const { device, mtu, interfaceAddress, publicIp } = external
-  const link = {
-    external: { device, mtu, interfaceAddress },
-    publicIp,
-    mtu: createBackend(finding.config).mtu(mtu),
-  }
+  const { keyspace, atMs } = reading
+  const { publicIp } = external
+  const link = externalFields(external, createBackend(configIn(reading)))
   const lease = leaseOf(reading, publicIp)
   const own = lease?.subnet.v4
   if (lease === undefined || own === undefined) return { ...link, problems: [`no lease belongs to ${publicIp}`] }

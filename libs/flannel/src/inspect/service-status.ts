@@ -1,8 +1,11 @@
 /** The status of a running service. Pure. */
+
 import { formatNet4 } from '@cluster/subnet'
+import type { Backend } from '../backends/backend.ts'
+import type { ExternalInterface } from '../external.ts'
+import type { Joined } from '../join-network.ts'
 import { expiresInSeconds, type InvalidKey, type LeaseCache } from '../leases/known-lease.ts'
 import type { NetworkView } from '../leases/network-view.ts'
-import type { Membership } from '../membership.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import type { Service } from '../serve-lease.ts'
 import type { FlannelPhase, FlannelStatus, PeerStatus } from './status.ts'
@@ -12,43 +15,40 @@ type Held = {
   readonly name: string | undefined
   readonly view: NetworkView
   readonly service: Service | undefined
-  readonly membership: Membership | undefined
+  readonly joined: Joined | undefined
   readonly isConfigStale: boolean
   readonly nowMs: number
 }
 
 /** The status as commands and health checks see it. */
-export function statusOf({ phase, name, view, service, membership, isConfigStale, nowMs }: Held): FlannelStatus {
-  const awaySinceMs = view.unreachableSinceMs()
-  const lookMs = service?.keeper.lastLookMs()
+export function statusOf({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
+  const secondsSince = (ms: number | undefined) => (ms === undefined ? undefined : seconds(nowMs - ms))
+  const unreachableSeconds = secondsSince(view.unreachableSinceMs())
+  const { reconciler, rules, holder } = service ?? {}
+  const config = joined?.membership.config
   return {
     phase,
-    ready: phase === 'running' && service?.isReady() === true,
+    ready: phase === 'running' && service?.progress.isReady === true && service.reconciler.isSound(),
     name,
-    ...(membership === undefined
-      ? {}
-      : { network: formatNet4(membership.config.network), backend: membership.config.backendType }),
-    ...(service === undefined ? {} : serviceFields(service, nowMs)),
-    store: {
-      reachable: view.isKnown() && awaySinceMs === undefined,
-      ...(awaySinceMs === undefined ? {} : { unreachableSeconds: seconds(nowMs - awaySinceMs) }),
-    },
+    ...(config && { network: formatNet4(config.network), backend: config.backendType }),
+    ...(service && serviceFields(service, nowMs)),
+    store: { reachable: view.isKnown() && unreachableSeconds === undefined, unreachableSeconds },
     kernel: {
-      ...(lookMs === undefined ? {} : { lastLookSeconds: seconds(nowMs - lookMs) }),
-      repairs: service?.keeper.repairs() ?? 0,
-      failures: service?.keeper.failures() ?? [],
+      lastLookSeconds: secondsSince(reconciler?.lastLookMs()),
+      repairs: reconciler?.repairs() ?? 0,
+      failures: reconciler?.failures() ?? [],
     },
-    peers: service?.decisions().map((decision) => peerStatus(decision, nowMs)) ?? [],
+    peers: service?.peers.decisions().map((decision) => peerStatus(decision, nowMs)) ?? [],
     problems: [
-      ...(service?.filterProblem() === undefined ? [] : [`filter rules: ${service.filterProblem()}`]),
+      ...(rules?.problem() === undefined ? [] : [`filter rules: ${rules.problem()}`]),
       ...invalidKeyProblems(view.book),
       ...(isConfigStale ? ['the network configuration has changed: restart flanneld to use it'] : []),
-      ...(service?.holder.isContested() === true
-        ? ['another machine has the same public address and writes our lease: give each machine its own']
-        : []),
+      ...(holder?.isContested() === true ? [contestedLease] : []),
     ],
   }
 }
+
+const contestedLease = 'another machine has the same public address and writes our lease: give each machine its own'
 
 /** Describes the invalid lease keys: one example of each fault, with a count of the others. */
 export function invalidKeyProblems({ junk }: Pick<LeaseCache, 'junk'>): readonly string[] {
@@ -62,24 +62,26 @@ export function invalidKeyProblems({ junk }: Pick<LeaseCache, 'junk'>): readonly
   )
 }
 
-function serviceFields(service: Service, nowMs: number): Partial<FlannelStatus> {
-  const { holder, tunnel } = service
+function serviceFields({ holder, tunnel, local }: Service, nowMs: number): Partial<FlannelStatus> {
   const lease = holder.lease()
-  const { device: link, mtu: linkMtu, interfaceAddress, publicIp } = service.external()
+  const { device, external, backend } = local()
   const renewsInSeconds = holder.renewsInSeconds()
   return {
-    device: service.device(),
-    external: { device: link, mtu: linkMtu, interfaceAddress },
-    publicIp,
-    mtu: service.mtu(),
+    device,
+    ...externalFields(external, backend),
     lease: {
       subnet: lease.subnet.v4 === undefined ? '' : formatNet4(lease.subnet.v4),
       key: lease.key,
       expiresInSeconds: expiresInSeconds({ ...lease, readMonotonicMs: lease.atMonotonicMs }, nowMs),
-      ...(renewsInSeconds === undefined ? {} : { renewsInSeconds: Math.round(renewsInSeconds) }),
+      renewsInSeconds: renewsInSeconds && Math.round(renewsInSeconds),
     },
     drops: tunnel?.counters()?.drops,
   }
+}
+
+/** The fields of the status that follow from the external interface. */
+export function externalFields({ device, mtu, interfaceAddress, publicIp }: ExternalInterface, backend: Backend) {
+  return { external: { device, mtu, interfaceAddress }, publicIp, mtu: backend.mtu(mtu) }
 }
 
 /** The status of one peer. */

@@ -2,23 +2,23 @@
  * Reconciles the kernel with the desired state: observe, diff, apply. After a lease change it uses the port's cached
  * state. It observes the kernel in full every ten seconds, and soon after an outside change.
  */
+
 import {
   commandText,
   diff,
   type Failure,
-  type Kernel,
   type NetworkCommand,
   type NetworkState,
   type Ownership,
   type Refusal,
   type Route,
 } from '@cluster/linux-net/state'
-import { type Clock, createTrigger, isClusterError } from '@cluster/prelude'
-import type { FlannelEvents } from '../events.ts'
+import { createTrigger, isClusterError } from '@cluster/prelude'
+import { Listeners } from '../listeners.ts'
+import type { NetworkContext } from '../membership.ts'
 import { inScope, type Scope } from './scope.ts'
 
-export type KernelReconcilerOptions = {
-  readonly kernel: Kernel
+type KernelReconcilerOptions = NetworkContext & {
   readonly ownership: () => Ownership
   /**
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
@@ -26,9 +26,6 @@ export type KernelReconcilerOptions = {
   readonly desired: () => { readonly state: NetworkState; readonly scope?: Scope | undefined }
   /** Called with each full observation, before `desired`. */
   readonly onObserved: (state: NetworkState) => void
-  readonly lookIntervalMs: number
-  readonly clock: Clock
-  readonly events: FlannelEvents
 }
 
 export type KernelReconciler = {
@@ -57,9 +54,10 @@ const repairsShownMax = 10
 const refusalsToldMax = 10
 
 export function createKernelReconciler(options: KernelReconcilerOptions): KernelReconciler {
-  const { kernel, ownership, desired, onObserved, lookIntervalMs, clock, events } = options
+  const { kernel, ownership, desired, onObserved, clock, events } = options
+  const { lookIntervalMs } = options.settings
   const trigger = createTrigger(clock)
-  const waiting = new Set<() => void>()
+  const firstProgrammed = new Listeners()
   let isDirty = false
   let isProgrammed = false
   let isSound = false
@@ -93,29 +91,26 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
     const state = known ?? (await look(signal))
     const { state: target, scope } = desired()
     // With the cached state, compare only the part that the changed leases affect.
-    const plan =
-      known === undefined || scope === undefined
-        ? diff(target, state, ownership())
-        : diff(inScope(target, scope), inScope(state, scope), ownership())
+    const isFull = known === undefined || scope === undefined
+    const plan = isFull
+      ? diff(target, state, ownership())
+      : diff(inScope(target, scope), inScope(state, scope), ownership())
     const refused = plan.commands.length === 0 ? [] : await kernel.apply(plan.commands, signal)
     const undoneBefore = undone
-    noteFailures(refused, plan.refusals, known === undefined || scope === undefined)
+    noteFailures(refused, plan.refusals, isFull)
     if (lastDesired !== undefined && known === undefined && plan.commands.length > 0) {
       tellRepairs(diff(lastDesired, state, ownership()).commands, undoneBefore)
     }
     lastDesired = target
-    events.programmed({
-      seconds: (clock.monotonicMs() - startedMs) / 1000,
-      commands: plan.commands.length,
-      why: known === undefined ? 'look' : 'leases',
-    })
+    const seconds = (clock.monotonicMs() - startedMs) / 1000
+    events.programmed({ seconds, commands: plan.commands.length, why: known === undefined ? 'look' : 'leases' })
     isSound = !refused.some(({ command }) => isFundamental(command)) && !plan.refusals.some(isForeignDevice)
     // Retry a new failure soon: it usually succeeds once the conflicting object is gone.
     const isWorthAnotherTry = refused.some(({ command }) => !undoneBefore.has(commandText(command)))
     if (isWorthAnotherTry) observeSoon()
     if (isSound && !isProgrammed && (!isWorthAnotherTry || undoneBefore.size > 0)) {
       isProgrammed = true
-      for (const tell of waiting) tell()
+      firstProgrammed.emit()
     }
   }
 
@@ -183,17 +178,10 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
       }
       await watching
     },
-    programmed: (signal) =>
-      new Promise((resolve) => {
-        if (isProgrammed || signal.aborted) return resolve(isProgrammed)
-        const done = (): void => {
-          waiting.delete(done)
-          signal.removeEventListener('abort', done)
-          resolve(isProgrammed)
-        }
-        waiting.add(done)
-        signal.addEventListener('abort', done, { once: true })
-      }),
+    async programmed(signal) {
+      if (!isProgrammed) await firstProgrammed.next(signal)
+      return isProgrammed
+    },
     isSound: () => isSound,
     lastLookMs: () => lastLookMs,
     repairs: () => repairs,

@@ -2,12 +2,12 @@
  * Creates the vxlan device before the lease is acquired, because the lease contains its MAC address. A matching device
  * is kept.
  */
+
 import { diff, emptyState, type Kernel, type NetworkState, type Ownership } from '@cluster/linux-net/state'
 import type { Random } from '@cluster/prelude'
-import type { Backend } from '../backends/backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import type { LeaseCache } from '../leases/known-lease.ts'
+import { type Membership, ownershipOf } from '../membership.ts'
 import { refusalText } from './kernel-reconciler.ts'
 
 /** A route metric that no overlay route uses. */
@@ -18,38 +18,23 @@ const unusedMetric = 4_000_000_156
  * @throws FlannelError `flannel/foreign-device`, `flannel/kernel-refused`
  */
 export async function prepareDevice(
-  {
-    kernel,
-    backend,
-    external,
-    state,
-    ownership,
-    random,
-    isClaimed,
-  }: {
-    readonly kernel: Kernel
-    readonly backend: Backend
-    readonly external: ExternalInterface
-    readonly state: NetworkState
-    readonly ownership: Ownership
-    readonly random: Random
-    /** Whether another machine's lease has this MAC address. */
-    readonly isClaimed: (mac: string) => boolean
-  },
+  membership: Membership,
+  external: ExternalInterface,
+  state: NetworkState,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  const { kernel, backend, random } = membership
+  const ownership = ownershipOf(membership, external)
   if (backend.type === 'alloc') return undefined
-  if (backend.device === undefined) {
+  if (backend.link === undefined) {
     await checkNetAdmin(kernel, ownership, signal)
     return undefined
   }
   const there = state.links.find(({ name }) => name === backend.device)
   // Keep the MAC address across restarts and when the device is recreated, so that peers need no update.
-  const mac =
-    there?.kind === 'vxlan' && there.mac !== undefined && !isClaimed(there.mac) ? there.mac : randomMac(random)
-  const link = backend.link(external, mac)
-  if (link === undefined) return undefined
-  const plan = diff({ ...emptyState, links: [link] }, state, ownership)
+  const existing = there?.kind === 'vxlan' ? there.mac : undefined
+  const mac = existing === undefined || isMacClaimed(membership, existing, external) ? randomMac(random) : existing
+  const plan = diff({ ...emptyState, links: [backend.link(external, mac)] }, state, ownership)
   const foreign = plan.refusals.find(({ kind }) => kind === 'foreign-device')
   if (foreign !== undefined) {
     const [what, why] = refusalText(foreign)
@@ -61,24 +46,18 @@ export async function prepareDevice(
   const commands = plan.commands.filter(({ kind }) => /^(add|set|delete)-link$/.test(kind))
   if (commands.length === 0) await checkNetAdmin(kernel, ownership, signal)
   const [failure] = commands.length === 0 ? [] : await kernel.apply(commands, signal)
-  if (failure !== undefined) {
-    throw new FlannelError(
-      'flannel/kernel-refused',
-      `the kernel refuses to create ${backend.device}: ${failure.text}`,
-      {
-        hint: failure.hint ?? 'flanneld needs CAP_NET_ADMIN, and a kernel with vxlan',
-      },
-    )
-  }
-  return mac
+  if (failure === undefined) return mac
+  throw new FlannelError('flannel/kernel-refused', `the kernel refuses to create ${backend.device}: ${failure.text}`, {
+    hint: failure.hint ?? 'flanneld needs CAP_NET_ADMIN, and a kernel with vxlan',
+  })
 }
 
 /**
  * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
  * be this machine's own lease from before an address change.
  */
-export function isMacClaimed(mac: string, publicIp: string, book: LeaseCache, backend: Backend): boolean {
-  const claims = [...book.leases.values()].filter(({ attributes }) => {
+function isMacClaimed({ view, backend }: Membership, mac: string, { publicIp }: ExternalInterface): boolean {
+  const claims = [...view.book.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac
   })
@@ -90,11 +69,7 @@ export function isMacClaimed(mac: string, publicIp: string, book: LeaseCache, ba
  * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without it, the service must not acquire a lease or
  * write a subnet file.
  */
-async function checkNetAdmin(
-  kernel: Kernel,
-  { networks, routeProtocol }: Ownership,
-  signal: AbortSignal,
-): Promise<void> {
+async function checkNetAdmin(kernel: Kernel, { networks, routeProtocol }: Ownership, signal: AbortSignal) {
   const destination = `${networks[0]?.split('/')[0]}/32`
   const route = { destination, protocol: routeProtocol, metric: unusedMetric }
   const [failure] = await kernel.apply([{ kind: 'delete-route', route }], signal)

@@ -3,32 +3,17 @@
  * the store when its name resolves to a new address, and the service could then never learn that the route's lease is
  * gone.
  */
-import { type Kernel, routeProtocol } from '@cluster/linux-net/state'
-import type { Clock } from '@cluster/prelude'
+
+import { routeProtocol } from '@cluster/linux-net/state'
 import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
-import type { FlannelEvents } from '../events.ts'
-import type { NetworkView } from '../leases/network-view.ts'
+import type { NetworkContext } from '../membership.ts'
 
 /** The store's addresses are known only after a connection attempt, so wait before each check. */
 const lookApartMs = 3000
 
 /** Runs until the store has been read or the signal aborts. */
-export async function unblockStoreRoutes(
-  {
-    kernel,
-    view,
-    storeAddresses,
-    clock,
-    events,
-  }: {
-    readonly kernel: Kernel
-    readonly view: NetworkView
-    readonly storeAddresses: () => readonly string[]
-    readonly clock: Clock
-    readonly events: FlannelEvents
-  },
-  signal: AbortSignal,
-): Promise<void> {
+export async function unblockStoreRoutes(context: NetworkContext, signal: AbortSignal): Promise<void> {
+  const { kernel, view, storeAddresses = () => [], clock, events } = context
   let isTold = false
   for (;;) {
     await clock.sleep(lookApartMs, signal)
@@ -42,11 +27,9 @@ export async function unblockStoreRoutes(
         return protocol === routeProtocol && net !== undefined && stores.some((ip) => contains4(net, ip))
       })
       if (hiding.length === 0) continue
-      await kernel.apply(
-        hiding.map((route) => ({ kind: 'delete-route', route })),
-        signal,
-      )
-      for (const { destination } of hiding) events.storeFreed({ route: destination })
+      const commands = hiding.map((route) => ({ kind: 'delete-route', route }) as const)
+      await kernel.apply(commands, signal)
+      for (const { destination } of hiding) events.storeFreed(destination)
     } catch (error) {
       if (!signal.aborted && !isTold) events.lookFailed(error)
       isTold = true

@@ -1,6 +1,7 @@
 /** Acquires a subnet lease. `@cluster/subnet` decides each step, and this file executes it against the store. */
-import { isKvError, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
-import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
+
+import { isKvError, type Key, type KvEntry, type Revision } from '@cluster/kv'
+import { type Clock, jitteredBackoffMs } from '@cluster/prelude'
 import {
   type AllocationAnswer,
   type AllocationErrorCode,
@@ -16,8 +17,8 @@ import {
   type Subnet,
   type SubnetRequest,
 } from '@cluster/subnet'
-import { FlannelError, type FlannelErrorCode } from '../errors.ts'
-import type { FlannelEvents } from '../events.ts'
+import { FlannelError, type FlannelErrorCode, throwIfProblem } from '../errors.ts'
+import type { NetworkContext } from '../membership.ts'
 import type { Keyspace } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 import { readStoredLease } from './stored-lease.ts'
@@ -37,16 +38,11 @@ export type HeldLease = {
   readonly ttlSeconds?: number | undefined
 }
 
-export type AcquireOptions = {
-  readonly kv: Kv
-  readonly keyspace: Keyspace
+export type AcquireOptions = Pick<NetworkContext, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
   readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
   readonly deadlineMs: number
-  readonly clock: Clock
-  readonly random: Random
-  readonly events: FlannelEvents
 }
 
 type Listed = ListedLease & { readonly revision: Revision }
@@ -80,19 +76,12 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
   while (!signal.aborted) {
     const { step } = allocation
     if (step.kind === 'acquired' && revision !== undefined) {
-      const lease = heldLease({ keyspace, attributes }, step.subnet, { ...sent, ttlSeconds: step.ttlSeconds, revision })
+      const { subnet, how, ttlSeconds } = step
       const publicIp = formatIp4(attributes.publicIp)
-      events.leaseAcquired({
-        subnet: describeSubnet(step.subnet),
-        publicIp,
-        how: step.how,
-        attempts: allocation.attempts + 1,
-      })
-      return lease
+      events.leaseAcquired({ subnet: describeSubnet(subnet), publicIp, how, attempts: allocation.attempts + 1 })
+      return { subnet, key: keyspace.lease(subnet), attributes, ...sent, ttlSeconds, revision }
     }
-    if (step.kind === 'failed') {
-      throw new FlannelError(codeOf[step.code], step.message, { hint: step.hint })
-    }
+    if (step.kind === 'failed') throwIfProblem(codeOf[step.code], step)
     if (clock.monotonicMs() - startedMs - awayMs > deadlineMs) {
       const text = `no subnet within ${deadlineMs / 1000} s and ${allocation.attempts} attempts`
       throw new FlannelError('flannel/no-lease', text, { hint: 'other machines were faster; try again later' })
@@ -125,8 +114,10 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
   const { kv, keyspace, attributes, clock } = options
   const pathOf = (key: string): Key => `${keyspace.subnets}/${key}`
   switch (step.kind) {
-    case 'list':
-      return { answer: { kind: 'listed', listing: await listLeases(kv, keyspace, signal) } }
+    case 'list': {
+      const { entries } = await kv.range(keyspace.subnets, signal)
+      return { answer: { kind: 'listed', listing: listingOf(entries, keyspace) } }
+    }
     case 'pause':
       await clock.sleep(step.delayMs, signal)
       return { answer: { kind: 'done' } }
@@ -147,18 +138,9 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
       })
       return put.ok ? { answer: { kind: 'done' }, revision: put.value } : { answer: { kind: 'conflict' } }
     }
-    case 'acquired':
-    case 'failed':
-      return { answer: { kind: 'done' } }
     default:
-      return step satisfies never
+      return { answer: { kind: 'done' } }
   }
-}
-
-/** All leases at one revision, each with the revision it was written at. */
-async function listLeases(kv: Kv, keyspace: Keyspace, signal: AbortSignal): Promise<Listing<Listed>> {
-  const { entries } = await kv.range(keyspace.subnets, signal)
-  return listingOf(entries, keyspace)
 }
 
 /** Converts the entries below `subnets` to the input of the allocator. */
@@ -179,10 +161,3 @@ export const timesNow = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWal
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),
 })
-
-/** Builds the `HeldLease` after a write of `attributes`. */
-export const heldLease = (
-  { keyspace, attributes }: Pick<AcquireOptions, 'keyspace' | 'attributes'>,
-  subnet: Subnet,
-  written: Pick<HeldLease, 'revision' | 'atMonotonicMs' | 'atWallMs' | 'ttlSeconds'>,
-): HeldLease => ({ subnet, key: keyspace.lease(subnet), attributes, ...written })

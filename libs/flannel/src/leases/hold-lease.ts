@@ -2,8 +2,9 @@
  * Maintains this machine's lease: renews it, restores it if it is deleted or changed, and gives up if another machine
  * takes it. Every write is conditional, so a decision from stale data only fails and triggers a read.
  */
-import { isKvError, type Kv, type KvEntry, type Precondition } from '@cluster/kv'
-import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
+
+import { isKvError, type KvEntry, type Precondition } from '@cluster/kv'
+import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import {
   describeSubnet,
   encodeAttributes,
@@ -12,15 +13,12 @@ import {
   type LeaseAttributes,
   leaseEndMs,
   leaseTtlSeconds,
-  type NetworkConfig,
   parseAttributes,
   renewalDelayMs,
-  toIp4,
+  unsetIp4,
 } from '@cluster/subnet'
-import type { FlannelEvents } from '../events.ts'
-import { acquireLease, type HeldLease, heldLease, timesNow } from './acquire-lease.ts'
-import type { Keyspace } from './keyspace.ts'
-import type { NetworkView } from './network-view.ts'
+import type { Membership } from '../membership.ts'
+import { acquireLease, type HeldLease, timesNow } from './acquire-lease.ts'
 
 export type LeaseHolder = {
   readonly lease: () => HeldLease
@@ -37,21 +35,6 @@ export type LeaseHolder = {
   readonly run: (signal: AbortSignal) => Promise<'stopped' | 'taken'>
 }
 
-export type LeaseHolderOptions = {
-  readonly kv: Kv
-  readonly keyspace: Keyspace
-  readonly view: NetworkView
-  readonly config: NetworkConfig
-  readonly lease: HeldLease
-  /** How long before its end the lease is renewed. */
-  readonly marginSeconds: number
-  readonly clock: Clock
-  readonly random: Random
-  readonly events: FlannelEvents
-}
-
-/** The `PublicIP` of a lease without an owner. */
-const unsetIp4 = toIp4(0)
 const backoff = { initialMs: 1000, maxMs: 60_000 }
 /**
  * The minimum interval between restores of an overwritten lease. Two machines with the same address would otherwise
@@ -75,10 +58,10 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
-  const { kv, keyspace, view, config, clock, random, events } = options
+export function createLeaseHolder(options: Membership, acquired: HeldLease): LeaseHolder {
+  const { kv, view, config, clock, random, events } = options
   const trigger = createTrigger(clock)
-  let { lease } = options
+  let lease = acquired
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
   /** An observed state of the lease key that has not been handled yet; `'absent'` if the key is gone. */
@@ -139,7 +122,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
   function take(entry: KvEntry, attributes: LeaseAttributes): void {
     const isNews = entry.revision !== lease.revision || entry.ttlSeconds !== undefined
     const { revision, ttlSeconds } = entry
-    lease = heldLease({ keyspace, attributes }, lease.subnet, { ...timesNow(clock), ttlSeconds, revision })
+    lease = { ...lease, attributes, ...timesNow(clock), ttlSeconds, revision }
     if (isNews) renewAtMs = nextRenewalMs(options, lease)
     found = undefined
   }
@@ -156,7 +139,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
       return
     }
     found = undefined
-    lease = heldLease({ keyspace, attributes }, lease.subnet, { ...sent, ...ttl, revision: put.value })
+    lease = { ...lease, attributes, ...sent, ...ttl, revision: put.value }
     renewAtMs = nextRenewalMs(options, lease)
     if (why !== 'restore') events.leaseRenewed({ subnet, ...ttl })
   }
@@ -191,7 +174,7 @@ export function createLeaseHolder(options: LeaseHolderOptions): LeaseHolder {
       trigger.notify()
     },
     async run(signal) {
-      const forget = view.onChange(({ resync }) => look(resync))
+      const forget = view.changes.add(({ resync }) => look(resync))
       try {
         while (!signal.aborted) {
           const waitMs = mayActAtMs - clock.monotonicMs()
@@ -231,11 +214,11 @@ const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
 /** The monotonic time of the next renewal; infinite for a reservation. */
-function nextRenewalMs({ marginSeconds, clock, random, events }: LeaseHolderOptions, lease: HeldLease): number {
+function nextRenewalMs({ settings, clock, random, events }: Membership, lease: HeldLease): number {
   if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
   const nowMs = clock.monotonicMs()
   const endMs = leaseEndMs(lease.atMonotonicMs, lease.ttlSeconds)
-  const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds, random })
+  const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds: settings.renewMarginMinutes * 60, random })
   events.leaseRenews({ subnet: describeSubnet(lease.subnet), inSeconds: Math.round(delayMs / 1000) })
   return nowMs + delayMs
 }

@@ -117,20 +117,30 @@ export function createLeaseCache(subnets: Key): LeaseCache {
         // each renewal.
         const createdRevision =
           known === undefined || isOtherStore ? (entry.createdRevision ?? entry.revision) : known.createdRevision
+        const times = {
+          revision: entry.revision,
+          createdRevision,
+          readMonotonicMs: monotonicMs,
+          ttlSeconds: entry.ttlSeconds,
+        }
         if (known !== undefined && known.value === entry.value) {
-          leases.set(known.key, { ...withoutTtl(known), ...timesOf(entry, monotonicMs), createdRevision })
+          leases.set(known.key, { ...known, ...times })
           continue
         }
         if (before?.value === entry.value) continue
-        const lease = leaseOf(subnets, { ...entry, createdRevision }, monotonicMs)
-        changed ||= known !== undefined || lease.kind === 'lease'
-        if (lease.kind === 'lease') {
-          leases.set(lease.lease.key, lease.lease)
-          if (lost.size > 0 || isLoss) news.push(lease.lease)
+        const reading = readStoredLease(subnets, entry)
+        if (reading === undefined) continue
+        changed ||= known !== undefined || reading.kind === 'lease'
+        if (reading.kind === 'lease') {
+          const { subnet, attributes } = reading.lease
+          const texts = { subnetText: describeSubnet(subnet), publicIpText: formatIp4(attributes.publicIp) }
+          const lease = { ...reading.lease, ...texts, ...times, value: entry.value }
+          leases.set(lease.key, lease)
+          if (lost.size > 0 || isLoss) news.push(lease)
           junk.delete(key)
         } else {
           leases.delete(shortKey(key))
-          const one = { keyText: excerpt(key), fault: lease.fault, reason: lease.reason }
+          const one = { keyText: excerpt(key), fault: reading.fault, reason: reading.reason }
           junk.set(key, one)
           newJunk.push(one)
         }
@@ -156,38 +166,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
   }
 }
 
-type Times = Pick<KnownLease, 'revision' | 'readMonotonicMs' | 'ttlSeconds'>
-
-const timesOf = ({ revision, ttlSeconds }: KvEntry, readMonotonicMs: number): Times =>
-  ttlSeconds === undefined ? { revision, readMonotonicMs } : { revision, readMonotonicMs, ttlSeconds }
-
-function withoutTtl({ ttlSeconds: _gone, ...rest }: KnownLease): Omit<KnownLease, 'ttlSeconds'> {
-  return rest
-}
-
-function leaseOf(
-  subnets: Key,
-  entry: KvEntry & { readonly createdRevision: Revision },
-  monotonicMs: number,
-): { readonly kind: 'lease'; readonly lease: KnownLease } | (Omit<InvalidKey, 'keyText'> & { readonly kind: 'junk' }) {
-  const reading = readStoredLease(subnets, entry)
-  if (reading === undefined) return { kind: 'junk', fault: 'key', reason: 'the key is elsewhere' }
-  if (reading.kind !== 'lease') return { kind: 'junk', fault: reading.fault, reason: reading.reason }
-  const { key, subnet, attributes } = reading.lease
-  return {
-    kind: 'lease',
-    lease: {
-      key,
-      subnet,
-      subnetText: describeSubnet(subnet),
-      publicIpText: formatIp4(attributes.publicIp),
-      attributes,
-      value: entry.value,
-      createdRevision: entry.createdRevision,
-      ...timesOf(entry, monotonicMs),
-    },
-  }
-}
+type Times = Pick<KnownLease, 'readMonotonicMs' | 'ttlSeconds'>
 
 /** Whole seconds until the lease expires, negative after that; `undefined` for a reservation. */
 export const expiresInSeconds = (lease: Times, monotonicMs: number): number | undefined =>

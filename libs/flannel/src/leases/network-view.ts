@@ -2,9 +2,11 @@
  * Follows one network's configuration and leases in the store, through outages, compactions and restores. During an
  * outage the view keeps its last state; it never becomes empty.
  */
-import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
-import type { Clock, Logger, Random } from '@cluster/prelude'
+
+import { follow, type Key, type KvEntry } from '@cluster/kv'
 import type { FlannelEvents } from '../events.ts'
+import { Listeners } from '../listeners.ts'
+import type { FlannelPorts } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createLeaseCache, type LeaseCache } from './known-lease.ts'
 
@@ -26,10 +28,9 @@ export type NetworkView = {
   /** The raw entry at a key, even if it is not a valid lease. */
   readonly entry: (key: Key) => KvEntry | undefined
   readonly unreachableSinceMs: () => number | undefined
-  /** Adds a listener that is called synchronously for each update. Returns a function that removes it. */
-  readonly onChange: (listener: (change: ViewChange) => void) => () => void
-  /** Resolves with the next view, or when the signal fires. */
-  readonly next: (signal: AbortSignal) => Promise<void>
+  /** Emits each update of the view. */
+  readonly changes: Listeners<ViewChange>
+
   /**
    * Restarts the read and the watch. Call it when this machine's address changes: the old connection is dead, and would
    * take seconds to time out.
@@ -39,24 +40,13 @@ export type NetworkView = {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
+type ViewContext = Pick<FlannelPorts, 'kv' | 'clock' | 'random' | 'log'> & { keyspace: Keyspace; events: FlannelEvents }
+
 /** Creates a view, which is empty until `run` has read the store. */
-export function createNetworkView({
-  kv,
-  keyspace,
-  clock,
-  random,
-  log,
-  events,
-}: {
-  readonly kv: Kv
-  readonly keyspace: Keyspace
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Logger
-  readonly events: FlannelEvents
-}): NetworkView {
+export function createNetworkView(context: ViewContext): NetworkView {
+  const { kv, keyspace, clock, random, log, events } = context
   const book = createLeaseCache(keyspace.subnets)
-  const listeners = new Set<(change: ViewChange) => void>()
+  const changes = new Listeners<ViewChange>()
   let entries: ReadonlyMap<Key, KvEntry> | undefined
   let configText: string | undefined
   let revision = 0
@@ -70,21 +60,7 @@ export function createNetworkView({
     revision: () => revision,
     entry: (key) => entries?.get(key),
     unreachableSinceMs: () => unreachableSinceMs,
-    onChange(listener) {
-      listeners.add(listener)
-      return () => listeners.delete(listener)
-    },
-    next: (signal) =>
-      new Promise((resolve) => {
-        if (signal.aborted) return resolve()
-        const done = (): void => {
-          listeners.delete(done)
-          signal.removeEventListener('abort', done)
-          resolve()
-        }
-        listeners.add(done)
-        signal.addEventListener('abort', done, { once: true })
-      }),
+    changes,
     reconnect: () => cut.abort(),
     async run(signal) {
       while (!signal.aborted) {
@@ -102,7 +78,7 @@ export function createNetworkView({
     events.leasesLost({ count, keptSeconds: Math.round(waitMs / 1000) })
     await clock.sleep(waitMs, signal)
     if (signal.aborted || !book.expire(clock.monotonicMs())) return
-    for (const listener of [...listeners]) listener({ leasesChanged: true, configChanged: false, resync: false })
+    changes.emit({ leasesChanged: true, configChanged: false, resync: false })
   }
 
   async function followUntil(signal: AbortSignal, whole: AbortSignal): Promise<void> {
@@ -125,8 +101,7 @@ export function createNetworkView({
       if (lost > 0) void dropLost(lost, whole)
       for (const { keyText, fault, reason } of newJunk) events.junkKey(fault, { key: keyText, reason })
       events.flushLeaseWarnings()
-      const change = { leasesChanged: changed, configChanged: before !== configText, resync: update.resync }
-      for (const listener of [...listeners]) listener(change)
+      changes.emit({ leasesChanged: changed, configChanged: before !== configText, resync: update.resync })
     }
   }
 }

@@ -2,6 +2,7 @@
  * Decides which leases become peers. Another machine's lease must never cut this machine off from its own links or from
  * the store (docs/rules/flannel.md §11, traps 12, 18 to 20). Pure.
  */
+
 import type { NetworkState, Route } from '@cluster/linux-net/state'
 import {
   contains4,
@@ -17,12 +18,11 @@ import {
   parseNet4,
   size4,
   toIp4,
+  unsetIp4,
 } from '@cluster/subnet'
-import type { Backend, LocalNode, Peer } from '../backends/backend.ts'
+import type { Backend, DeviceLookup, LocalNode, Peer } from '../backends/backend.ts'
+import type { Problem } from '../errors.ts'
 import type { KnownLease } from '../leases/known-lease.ts'
-
-/** The `PublicIP` of a lease without an owner. */
-const unsetIp4 = toIp4(0)
 
 /** Why a lease does not become a peer. Log lines are rate-limited by cause. */
 export type RejectionCause =
@@ -60,11 +60,8 @@ export type LocalContext = LocalNode & {
 }
 
 /** The machines that packets can be sent to. */
-export const peersOf = (decisions: Iterable<PeerDecision>): readonly Peer[] => {
-  const peers: Peer[] = []
-  for (const decision of decisions) if (decision.kind === 'peer') peers.push(decision.peer)
-  return peers
-}
+export const peersOf = (decisions: readonly PeerDecision[]): readonly Peer[] =>
+  decisions.filter((decision) => decision.kind === 'peer').map(({ peer }) => peer)
 
 /**
  * The local routes and addresses that leases must not conflict with. Computed once for each observation of the kernel.
@@ -73,7 +70,7 @@ export type LocalTopology = {
   /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]
   /** The device on whose link an address is; `undefined` if its best route has a gateway. */
-  readonly linkTo: (ip: Ip4) => string | undefined
+  readonly linkTo: DeviceLookup
   /** Addresses that cannot be a peer: this machine's own, and the network and broadcast addresses of its links. */
   readonly notOthers: ReadonlySet<Ip4>
   /** The addresses of the store. */
@@ -138,12 +135,8 @@ export function evaluateLease(
     const cause = net.length < network.length ? 'wide' : 'outside'
     return refused(cause, `it lies outside the network ${formatNet4(network)}`)
   }
-  if (isTooWide(net, network)) {
-    return refused('wide', `it holds the whole network ${formatNet4(network)}`)
-  }
-  if (overlap4(net, own)) {
-    return refused('own-subnet', `it overlaps the subnet of this machine, ${formatNet4(own)}`)
-  }
+  if (isTooWide(net, network)) return refused('wide', `it holds the whole network ${formatNet4(network)}`)
+  if (overlap4(net, own)) return refused('own-subnet', `it overlaps the subnet of this machine, ${formatNet4(own)}`)
   if (publicIpText === external.publicIp) {
     const reason = `it has our own public address ${publicIpText}: a former lease of this machine, or a second machine`
     return refused('own-address', reason)
@@ -166,15 +159,9 @@ export function evaluateLease(
   if (data.mac !== undefined && data.mac === local.mac) {
     return refused('own-mac', `it has the hardware address of this machine, ${data.mac}`)
   }
-  const direct = backend.direct(attributes.publicIp, external, topology.linkTo)
-  const peer: Peer = {
-    subnet: formatNet4(net),
-    gateway: formatIp4(net.ip),
-    publicIp: publicIpText,
-    mac: data.mac,
-    direct,
-  }
-  return { kind: 'peer', lease, peer }
+  const direct = backend.direct?.(attributes.publicIp, external, topology.linkTo)
+  const addresses = { subnet: formatNet4(net), gateway: formatIp4(net.ip), publicIp: publicIpText }
+  return { kind: 'peer', lease, peer: { ...addresses, mac: data.mac, direct } }
 }
 
 /** Kinds of links that lead out of the machine; a bridge, dummy or veth inside the network is where containers are. */
@@ -188,7 +175,7 @@ export function networkProblem(
   state: NetworkState,
   { network, external, devices }: Pick<LocalContext, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],
-): { readonly message: string; readonly hint: string } | undefined {
+): Problem | undefined {
   const { connected, stores } = topologyOf(state, { network, devices }, storeAddresses)
   const kindOf = (name: string | undefined): string => state.links.find((link) => link.name === name)?.kind ?? 'none'
   const routes = connected.flatMap(({ net, route: { device } }) =>

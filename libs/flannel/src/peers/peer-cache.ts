@@ -56,7 +56,7 @@ export function createPeerCache(
       const before = evaluated.get(key)
       if (before?.lease === lease) continue
       const isSame = before !== undefined && before.lease.value === lease.value
-      const decision = isSame ? withLease(before.decision, lease) : evaluateLease(lease, local, topology)
+      const decision = isSame ? before.decision && { ...before.decision, lease } : evaluateLease(lease, local, topology)
       evaluated.set(key, { lease, decision })
       if (isSame) continue
       changed = true
@@ -78,11 +78,8 @@ export function createPeerCache(
     const now = new Map<string, Peer>()
     for (const [index, decision] of before.entries())
       if (decision.kind === 'peer' && decision !== decisions[index]) now.set(decision.lease.key, decision.peer)
-    for (const [one, other] of [
-      [claimed, now],
-      [now, claimed],
-    ] as const) {
-      for (const [key, peer] of one) if (scope !== undefined && !other.has(key)) addToScope(scope, peer)
+    if (scope !== undefined) {
+      for (const [key, peer] of [...claimed, ...now]) if (claimed.has(key) !== now.has(key)) addToScope(scope, peer)
     }
     claimed = now
   }
@@ -130,6 +127,3 @@ export function createPeerCache(
     invalidate,
   }
 }
-
-const withLease = (decision: PeerDecision | undefined, lease: KnownLease): PeerDecision | undefined =>
-  decision === undefined ? undefined : { ...decision, lease }

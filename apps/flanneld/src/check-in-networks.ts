@@ -1,0 +1,14 @@
+/** Runs `check` in the first network that knows the peer. If none does, throws the last network's error. */
+
+import type { CheckReport } from '@cluster/flannel'
+import { assert, isClusterError } from '@cluster/prelude'
+export async function checkInNetworks<Network>(
+  [network, ...others]: readonly Network[],
+  check: (network: Network) => Promise<CheckReport>,
+): Promise<CheckReport> {
+  assert(network !== undefined, 'flanneld has at least one network')
+  return check(network).catch((error: unknown) => {
+    if (others.length === 0 || !isClusterError(error, 'flannel/unknown-peer')) throw error
+    return checkInNetworks(others, check)
+  })
+}
