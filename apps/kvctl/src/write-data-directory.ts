@@ -18,7 +18,7 @@ export async function writeDataDirectory(to: string, { store, index, term }: Etc
     await withLog(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)
-      await writer.write(encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs }))
+      await writer.write(encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))
       const parts = store.snapshot()
       for (let part = parts.next(); part !== undefined; part = parts.next()) await writer.write(part)
       await writer.commit()

@@ -89,7 +89,7 @@ const logging = {
 }
 
 const unsafe = {
-  forceNewCluster: toggle('start the data directory as a new cluster with one member; use it for one start only'),
+  forceNewCluster: toggle('start the data directory as a new cluster with one member; it acts only once'),
   resetRootPasswordFile: text('', 'give the user root the password in this file; use it for one start only'),
 }
 

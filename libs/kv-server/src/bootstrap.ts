@@ -4,12 +4,11 @@
  */
 import type { Command } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
-import { type Founder, foreignData, recordForcedCluster } from '@cluster/replica/parts'
+import { type Founder, foreignData } from '@cluster/replica/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
 import type { JoinedCluster } from './join-cluster.ts'
 import {
   addMemberCommand,
-  buryMemberCommand,
   clusterIdOf,
   clusterVersionCommand,
   clusterVersionOf,
@@ -18,7 +17,6 @@ import {
   publishMemberCommand,
   readMember,
   readMembers,
-  removeMemberCommand,
   updateMemberCommand,
 } from './membership.ts'
 import { commit } from './replica/commit.ts'
@@ -43,13 +41,10 @@ export type MemberSettings = {
   readonly clusterVersion: string
   /**
    * Turns a backup, or the data of a surviving member, into a one-member cluster (`--force-new-cluster`,
-   * docs/rules/etcd-v2.md §5.6).
+   * docs/rules/etcd-v2.md §5.6). It is ignored until the member has been started without it, and on an empty directory.
    */
   readonly isForcedNewCluster?: boolean
 }
-
-/** The placeholder peer URLs of a forced member that is not in the stored member list. */
-const forcedPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
 
 type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'joins'>
 
@@ -80,24 +75,15 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   const { memberId } = status
   // This member was removed during its start, and is about to shut down. Registering again would prevent every other
   // member from starting.
-  if (isRemovedMember(store, memberId) && settings.isForcedNewCluster !== true) return
+  if (isRemovedMember(store, memberId)) return
   // Listed members that are not in Raft's configuration belong to the cluster that this data came from.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
-  if (others.length > 0 && settings.isForcedNewCluster !== true) {
+  if (others.length > 0) {
     const ids = others.map(({ id }) => id)
     throw fromReplicaError(foreignData(memberId, ids))
   }
-  await recordForcedCluster(replica)
-  for (const { id } of others) {
-    // Unlike a backup, a survivor keeps its cluster ID. The old members are marked as removed, or they could return and
-    // overwrite its log.
-    const isSameCluster = readMember(store, memberId) !== undefined
-    if (isSameCluster && !isRemovedMember(store, id)) await write(replica, buryMemberCommand(id))
-    await write(replica, removeMemberCommand(id))
-  }
   if (readMember(store, memberId) === undefined) {
-    const peerUrls = others.length > 0 ? forcedPeerUrls : settings.peerUrls
-    await write(replica, addMemberCommand(memberId, peerUrls.map(byteStringOf)))
+    await write(replica, addMemberCommand(memberId, settings.peerUrls.map(byteStringOf)))
   }
   const peerUrls = settings.peerUrls.map(byteStringOf).sort()
   if (settings.publishesPeerUrls === true && readMember(store, memberId)?.peerUrls.join() !== peerUrls.join()) {

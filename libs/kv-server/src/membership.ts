@@ -94,6 +94,14 @@ export const buryMemberCommand = (id: string): Command => ({
   deadlineMs: undefined,
 })
 
+/** Deletes the tombstone of a removed member that forces a new cluster. Uses one store index. */
+export const deleteTombstoneCommand = (id: string): Command => ({
+  kind: 'delete',
+  path: `${removedPath}/${id}`,
+  isDirectory: false,
+  isRecursive: false,
+})
+
 /** Publishes a member's name and client URLs at each start. Uses one store index. */
 export const publishMemberCommand = (
   id: string,

@@ -31,6 +31,7 @@ import {
 import { systemClock } from '@cluster/prelude/system'
 import {
   checkClusterIsLost,
+  createForceMarker,
   type ElectionTiming,
   encodeFounders,
   entryBytesMaxOf,
@@ -180,6 +181,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       storeOptions: { codec: createBufferLatin1(), hashSeed: randomInt(2 ** 32) },
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
+      forceMarker: createForceMarker(options.directory),
       beforeForcing: (view) =>
         checkClusterIsLost(view, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
       proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,

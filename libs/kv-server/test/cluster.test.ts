@@ -510,8 +510,7 @@ describe('three members', () => {
     for (const member of members) await settle(propose(member, append('x')))
     await settle(Promise.all(members.map((member) => member.close(20))))
     const left = await settle(start('b2', true))
-    expect(left.forgotten).toEqual(['a1', 'c3'])
-    for (const id of left.forgotten) await settle(left.changeMembers({ kind: 'forget', id }))
+    expect(left.members).toEqual(['b2'])
     await settle(propose(left, append('x')))
     const disk = disks.get('b2')
     if (disk !== undefined) disks.set('b2', disk.crash(nothingSurvives))
@@ -519,6 +518,47 @@ describe('three members', () => {
     expect((await settle(propose(again, append('x')))).kind).toBe('applied')
     expect([again.members, again.store.childrenOf('/1/queue')?.length]).toEqual([['b2'], 5])
     await settle(Promise.all([left, again].map((member) => member.close(20))))
+  })
+
+  it('§5.10 a forced member applies the uncommitted tail of its log, and drops a member that the tail adds', async () => {
+    const { disks, network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const { memberId } = leader.status
+    await settle(propose(leader, append('x')))
+    network.passes = () => false
+    void propose(leader, append('x'))
+    leader.changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'], votesAtOnce: true }).catch(String)
+    await pass(100)
+    for (const isForced of [true, false]) {
+      const disk = disks.get(memberId)
+      if (disk !== undefined) disks.set(memberId, disk.crash(nothingSurvives))
+      const alone = await settle(start(memberId, isForced))
+      members.push(alone)
+      expect([alone.members, alone.store.childrenOf('/0/members')]).toEqual([[memberId], [memberId]])
+      expect(alone.store.childrenOf('/0/removed_members')).toContain('d4')
+      expect(alone.store.childrenOf('/1/queue')).toHaveLength(2)
+    }
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('§5.10 a member whose log has its own removal can be forced, and keeps running after a restart', async () => {
+    const failed: string[] = []
+    const { pass, settle, start, until } = createCluster({ onFatal: (id) => failed.push(id) })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const { memberId } = leader.status
+    await settle(leader.changeMembers({ kind: 'remove', id: memberId }))
+    await until(() => failed.pop())
+    await settle(Promise.all(members.map((member) => member.close(20))))
+    for (const isForced of [true, false]) {
+      const alone = await settle(start(memberId, isForced))
+      await pass(1500)
+      expect(await settle(propose(alone, append('x')))).toMatchObject({ kind: 'applied' })
+      expect(alone.store.childrenOf('/0/removed_members')).toEqual(ids.filter((id) => id !== memberId))
+      await settle(alone.close(20))
+    }
+    expect(failed).toEqual([])
   })
 
   it('§11.4 trap 36: a leader that is cut off answers no quorum read with old data, and ends no renewed key', async () => {

@@ -54,7 +54,6 @@ export function createMemoryReplica({
     },
     appliedTerm: 2,
     members: [memberId],
-    forgotten: [],
     changeMembers: () => Promise.reject(new Error('a replica without a log is alone')),
     get status(): ReplicaStatus {
       return {

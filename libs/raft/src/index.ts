@@ -15,5 +15,12 @@ export { firstSnapshot, type Snapshot } from './snapshot.ts'
 
 // For sibling packages, which test individual rules against recorded results.
 
-export { changeConfiguration, classifyChange, decodeChange, emptyConfiguration, membersOf } from './configuration.ts'
+export {
+  changeConfiguration,
+  classifyChange,
+  decodeChange,
+  emptyConfiguration,
+  encodeChange,
+  membersOf,
+} from './configuration.ts'
 export { jointVote, majorityIndex, majorityVote } from './quorum.ts'

@@ -73,7 +73,7 @@ export type SnapshotHead = {
   readonly timeMs: number
   /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined
-  /** See incarnation.ts. Null: no command was applied yet. Absent: imported data, whose cluster never gets one. */
+  /** See incarnation.ts. Null: no command was applied yet. Absent: the cluster gets one only when it is forced. */
   readonly incarnation?: string | null | undefined
 }
 

@@ -30,6 +30,8 @@ export type ReplicaErrorCode =
   | 'replica/quorum-at-risk'
   /** A forced new cluster was refused, because the other members still have a leader or a majority. */
   | 'replica/cluster-alive'
+  /** The file that makes a forced new cluster act once cannot be created or removed. */
+  | 'replica/force-marker'
 
 /** A failure of a member. Recognise it by its code. */
 export class ReplicaError extends ClusterError<ReplicaErrorCode> {

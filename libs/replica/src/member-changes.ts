@@ -15,17 +15,27 @@ export type MembershipChange =
       readonly votesAtOnce?: boolean
     }
   | { readonly kind: 'remove'; readonly id: MemberId }
-  /**
-   * Records a forced new cluster: `keep` makes this member a voter, and `forget` drops another. The running member has
-   * already made these changes; the entries let the next start reach the same configuration.
-   */
-  | { readonly kind: 'keep' | 'forget'; readonly id: MemberId }
+
+/** A forced new cluster. Its entry is appended before Raft starts, and commits itself and all entries before it. */
+export type ForcedChange = {
+  readonly kind: 'force'
+  /** The only member from now on. */
+  readonly id: MemberId
+  /** Its place in the member list before. A restored backup is `unlisted`, because it has a new ID. */
+  readonly was: 'member' | 'removed' | 'unlisted'
+  readonly dropped: readonly MemberId[]
+  readonly incarnation: string
+}
+
+/** The content of a configuration entry. */
+export type LoggedChange = MembershipChange | ForcedChange
 
 /** A change and the ticket by which its requester recognizes it. */
-type Ticketed = { readonly ticket: string; readonly change: MembershipChange }
+type Ticketed = { readonly ticket: string; readonly change: LoggedChange }
 
-const usualEffects = { add: 'add-learner', keep: 'add-voter', remove: 'remove', forget: 'remove' } as const
-const effectOf = (change: MembershipChange) =>
+/** Raft never applies a forced change: it starts from the configuration after it. */
+const usualEffects = { add: 'add-learner', remove: 'remove', force: 'update' } as const
+const effectOf = (change: LoggedChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** Converts a request into Raft's form. The request travels as its context. */
@@ -39,7 +49,7 @@ export const ticketedChangeOf = ({ context }: ConfigurationChange): Ticketed | u
   context === undefined ? undefined : JSON.parse(context)
 
 /** The request in the data of a configuration entry, if there is one. */
-export const decodeMembershipChange = (data: Uint8Array): MembershipChange | undefined =>
+export const decodeMembershipChange = (data: Uint8Array): LoggedChange | undefined =>
   ticketedChangeOf(decodeChange(data))?.change
 
 /** The list of members and their addresses. It is part of the replicated state: the machine's snapshots must contain it. */
@@ -47,7 +57,7 @@ export interface MembershipStore {
   /** Applies entry 1. `founders` is empty for a one-member cluster. */
   found(founders: readonly Founder[]): void
   /** Applies the entry at `index`. */
-  change(change: MembershipChange, index: number): void
+  change(change: LoggedChange, index: number): void
   /** The list as of the last applied entry. */
   read(clusterId: string): Pick<MembershipView, 'members' | 'removed' | 'rendered' | 'headers'>
 }

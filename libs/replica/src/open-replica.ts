@@ -15,7 +15,8 @@ import {
 } from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
-import { type ChangeOptions, type ReplicaStatus, recordForcedCluster } from './replica.ts'
+import { createForceMarker } from './force-marker.ts'
+import type { ChangeOptions, ReplicaStatus } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
 import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
 import { processTimers } from './timers.ts'
@@ -40,6 +41,7 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   readonly codec?: Codec<Command> | undefined
   /**
    * Makes this member a one-member cluster with the data that it has. Use it only if the majority is permanently lost.
+   * It acts once: it is ignored until the member has been started without it, and on an empty directory.
    */
   readonly isForcedNewCluster?: boolean | undefined
   /** Aborts the start, which otherwise waits until a majority runs. */
@@ -106,7 +108,6 @@ export async function openReplica<Command, Outcome>(
     return closing
   }
   try {
-    await recordForcedCluster(running)
     const self: Member = { id: options.id, url: place.url, hasStarted: true }
     const known = state.members().find(({ id }) => id === self.id)
     if (known?.hasStarted !== true || known.url !== self.url)
@@ -177,6 +178,7 @@ async function start<Command, Outcome>(
     entryBytesMax: entryBytesMaxOf(segmentSizeBytes),
     proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
     isForcedNewCluster: options.isForcedNewCluster,
+    forceMarker: createForceMarker(directory),
     beforeForcing: (view) => checkClusterIsLost(view, options.tls),
     signal: options.signal,
     clock: systemClock,

@@ -10,14 +10,14 @@ export { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export type { ElectionTiming } from './consensus/timing.ts'
 export { foreignData } from './errors.ts'
+export { createForceMarker } from './force-marker.ts'
 export { encodeFounders, type Founder } from './founding.ts'
-export type { MembershipChange, MembershipStore } from './member-changes.ts'
-export {
-  type ProposalFailure,
-  type ReplicaPort,
-  type ReplicaStatus,
-  recordForcedCluster,
-  type Settled,
+export type { LoggedChange, MembershipChange, MembershipStore } from './member-changes.ts'
+export type {
+  ProposalFailure,
+  ReplicaPort,
+  ReplicaStatus,
+  Settled,
 } from './replica.ts'
 export type { InPlaceCodec, StateMachine } from './state-machine.ts'
 export type { PeerPort } from './threads/consensus-worker.ts'

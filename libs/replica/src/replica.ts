@@ -57,8 +57,6 @@ export interface ReplicaPort<Command, Outcome> {
   readonly status: ReplicaStatus
   /** The IDs of all voters and learners, as of the last applied entry. */
   readonly members: readonly string[]
-  /** The members that a forced new cluster has dropped at this start. */
-  readonly forgotten: readonly string[]
   /**
    * The cluster time: monotonic, and never before a time in the log. Compute deadlines and remaining TTLs from it, so
    * that a jump of the wall clock neither extends nor shortens them.
@@ -81,10 +79,4 @@ export interface ReplicaPort<Command, Outcome> {
    * @throws ReplicaError `replica/not-committed`; `replica/invalid-member` if a peer URL is in use; `replica/quorum-at-risk`
    */
   changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void>
-}
-
-/** Records in the log which members a forced new cluster has dropped. Otherwise the next start would wait for them. */
-export async function recordForcedCluster(replica: ReplicaPort<never, unknown>): Promise<void> {
-  if (replica.forgotten.length > 0) await replica.changeMembers({ kind: 'keep', id: replica.status.memberId })
-  for (const id of replica.forgotten) await replica.changeMembers({ kind: 'forget', id })
 }

@@ -82,12 +82,19 @@ export function withMembership<Command, Outcome>(
   const add = ({ id, peerUrls: [url = ''] }: { readonly id: string; readonly peerUrls: readonly string[] }): void => {
     if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
   }
+  const remove = (id: string): void => {
+    listed = { members: allBut(id), removed: [...listed.removed, id] }
+  }
 
   const membership: MembershipStore = {
     found: (founders) => founders.forEach(add),
     change: (change) => {
       if (change.kind === 'add') add(change)
-      else if (change.kind !== 'keep') listed = { members: allBut(change.id), removed: [...listed.removed, change.id] }
+      else if (change.kind === 'remove') remove(change.id)
+      else {
+        change.dropped.forEach(remove)
+        listed = { ...listed, removed: listed.removed.filter((id) => id !== change.id) }
+      }
     },
     read: () => ({
       members: listed.members.map(({ id, url, hasStarted }) => ({ id, peerUrls: [url], name: hasStarted ? id : '' })),

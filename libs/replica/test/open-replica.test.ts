@@ -164,3 +164,18 @@ it.each([
   [{ a: 'http://localhost:1', b: 'http://localhost:1' }, 'there is a member a'],
   [{ a: 'http://192.0.2.1:1' }, 'could change the state'],
 ])('the members %j are refused: %s', (members, why) => expect(openJournal('a', members)).rejects.toThrow(why))
+
+it('a new cluster is forced once, however often the member starts with the option', async () => {
+  const members = { a: await freeUrl(), b: await freeUrl() }
+  const forced = { isForcedNewCluster: true, timing: { heartbeatMs: 20, electionMs: 200 } }
+  const idsOf = (replica: { readonly members: readonly { readonly id: string }[] }) =>
+    replica.members.map(({ id }) => id)
+  // Both directories are empty, so the option is ignored, and also at the next start.
+  for (let starts = 0; starts < 2; starts += 1) {
+    const both = await Promise.all([openJournal('a', members, forced), openJournal('b', members, forced)])
+    expect(both.map(idsOf)).toEqual(Array(2).fill(['a', 'b']))
+    await Promise.all(both.map((replica) => replica.close()))
+  }
+  await rm(join(folder, 'a/.forced'))
+  expect(idsOf(await openJournal('a', members, forced))).toEqual(['a'])
+})

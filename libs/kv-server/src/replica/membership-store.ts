@@ -2,10 +2,11 @@
 import type { Command, Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { decodeFounders, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
-import type { Founder, MembershipChange, MembershipStore } from '@cluster/replica/parts'
+import type { Founder, LoggedChange, MembershipStore } from '@cluster/replica/parts'
 import {
   addMemberCommand,
   buryMemberCommand,
+  deleteTombstoneCommand,
   readMembers,
   readRemovedMembers,
   removeMemberCommand,
@@ -29,16 +30,24 @@ export function createMembershipStore(store: Store): MembershipStore {
 
 const foundingCommand = ({ id, peerUrls }: Founder): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
 
+/** As in etcd, a restored backup gets these peer URLs (docs/rules/etcd-v2.md §5.6). */
+const restoredPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
+
 /** The store commands that apply a change to the member list. */
-function commandsOf(change: MembershipChange): readonly Command[] {
+function commandsOf(change: LoggedChange): readonly Command[] {
   switch (change.kind) {
     case 'add':
       return [addMemberCommand(change.id, change.peerUrls)]
     case 'remove':
       return [removeMemberCommand(change.id), buryMemberCommand(change.id)]
-    case 'keep':
-    case 'forget':
-      return []
+    case 'force': {
+      const { id, was, dropped } = change
+      // A backup has a new cluster ID, so its former members need no tombstones to keep them out.
+      if (was === 'unlisted')
+        return dropped.length === 0 ? [] : [...dropped.map(removeMemberCommand), addMemberCommand(id, restoredPeerUrls)]
+      const removals = dropped.flatMap((other) => commandsOf({ kind: 'remove', id: other }))
+      return was === 'removed' ? [...removals, deleteTombstoneCommand(id)] : removals
+    }
     default:
       return change satisfies never
   }

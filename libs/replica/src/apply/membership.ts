@@ -46,7 +46,6 @@ export class AppliedMembership {
   #configuration: Configuration = emptyConfiguration
   #incarnation: SnapshotHead['incarnation'] = null
   #lastAdditionIndex = 0
-  #forgotten: readonly MemberId[] = []
   #isRecovered = false
   #silent: readonly MemberId[] = []
   /** The incarnation and the rendered member list that the consensus thread received last. */
@@ -68,11 +67,6 @@ export class AppliedMembership {
   /** Voters and learners. */
   get members(): readonly MemberId[] {
     return membersOf(this.#configuration)
-  }
-
-  /** The members that `forceNewCluster` dropped. */
-  get forgotten(): readonly MemberId[] {
-    return this.#forgotten
   }
 
   /** The entry that added the newest member. An older snapshot does not list that member, which would refuse it at restart. */
@@ -109,6 +103,12 @@ export class AppliedMembership {
     const { store, identity, onRemoved } = this.#options
     const change = decodeChange(data)
     const requested = ticketedChangeOf(change)
+    if (requested?.change.kind === 'force') {
+      this.#configuration = alone(requested.change.id)
+      this.#incarnation = requested.change.incarnation
+      store.change(requested.change, index)
+      return
+    }
     const after = changeConfiguration(this.#configuration, change)
     if (after.ok) {
       this.#configuration = after.value
@@ -118,7 +118,9 @@ export class AppliedMembership {
     }
     if (requested === undefined) return
     this.#waiting.get(requested.ticket)?.(after.ok ? undefined : notCommitted('timeout'))
-    if (requested.change.kind === 'remove' && requested.change.id === identity().memberId) onRemoved()
+    // During recovery a forced new cluster may still follow in the log, so the start checks the membership afterwards.
+    if (this.#isRecovered && requested.change.kind === 'remove' && requested.change.id === identity().memberId)
+      onRemoved()
   }
 
   noteSilent(members: readonly MemberId[]): void {
@@ -129,13 +131,6 @@ export class AppliedMembership {
   restore(head: SnapshotHead | undefined): void {
     this.#configuration = head?.configuration ?? alone(this.#options.identity().memberId)
     this.#incarnation = head?.incarnation
-  }
-
-  /** Makes this member the only one, whatever the log says. */
-  forceNewCluster(): void {
-    const self = this.#options.identity().memberId
-    this.#forgotten = this.members.filter((member) => member !== self)
-    this.#configuration = alone(self)
   }
 
   /** Raft starts from the first view that is published, so none is sent before all recovered entries are applied. */

@@ -8,10 +8,11 @@ import { exclusionError } from '../errors.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
 import type { ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
-import type { ConsensusToApply, LogPosition, Opened } from '../threads/messages.ts'
+import type { ConsensusToApply, LogPosition, Opened, RecoveryRequest } from '../threads/messages.ts'
 import { recordKind } from '../threads/records.ts'
 import { type Components, createComponents } from './components.ts'
 import { createExpiry, type Expiry } from './expiry.ts'
+import { forceNewCluster, shouldForce } from './force-new-cluster.ts'
 import { checkLogOwner, checkRecoveredMembership } from './identity.ts'
 import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 
@@ -52,6 +53,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #isWaitingForWork = false
   /** While a snapshot is restored, no record is read from the consensus thread. */
   #isRestoring = false
+  /** Set while a forced new cluster waits for the consensus thread to answer a request. */
+  #onRecoveredAgain: (() => void) | undefined
   #cancelHousekeeping: (() => void) | undefined
   /** Ends the current wait of `close`. */
   #closeWait: { readonly until: 'idle' | 'log-closed'; readonly resolve: () => void } | undefined
@@ -106,10 +109,6 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   get members(): readonly MemberId[] {
     return this.#parts.membership.members
-  }
-
-  get forgotten(): readonly MemberId[] {
-    return this.#parts.membership.forgotten
   }
 
   get status(): ReplicaStatus {
@@ -286,7 +285,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#onOpened(message.opened)
         return
       case 'recovered':
-        this.#onRecovered()
+        if (this.#onRecoveredAgain === undefined) this.#onRecovered(message.lastIndex)
+        else this.#onRecoveredAgain()
         return
       case 'role':
         this.#onRole(message.role)
@@ -346,9 +346,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else this.#restore(opened.snapshot)
   }
 
-  #onRecovered(): void {
+  #onRecovered(lastIndex: number): void {
     const { membership } = this.#parts
-    if (this.#options.isForcedNewCluster) {
+    if (shouldForce(this.#options, lastIndex)) {
       this.#forceNewCluster().catch((error: unknown) => this.#fail(toError(error)))
       return
     }
@@ -356,13 +356,15 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     membership.finishRecovery()
   }
 
-  /** The consensus thread is idle meanwhile, because Raft does not start before `finishRecovery`. */
+  /** Raft does not start before `finishRecovery`. */
   async #forceNewCluster(): Promise<void> {
-    const { beforeForcing, log } = this.#options
-    const { membership } = this.#parts
-    await beforeForcing?.(membership.view)
-    membership.forceNewCluster()
-    log.warn('forcing a new cluster of this member alone', { dropped: membership.forgotten.join(', ') || 'none' })
+    const { link, membership } = this.#parts
+    const request = (message: RecoveryRequest): Promise<void> =>
+      new Promise((resolve) => {
+        this.#onRecoveredAgain = resolve
+        link.send(message)
+      })
+    await forceNewCluster(this.#options, { membership, origin: this.#options.pipeline.origin, request })
     membership.finishRecovery()
   }
 
@@ -388,6 +390,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** The member serves as soon as it also knows the cluster time. */
   #onCaughtUp(electionMs: number): void {
     const { timeExchange } = this.#parts
+    // The forced entry is durable by now. After a crash before this point, the next start forces again, which is harmless.
+    if (this.#options.isForcedNewCluster) this.#options.forceMarker?.set(true)
     timeExchange.learn(Math.max(clockRoundTripMsMax, electionMs / 2), () => {
       this.#state = 'serving'
       this.#shareTime()

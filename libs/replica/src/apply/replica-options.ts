@@ -6,7 +6,7 @@ import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
 import type { Opened } from '../threads/messages.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
-import type { MembershipView } from '../transport/peers.ts'
+import type { ForceOptions } from './force-new-cluster.ts'
 import type { ExpectedIdentity } from './identity.ts'
 import type { WaitingLimits } from './proposals.ts'
 import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
@@ -22,7 +22,9 @@ export type ClockReset = {
   readonly hint: string
 }
 
-export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
+type StartOptions = ExpectedIdentity & ForceOptions
+
+export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: InPlaceCodec<Command>
   readonly membership: MembershipStore
@@ -41,10 +43,6 @@ export type ReplicaOptions<Command, Outcome> = ExpectedIdentity & {
   readonly waitingLimits: WaitingLimits
   /** The size limit of an entry's data. It must be smaller than a log segment. */
   readonly entryBytesMax: number
-  /** Makes this member the only one, whatever the log says. */
-  readonly isForcedNewCluster?: boolean | undefined
-  /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
-  readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
   /** Aborts the start. */
   readonly signal?: AbortSignal | undefined
   /** How long a proposal waits for its commit before it fails. */

@@ -57,8 +57,12 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
   const startRaft = (): boolean => {
     if (!fromApply.next()) return false
     const message = fromApply.message()
-    assert(message.type === 'membership', 'the apply thread answers `recovered` before it sends anything else')
     fromApply.reader.release(fromApply.reader.position)
+    if (message.type === 'commit-tail' || message.type === 'append-forced') {
+      recovery.onRequest(message)
+      return true
+    }
+    assert(message.type === 'membership', 'the apply thread answers `recovered` before it sends anything else')
     const { view } = message
     const recovered = recovery.finish()
     const start = recovered.start(view.configuration)

@@ -1,4 +1,5 @@
 /** Drives a started `Raft`: routes ticks and messages to it and to the components around it, and carries out each `Ready`. */
+import { assert } from '@cluster/prelude'
 import { decodeChange, type MemberId, type Raft, type Ready, type Role } from '@cluster/raft'
 import type { ApplyToConsensus, ConsensusToApply, LogPosition } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
@@ -267,6 +268,10 @@ export class RaftDriver {
       case 'release':
         this.#drainProposals()
         if (message.snapshot.index >= this.#commits.installedIndex) log.send(message)
+        return
+      case 'commit-tail':
+      case 'append-forced':
+        assert(false, 'a new cluster is forced before Raft starts')
         return
       case 'close':
         this.#drainProposals()

@@ -3,7 +3,7 @@
  * recent committed ones, which lagging followers may need.
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
-import type { Opened } from '../threads/messages.ts'
+import type { LogPosition, Opened } from '../threads/messages.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** The stored state with which a `Raft` is constructed. */
@@ -24,7 +24,7 @@ export class RecoveredLog {
   readonly #recent: RecentEntries
   #entries: Entry[] = []
   /** The last entry that was sent to the apply thread, or is in the snapshot. */
-  #passed: { readonly index: number; readonly term: number }
+  #passed: LogPosition
 
   constructor({ identity, hardState, snapshot }: Opened, recentMax: number) {
     this.#recent = new RecentEntries(recentMax)
@@ -37,6 +37,25 @@ export class RecoveredLog {
   /** Whether the log has no entry and no snapshot. It may still hold a vote. */
   get isEmpty(): boolean {
     return this.#passed.index === 0
+  }
+
+  /** The last entry of the log, committed or not. */
+  get last(): LogPosition {
+    const { index, term } = this.#entries.at(-1) ?? this.#passed
+    return { index, term }
+  }
+
+  /** The position for an entry that begins a new term. */
+  get nextInNewTerm(): LogPosition {
+    const { index, term } = this.last
+    return { index: index + 1, term: Math.max(term, this.#hardState.term) + 1 }
+  }
+
+  /** Treats all entries as committed. Returns those that `add` has held back. */
+  commitTail(): readonly Entry[] {
+    const tail = this.#entries.filter(({ index }) => index > this.#passed.index)
+    this.#passed = this.last
+    return tail
   }
 
   /** Adds the next entry. Returns true if it is committed and may be applied. */
@@ -54,7 +73,7 @@ export class RecoveredLog {
   start(configuration: Configuration): RaftStart {
     // The log can be ahead of the stored term: a snapshot may be from a later term, or the process died after writing a
     // term's first entries and before its hard state. In both cases the member has not voted in that term.
-    const { term } = this.#entries[this.#entries.length - 1] ?? this.#passed
+    const { term } = this.last
     const isNewTerm = term > this.#hardState.term
     const hardState = isNewTerm ? { ...this.#hardState, term, votedFor: undefined } : this.#hardState
     if (this.isEmpty) return { snapshot: undefined, hardState, entries: [] }

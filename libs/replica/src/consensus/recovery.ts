@@ -1,9 +1,10 @@
 /** Replays the log at start: relays its committed entries to the apply thread, and collects Raft's initial state. */
 import { assert } from '@cluster/prelude'
-import type { Entry } from '@cluster/raft'
+import { type Entry, encodeChange } from '@cluster/raft'
 import { nameOfKind } from '../entry.ts'
 import { foundingConfiguration } from '../founding.ts'
-import type { ConsensusToApply, LogToConsensus } from '../threads/messages.ts'
+import { decodeMembershipChange } from '../member-changes.ts'
+import type { ConsensusToApply, LogToConsensus, RecoveryRequest } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
 import { entryHeadBytes, type MessageReceiver, recordKind } from '../threads/records.ts'
 import { Blocks } from './blocks.ts'
@@ -53,12 +54,36 @@ export class Recovery {
     return worked
   }
 
-  /** Hands over the recovered log. Call it once, after the apply thread has answered `recovered`. */
+  /** Carries out a step of a forced new cluster. */
+  onRequest(request: RecoveryRequest): void {
+    const recovered = this.#log
+    if (request.type === 'append-forced') {
+      const entry: Entry = { ...recovered.nextInNewTerm, kind: 'configuration', data: encodeChange(request.change) }
+      recovered.add(entry)
+      this.#options.log.append(entry)
+    }
+    this.#commitTail()
+    this.#reportRecovered()
+  }
+
+  /** Hands over the recovered log. Call it once, after the apply thread has sent the members. */
   finish(): RecoveredLog {
-    const recovered = this.#recovered
-    assert(recovered !== undefined, 'the log is opened before Raft starts')
+    const recovered = this.#log
     this.#recovered = undefined
     return recovered
+  }
+
+  get #log(): RecoveredLog {
+    assert(this.#recovered !== undefined, 'the log is opened, and Raft has not started')
+    return this.#recovered
+  }
+
+  #commitTail(): void {
+    for (const entry of this.#log.commitTail()) this.#options.toApply.sendEntry(entry)
+  }
+
+  #reportRecovered(): void {
+    this.#options.toApply.send({ type: 'recovered', lastIndex: this.#log.last.index })
   }
 
   #onEntry(): void {
@@ -69,7 +94,9 @@ export class Recovery {
     const term = view.getFloat64(offset + 8, true)
     const data = this.#blocks.copy(fromLog.content(entryHeadBytes))
     // An entry of an unknown kind goes to the apply thread too, which fails the start: this member must not vote on it.
-    if (kind === undefined || this.#recovered?.add({ index, term, kind, data })) toApply.relayEntry(fromLog.content())
+    if (kind === undefined || this.#log.add({ index, term, kind, data })) toApply.relayEntry(fromLog.content())
+    // The entry of a forced new cluster needs no stored commit index, so a crash cannot leave it half done.
+    else if (kind === 'configuration' && decodeMembershipChange(data)?.kind === 'force') this.#commitTail()
   }
 
   #onMessage(message: LogToConsensus): void {
@@ -79,8 +106,9 @@ export class Recovery {
         this.#recovered = new RecoveredLog(message.opened, recentMax)
         break
       case 'recovered':
-        if (this.#recovered?.isEmpty && founding !== null) this.#bootstrap(this.#recovered, founding)
-        break
+        if (this.#log.isEmpty && founding !== null) this.#bootstrap(this.#log, founding)
+        this.#reportRecovered()
+        return
       case 'close':
         this.#isLogClosed = true
         break

@@ -17,6 +17,7 @@ import type {
 
 /** From the apply thread to the consensus thread. */
 export type ApplyToConsensus =
+  | RecoveryRequest
   /** The answer to `recovered`; sent again whenever the member list changes. */
   | { readonly type: 'membership'; readonly view: MembershipView }
   /** Starts a ReadIndex round. The next one is sent only after `read-ready`. */
@@ -35,9 +36,16 @@ export type ApplyToConsensus =
   | Release
   | Close
 
+/** The steps of a forced new cluster, sent before the first `membership`. Each is answered by entries and `recovered`. */
+export type RecoveryRequest =
+  /** Treats the uncommitted tail of the log as committed. */
+  { readonly type: 'commit-tail' } | { readonly type: 'append-forced'; readonly change: ConfigurationChange }
+
 /** From the consensus thread to the apply thread. */
 export type ConsensusToApply =
-  | LogToConsensus
+  | Exclude<LogToConsensus, { readonly type: 'recovered' }>
+  /** Follows the committed entries of the recovered log. `lastIndex` includes its uncommitted tail. */
+  | { readonly type: 'recovered'; readonly lastIndex: number }
   | { readonly type: 'role'; readonly role: Role }
   /** All entries that were committed when this member started have been delivered. */
   | { readonly type: 'caught-up'; readonly electionMs: number }

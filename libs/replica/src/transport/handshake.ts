@@ -1,6 +1,6 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
 import type { FrameHeaders } from '@cluster/http'
-import { isFoundedBefore } from '../incarnation.ts'
+import { foundingOf, isFoundedBefore } from '../incarnation.ts'
 import { supportedVersions } from './peer-wire.ts'
 import type { Exclusion, MembershipView } from './peers.ts'
 
@@ -47,13 +47,17 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView): Ref
     return { status: mismatchStatus, reason }
   }
   const founded = compareIncarnations(headers, view)
-  if (founded !== undefined) {
-    const [peer, own] = [`member ${printable(from)}`, `member ${self}`]
+  const [peer, own] = [`member ${printable(from)}`, `member ${self}`]
+  if (founded === 'earlier' || founded === 'later') {
     const [newer, older] = founded === 'earlier' ? [own, peer] : [peer, own]
     const reason = `two clusters have the same ID: that of ${newer} was founded anew, on empty data directories; ${older} has the older data, keep its directory`
     return { status: mismatchStatus, reason, problem: reason }
   }
   if (view.removed.includes(from)) return exclusion('removed', from, clusterId)
+  if (founded === 'forked') {
+    const reason = `two clusters have the same ID: a forced new cluster has separated ${own} from ${peer}; keep both directories`
+    return { status: mismatchStatus, reason, problem: reason }
+  }
   // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
   const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
   if (headers['x-log'] !== 'empty' || !hasStarted) return undefined
@@ -61,14 +65,18 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView): Ref
   return { ...exclusion('lost-log', from, clusterId), problem }
 }
 
-/** When the peer's cluster was founded, relative to this member's. Undefined if it is the same, or either is unknown. */
+/**
+ * When the peer's cluster was founded, relative to this member's; `forked` if a forced new cluster has split one
+ * founding. Undefined if the incarnation is the same, or either is unknown.
+ */
 export function compareIncarnations(
   headers: FrameHeaders,
   { self, clusterId, incarnation }: MembershipView,
-): 'earlier' | 'later' | undefined {
+): 'earlier' | 'later' | 'forked' | undefined {
   const theirs = headers['x-incarnation']
   if (headers['x-cluster'] !== clusterId || headers['x-to'] !== self) return undefined
   if (typeof theirs !== 'string' || incarnation === undefined || theirs === incarnation) return undefined
+  if (foundingOf(theirs) === foundingOf(incarnation)) return 'forked'
   return isFoundedBefore(theirs, incarnation) ? 'earlier' : 'later'
 }
 

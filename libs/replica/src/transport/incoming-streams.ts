@@ -95,7 +95,7 @@ export class IncomingStreams {
     // A stream that this member opened before it knew its incarnation was not checked by the peer.
     outgoing.reset(from, 0)
     // The first member of a grown cluster founds a cluster of one if its disk is empty. It must stop serving clients.
-    if (founded === 'later' || view.members.some(({ id }) => id === from)) return
+    if (founded !== 'earlier' || view.removed.includes(from) || view.members.some(({ id }) => id === from)) return
     if (this.#formerPeers.size < witnessCount) this.#formerPeers.add(from)
     if (this.#formerPeers.size === witnessCount) deliver({ type: 'excluded', from, to: view.self, why: 'refounded' })
   }

@@ -1,0 +1,67 @@
+/**
+ * Turns a recovered member into a cluster of one. The whole log is applied first, including its uncommitted tail, which
+ * may hold acknowledged writes. Then a single entry replaces the membership, so no earlier change can act after it.
+ */
+import type { Logger } from '@cluster/prelude'
+import type { ForceMarker } from '../force-marker.ts'
+import { forkIncarnation } from '../incarnation.ts'
+import { type ForcedChange, toConfigurationChange } from '../member-changes.ts'
+import type { RecoveryRequest } from '../threads/messages.ts'
+import type { MembershipView } from '../transport/peers.ts'
+import type { AppliedMembership } from './membership.ts'
+
+export type ForceOptions = {
+  /** Makes this member the only one, whatever the log says. */
+  readonly isForcedNewCluster?: boolean | undefined
+  /** Without it, `isForcedNewCluster` acts at every start. */
+  readonly forceMarker?: ForceMarker | undefined
+  /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
+  readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
+  readonly log: Logger
+}
+
+/** Decides whether this start forces a new cluster, and logs why the option is ignored. */
+export function shouldForce({ isForcedNewCluster, forceMarker, log }: ForceOptions, lastIndex: number): boolean {
+  if (isForcedNewCluster !== true) {
+    forceMarker?.set(false)
+    return false
+  }
+  if (forceMarker?.isSet()) {
+    log.warn('no new cluster is forced: the option has been set since an earlier start, and acts only once', {
+      hint: `remove it from the settings. To force a new cluster again, delete ${forceMarker.path} first`,
+    })
+    return false
+  }
+  if (lastIndex > 1) return true
+  // A member that is about to join would otherwise serve an empty store under the ID of the running cluster.
+  forceMarker?.set(true)
+  log.warn('no new cluster is forced: the data directory is empty', { hint: 'remove the option from the settings' })
+  return false
+}
+
+export type ForceSteps = {
+  readonly membership: Pick<AppliedMembership, 'view' | 'members'>
+  readonly origin: number
+  /** Resolves when the entries that the consensus thread sends in response are applied. */
+  readonly request: (message: RecoveryRequest) => Promise<void>
+}
+
+/** Call it before Raft starts. */
+export async function forceNewCluster(
+  { beforeForcing, log }: ForceOptions,
+  { membership, origin, request }: ForceSteps,
+): Promise<void> {
+  await beforeForcing?.(membership.view)
+  await request({ type: 'commit-tail' })
+  const { self, members, removed, incarnation } = membership.view
+  const listed = members.map(({ id }) => id)
+  const change: ForcedChange = {
+    kind: 'force',
+    id: self,
+    was: listed.includes(self) ? 'member' : removed.includes(self) ? 'removed' : 'unlisted',
+    dropped: [...new Set([...listed, ...membership.members])].filter((id) => id !== self),
+    incarnation: forkIncarnation(incarnation, origin),
+  }
+  log.warn('forcing a new cluster of this member alone', { dropped: change.dropped.join(', ') || 'none' })
+  await request({ type: 'append-forced', change: toConfigurationChange({ ticket: `${origin}-0`, change }) })
+}

@@ -1,0 +1,31 @@
+import { serveFrames } from '@cluster/http'
+import { emptyConfiguration } from '@cluster/raft'
+import { expect, it, onTestFinished } from 'vitest'
+import { checkClusterIsLost } from './probe-cluster.ts'
+
+/** A peer port that reports `leader` in its status. */
+async function serveStatus(id: string, leader: string | undefined, clusterId: string) {
+  const listener = await serveFrames({
+    listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
+    protocol: 'cluster-peer',
+    frameBytesMax: 1000,
+    receive: () => ({ kind: 'refuse', status: 503, reason: 'only the status is served' }),
+    answer: () => ({ headers: { 'X-Cluster': clusterId }, body: JSON.stringify({ leader }) }),
+  })
+  onTestFinished(() => listener.close(0))
+  return { id, peerUrls: [listener.url] }
+}
+
+it.each([
+  ['refused if another member leads', { b: 'b' }, 'c1', 'replica/cluster-alive'],
+  ['refused if the others can elect a leader', { b: undefined, c: undefined }, 'c1', 'replica/cluster-alive'],
+  ['refused if a member that was promoted meanwhile leads', { learner: 'learner' }, 'c1', 'replica/cluster-alive'],
+  ['allowed if a learner still names a leader that is gone', { learner: 'b' }, 'c1', undefined],
+  ['allowed if only a minority of the voters and a learner run', { c: undefined, learner: 'b' }, 'c1', undefined],
+  ['allowed if the members that answer belong to another cluster', { b: 'b', c: 'b' }, 'c2', undefined],
+])('a forced new cluster is %s', async (_, leaders, clusterId, code) => {
+  const members = await Promise.all(Object.entries(leaders).map(([id, leader]) => serveStatus(id, leader, clusterId)))
+  const configuration = { ...emptyConfiguration, voters: ['a', 'b', 'c'], learners: ['learner'] }
+  const view = { self: 'a', clusterId: 'c1', configuration, members, removed: [], rendered: '[]' }
+  expect(await checkClusterIsLost(view, undefined).catch((error) => error.code)).toBe(code)
+})
