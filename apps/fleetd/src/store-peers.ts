@@ -139,7 +139,7 @@ const replaceIt = (own: string): string =>
 export function withFleetdHint(error: Error, directory: string, own = 'MACHINE'): Error {
   if (!isClusterError(error)) return error
   const remedies: Readonly<Record<string, string>> = {
-    'kv-server/lost-log': `delete ${directory}; ${replaceIt(own)}`,
+    'kv-server/lost-log': `move ${directory} aside; ${replaceIt(own)}`,
     'kv-server/removed': `check that the cluster has all its data, and delete ${directory}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`,
     'kv-server/wrong-identity':
       'if this is a restored backup, start fleetd once with FLEET_STORE_FORCE_NEW_CLUSTER=true',

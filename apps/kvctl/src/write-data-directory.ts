@@ -2,7 +2,7 @@
  * Writes an etcd's tree as a kvd data directory: keys with their indexes and TTLs, users, roles and the auth flag. The
  * membership is not copied, so the directory starts a new cluster.
  */
-import { encodeSnapshotHead } from '@cluster/replica/formats'
+import { encodeSnapshotHead, newLogIncarnation } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
 import type { EtcdStore } from './etcd-directory.ts'
 import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
@@ -14,7 +14,7 @@ export async function writeDataDirectory(to: string, { store, index, term }: Etc
     store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: nowMs })
   }
   await makeDirectory(to, async (aside) => {
-    const { log } = openLog({ directory: aside, identity: { ...newIdentity(), extra: '' } })
+    const { log } = openLog({ directory: aside, identity: { ...newIdentity(), extra: newLogIncarnation() } })
     await withLog(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)

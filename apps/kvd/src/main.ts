@@ -148,7 +148,7 @@ async function serve(
   })
   // Like etcd, cut open requests after a short grace period: clients retry, or ask another member.
   onClose('the store', () => server.close(200))
-  if ('replica' in server) announce(config, server.replica.status, server.replica.appliedTerm, log)
+  if ('replica' in server) announce(config, server, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
   for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
   await notifier.ready()
@@ -185,15 +185,15 @@ function makeWayTo(dataDirectory: string): void {
 }
 
 /** Logs the start-up lines that scripts and test rigs wait for (docs/rules/etcd-v2.md §6). */
-function announce(
-  config: KvdConfig,
-  { memberId, clusterId, leaderId = memberId }: Server['replica']['status'],
-  term: number,
-  log: KvdLog,
-): void {
+function announce(config: KvdConfig, { replica, restoredIndex }: Server, log: KvdLog): void {
+  const { status, appliedTerm: term } = replica
+  const { memberId, clusterId, leaderId = memberId } = status
   log.say('I', `etcdserver: starting member ${memberId} in cluster ${clusterId}`)
   log.say('I', `raft.node: ${memberId} elected leader ${leaderId} at term ${term}`)
-  log.say('N', 'etcdserver: set the initial cluster version to 2.3')
+  // etcd logs the first line when it applies the version from its log, also at a restart, and the second one when a
+  // snapshot has it. A joined kvd has a snapshot from the start, where etcd has none before --snapshot-count entries.
+  if (restoredIndex < config.snapshotCount) log.say('N', 'etcdserver: set the initial cluster version to 2.3')
+  else log.say('I', 'etcdserver: set the cluster version to 2.3 from store')
   const urls = config.advertiseClientUrls.join(' ')
   log.say('I', `etcdserver: published {Name:${config.name} ClientURLs:[${urls}]} to cluster ${clusterId}`)
 }

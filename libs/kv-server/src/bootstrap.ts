@@ -33,7 +33,7 @@ export type MemberSettings = {
    */
   readonly publishesPeerUrls?: boolean | undefined
   readonly clusterToken: string
-  /** The peer URLs of each founding member, this one included. Default: this member founds a cluster alone. */
+  /** The peer URLs of each founding member, this one included. Default: this member founds a cluster alone. A member with new `peerUrls` also looks for the others at these. */
   readonly founders?: readonly (readonly string[])[] | undefined
   /** The running cluster that this member joins, instead of founding one. `findCluster` asks for it. */
   readonly joins?: JoinedCluster | undefined

@@ -36,6 +36,7 @@ import {
   encodeFounders,
   entryBytesMaxOf,
   fullSnapshotLimits,
+  newLogIncarnation,
   openPipeline,
   type PeerPort,
   type Pipeline,
@@ -116,6 +117,8 @@ export type ServerOptions = {
 /** A running server. Disposing of it calls `close` with a grace period of one second. */
 export interface Server extends AsyncDisposable {
   readonly replica: Replica
+  /** The last entry in the snapshot from which this member started; 0 if it had none. */
+  readonly restoredIndex: number
   /** The store for this process. */
   readonly kv: Kv
   /** In the order of `listen`. */
@@ -224,6 +227,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     }
     return {
       replica,
+      restoredIndex: replica.opened.snapshot?.index ?? 0,
       kv: createEmbeddedKv({ replica, closed: closed.signal, failure: () => failure, entryBytesMax }),
       listeners,
       snapshot: () => replica.snapshot(),
@@ -252,14 +256,15 @@ function accessOf({ access, corsOrigins = [], member }: ServerOptions): BrowserA
 function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<Pipeline> {
   const { directory, segmentSizeBytes } = options
   const member: MemberSettings = { ...defaultMember, clientUrls: [], ...options.member }
-  const location = { directory, identity: { ...identityOf(member), extra: '' }, segmentSizeBytes }
+  const location = { directory, identity: { ...identityOf(member), extra: newLogIncarnation() }, segmentSizeBytes }
   const founding = member.joins === undefined ? encodeFounders(foundersOf(member)) : null
+  const configured = { own: member.peerUrls, all: member.founders?.flat() ?? [] }
   return openPipeline({
     workerFile: options.threads === 'none' ? undefined : workerFileOf(options),
     log: location,
     monotonicMs: clock.monotonicMs,
     founding,
-    peerPort: options.peerPort && { ...options.peerPort, members: member.joins?.members },
+    peerPort: options.peerPort && { ...options.peerPort, members: member.joins?.members, configured, directory },
     timing: options.timing,
     say: (text) => log.info(text),
   })

@@ -13,7 +13,7 @@ export type ClusterSettings = {
   readonly id: string
   /**
    * The URL of each member by its ID, including this one. All founding members need the same list. After the first
-   * start, the list in the log applies.
+   * start, the list in the log applies, unless this member has a new URL: it then tries these too.
    */
   readonly members: Readonly<Record<string, string>>
   /** For a member that was added to a running cluster: that cluster's `status.clusterId`. */
@@ -63,7 +63,7 @@ export function resolveSettings({
     // Founders with different lists get different ids, and refuse each other.
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
     founding: joins === undefined ? encodeFounders(listed) : null,
-    peerPort: { listen: [{ address, tls }], members: listed },
+    peerPort: { listen: [{ address, tls }], members: listed, configured: { own: [url], all: all.map((member) => member.url) } },
   }
 }
 

@@ -11,4 +11,5 @@ export {
   timeOfEntry,
 } from './entry.ts'
 export { decodeFounders } from './founding.ts'
+export { newLogIncarnation } from './incarnation.ts'
 export { decodeMembershipChange } from './member-changes.ts'

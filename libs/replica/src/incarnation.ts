@@ -5,6 +5,11 @@
  * the incarnation.
  */
 
+import { randomBytes } from 'node:crypto'
+
+/** The incarnation of a member's log, for `extra` in the identity of a new log. See transport/peer-logs.ts. */
+export const newLogIncarnation = (): string => randomBytes(8).toString('hex')
+
 /** The time of the first command in whole milliseconds, a dash, and its origin in hex. */
 export const incarnationOf = (origin: number, timeMs: number): string => `${Math.floor(timeMs)}-${origin.toString(16)}`
 

@@ -16,6 +16,7 @@ import {
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { createForceMarker } from './force-marker.ts'
+import { newLogIncarnation } from './incarnation.ts'
 import type { ChangeOptions, ReplicaStatus } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
 import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
@@ -158,9 +159,9 @@ async function start<Command, Outcome>(
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
   const pipeline = await openPipeline({
     workerFile: options.workerFile ?? usualWorker(log),
-    log: { directory, identity: { clusterId, memberId: id, extra: '' }, segmentSizeBytes },
+    log: { directory, identity: { clusterId, memberId: id, extra: newLogIncarnation() }, segmentSizeBytes },
     founding,
-    peerPort,
+    peerPort: { ...peerPort, directory },
     timing: options.timing,
     monotonicMs: systemClock.monotonicMs,
     say: (text) => log.info(text),

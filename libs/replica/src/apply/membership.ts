@@ -19,6 +19,7 @@ import {
 } from '../member-changes.ts'
 import { checkRemoval, findUrlOwner } from '../membership-rules.ts'
 import type { ChangeOptions, ProposalFailure } from '../replica.ts'
+import type { Opened } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
 import type { MembershipView } from '../transport/peers.ts'
 import type { ConsensusLink } from './consensus-link.ts'
@@ -28,7 +29,7 @@ export type AppliedMembershipOptions = {
   readonly link: Pick<ConsensusLink, 'send' | 'trySend'>
   readonly timers: Pick<Timers, 'after'>
   /** Available once the log is open. */
-  readonly identity: () => { readonly memberId: MemberId; readonly clusterId: string }
+  readonly identity: () => Opened['identity']
   /** Makes the tickets of this process unique. */
   readonly origin: number
   readonly timeoutMs: number
@@ -80,9 +81,11 @@ export class AppliedMembership {
   }
 
   get view(): MembershipView {
-    const { memberId: self, clusterId } = this.#options.identity()
+    const { identity, origin, store } = this.#options
+    const { memberId: self, clusterId, extra } = identity()
     const incarnation = this.#incarnation ?? undefined
-    return { self, clusterId, incarnation, configuration: this.#configuration, ...this.#options.store.read(clusterId) }
+    const log = { incarnation: extra || '0', origin }
+    return { self, clusterId, incarnation, log, configuration: this.#configuration, ...store.read(clusterId) }
   }
 
   /** Applies entry 1. */

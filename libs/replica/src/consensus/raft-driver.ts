@@ -7,13 +7,13 @@ import { type MessageReceiver, recordKind } from '../threads/records.ts'
 import type { Exclusion, MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
 import { CommitFeed } from './commit-feed.ts'
 import type { ConsensusContext } from './context.ts'
+import { ExclusionClaims, unverifiedRemoval } from './exclusion-claims.ts'
 import { Forwarding } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { Membership } from './membership.ts'
 import { pickTransferee, QuickElections } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
-import { RemovalClaims } from './removal-claims.ts'
 import { RetainedEntries } from './retained-entries.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
 import type { ElectionTiming } from './timing.ts'
@@ -54,7 +54,7 @@ export class RaftDriver {
   readonly #startup: ReadBarrier
   readonly #reads: ReadBarrier
   readonly #retained = new RetainedEntries()
-  readonly #removalClaims = new RemovalClaims()
+  readonly #claims = { removed: new ExclusionClaims(), 'lost-log': new ExclusionClaims() }
   readonly #elections = new QuickElections()
   /** The role that the apply thread was last told. */
   #role: Role | undefined
@@ -180,7 +180,7 @@ export class RaftDriver {
           toApply.send({ type: 'peer-report', from, hash: message.hash, skewMs: message.skewMs })
         return
       case 'excluded':
-        if (this.#believes(from, message.why)) toApply.send({ type: 'excluded', why: message.why })
+        this.#onExclusion(from, message.why)
         return
       case 'clock-request':
         toApply.send({ type: 'clock-request', from, request: message })
@@ -208,11 +208,15 @@ export class RaftDriver {
     }
   }
 
-  /** The transport has verified the other reasons: `lost-log` against this member's own log, `refounded` by two peers. */
-  #believes(from: MemberId, why: Exclusion): boolean {
-    if (why !== 'removed') return true
-    const { voters } = this.#raft.status.configuration
-    return this.#removalClaims.add(from, { voters, isInWorkingCluster: this.#health.isInWorkingCluster })
+  #onExclusion(from: MemberId, why: Exclusion): void {
+    const { toApply } = this.#options
+    const { configuration, lastIndex } = this.#raft.status
+    const { isInWorkingCluster } = this.#health
+    // The transport has checked `refounded` with two peers, and an empty log has nothing to lose.
+    const isCertain = why === 'refounded' || (why === 'lost-log' && lastIndex <= 1)
+    if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
+      toApply.send({ type: 'excluded', why })
+    else if (why === 'removed' && !isInWorkingCluster) toApply.send({ type: 'findings', findings: unverifiedRemoval(from) })
   }
 
   #readApply(): boolean {
@@ -243,7 +247,7 @@ export class RaftDriver {
         return
       case 'health':
         this.#health.problems = message.problems
-        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, ...message.report })
+        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
         // A single member has no ticks to trigger the report.
         if (this.#membership.isAlone) this.#health.report()
         return

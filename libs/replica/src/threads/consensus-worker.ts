@@ -19,7 +19,7 @@ export type ConsensusWorkerData = {
   readonly timing: ElectionTiming | undefined
 }
 
-export type PeerPort = Pick<SocketPeersOptions, 'listen' | 'members'>
+export type PeerPort = Pick<SocketPeersOptions, 'listen' | 'members' | 'configured' | 'directory'>
 
 /**
  * Runs until the pipeline is closed. Without a peer port, the thread blocks while it is idle.

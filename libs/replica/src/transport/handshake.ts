@@ -1,6 +1,7 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
 import type { FrameHeaders } from '@cluster/http'
 import { foundingOf, isFoundedBefore } from '../incarnation.ts'
+import { type ClaimedLog, hasLost, type LogState, type PeerLogs } from './peer-logs.ts'
 import { supportedVersions } from './peer-wire.ts'
 import type { Exclusion, MembershipView } from './peers.ts'
 
@@ -13,6 +14,9 @@ export const mismatchStatus = 412
 type Refused = Exclude<Exclusion, 'refounded'>
 
 const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Refused, number>
+
+/** Precedes the earlier state of the sender's log in the body of a refusal. */
+const earlierLogPrefix = ', which had incarnation, term and index '
 
 export type Refusal = {
   readonly status: number
@@ -30,8 +34,25 @@ const exclusion = (why: Refused, member: string, clusterId: string): Refusal => 
       : `member ${member} of cluster ${clusterId} has lost its log`,
 })
 
+/** The headers in which the sender describes its log. */
+export const logHeaders = ({ incarnation, term, index, origin }: ClaimedLog) => ({
+  'X-Log-State': `${incarnation} ${term} ${index}`,
+  'X-Origin': origin,
+})
+
+/** The sender's log according to its handshake. Undefined if it does not describe it. */
+export function claimedLogOf(headers: FrameHeaders): ClaimedLog | undefined {
+  const state = parseLogState(String(headers['x-log-state']))
+  return state && { ...state, origin: printable(headers['x-origin']) }
+}
+
+function parseLogState(text: string): LogState | undefined {
+  const [, incarnation, term, index] = /^(\w{1,64}) (\d{1,16}) (\d{1,16})$/.exec(text) ?? []
+  return incarnation === undefined ? undefined : { incarnation, term: Number(term), index: Number(index) }
+}
+
 /** The receiver's decision: returns why the stream is refused, or undefined to accept it. */
-export function checkHandshake(headers: FrameHeaders, view: MembershipView): Refusal | undefined {
+export function checkHandshake(headers: FrameHeaders, view: MembershipView, logs: Pick<PeerLogs, 'findLoss'>): Refusal | undefined {
   const { self, clusterId } = view
   const from = String(headers['x-from'])
   if (headers['x-cluster'] !== clusterId) {
@@ -60,9 +81,19 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView): Ref
   }
   // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
   const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
-  if (headers['x-log'] !== 'empty' || !hasStarted) return undefined
-  const problem = `member ${from} came back with an empty data directory: replace it by a new member`
-  return { ...exclusion('lost-log', from, clusterId), problem }
+  const lostLog = exclusion('lost-log', from, clusterId)
+  const cameBack = (directory: string): string => `${peer} came back with ${directory}: replace it by a new member`
+  const emptied = cameBack('an empty data directory')
+  if (headers['x-log'] === 'empty' && hasStarted) return { ...lostLog, problem: emptied }
+  const claimed = claimedLogOf(headers)
+  const known = claimed && logs.findLoss(from, claimed)
+  if (claimed === undefined || known === undefined) return undefined
+  const isOlderCopy = claimed.incarnation === known.incarnation
+  return {
+    status: lostLog.status,
+    reason: `${lostLog.reason}${earlierLogPrefix}${known.incarnation} ${known.term} ${known.index}`,
+    problem: headers['x-log'] === 'empty' ? emptied : cameBack(isOlderCopy ? 'an older copy of its data directory' : 'another data directory'),
+  }
 }
 
 /**
@@ -80,15 +111,23 @@ export function compareIncarnations(
   return isFoundedBefore(theirs, incarnation) ? 'earlier' : 'later'
 }
 
-/** The sender's reading of a refusal. `lost-log` counts only if the sender itself said that its log is empty. */
+/** The sender's reading of a refusal. `lost-log` counts only if the sender's own log bears it out. */
 export function exclusionIn(
   { status, reason }: Refusal,
-  sender: { readonly self: string; readonly clusterId: string; readonly isLogEmpty: boolean },
+  sender: {
+    readonly self: string
+    readonly clusterId: string
+    readonly isLogEmpty: boolean
+    readonly log: LogState | undefined
+  },
 ): Exclusion | undefined {
-  const possible: readonly Refused[] = sender.isLogEmpty ? ['removed', 'lost-log'] : ['removed']
+  const [head, earlierLog = ''] = reason.split(earlierLogPrefix)
+  const earlier = parseLogState(earlierLog)
+  const isLost = earlier !== undefined && sender.log !== undefined && hasLost(sender.log, earlier)
+  const possible: readonly Refused[] = sender.isLogEmpty || isLost ? ['removed', 'lost-log'] : ['removed']
   return possible.find((why) => {
     const expected = exclusion(why, sender.self, sender.clusterId)
-    return status === expected.status && reason === expected.reason
+    return status === expected.status && head === expected.reason
   })
 }
 

@@ -2,9 +2,10 @@
 import type { FrameHeaders, FrameReception } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import { checkHandshake, compareIncarnations, type Refusal } from './handshake.ts'
+import { checkHandshake, claimedLogOf, compareIncarnations, type Refusal } from './handshake.ts'
 import type { OutgoingStreams } from './outgoing-streams.ts'
 import type { PeerNetwork } from './peer-network.ts'
+import type { ClaimedLog, PeerLogs } from './peer-logs.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
 
@@ -12,12 +13,13 @@ export type IncomingStreamsOptions = {
   readonly network: Pick<PeerNetwork, 'monotonicMs'>
   /** Undefined until the log is recovered. No stream is accepted before that. */
   readonly view: () => MembershipView | undefined
+  readonly logs: () => PeerLogs
   readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
   readonly deliver: (message: PeerMessage) => void
   readonly say: (text: string) => void
 }
 
-type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonly close: () => void }
+type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonly log: ClaimedLog | undefined; readonly close: () => void }
 
 /** How long the status shows that a peer was refused. */
 const refusalShownMs = 5000
@@ -57,7 +59,7 @@ export class IncomingStreams {
     const view = this.#options.view()
     if (view === undefined) return { kind: 'refuse', status: 503, reason: 'this member is starting' }
     this.#onOtherIncarnation(headers, view)
-    const refusal = checkHandshake(headers, view)
+    const refusal = checkHandshake(headers, view, this.#options.logs())
     if (refusal !== undefined) return this.#refuse(refusal)
     const from = String(headers['x-from'])
     // In a one-way partition this member still hears the peer, so it would not notice the fault itself.
@@ -65,7 +67,7 @@ export class IncomingStreams {
     const name = `${from} ${headers['x-channel']}`
     // Frames still buffered in the previous stream must not arrive after those of the new one.
     this.#streams.get(name)?.close()
-    const stream: Stream = { from, headers, close }
+    const stream: Stream = { from, headers, log: claimedLogOf(headers), close }
     this.#streams.set(name, stream)
     return {
       kind: 'accept',
@@ -105,13 +107,14 @@ export class IncomingStreams {
     return { kind: 'refuse', status, reason }
   }
 
-  #onFrame({ from, close }: Stream, frame: Uint8Array): void {
-    const { outgoing, deliver, say } = this.#options
+  #onFrame({ from, log, close }: Stream, frame: Uint8Array): void {
+    const { logs, outgoing, deliver, say } = this.#options
     outgoing.noteHeard(from)
     try {
       const message = decodePeerMessage(frame)
       // An exclusion comes only from a handshake, never in a frame.
       if (message.from !== from || message.type === 'excluded') throw new Error(`a ${message.type} of ${message.from}`)
+      if (log !== undefined) logs().note(message, log)
       deliver(message)
     } catch (error) {
       say(`member ${from} sent what cannot be read: ${describeError(error).join('; ')}`)

@@ -5,18 +5,19 @@
 import type { FrameClientOptions, FrameSender, PeerTls } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import { exclusionIn, mismatchStatus, protocol } from './handshake.ts'
+import { exclusionIn, logHeaders, mismatchStatus, protocol } from './handshake.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { encodePeerMessage, supportedVersions, versionOf } from './peer-wire.ts'
-import type { MembershipView, PeerMessage } from './peers.ts'
+import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
   readonly network: PeerNetwork
   /** Undefined until the log is recovered. No stream is opened before that. */
   readonly view: () => MembershipView | undefined
   readonly urlsOf: (member: MemberId) => readonly string[]
-  /** Whether the log holds nothing but entry 1. */
-  readonly isLogEmpty: () => boolean
+  /** The URLs outside the member list at which a member may be. */
+  readonly unlistedUrlsOf: (member: MemberId) => readonly string[]
+  readonly status: () => Pick<MemberStatus, 'term' | 'lastIndex'>
   readonly tls: PeerTls | undefined
   /** Streams to a peer are reopened after it has been silent for this long. */
   readonly silenceTimeoutMs: number
@@ -49,6 +50,8 @@ export class OutgoingStreams {
   readonly #unanswered = new Map<MemberId, { readonly firstMs: number; readonly latestMs: number }>()
   /** For each peer that is still silent, the time at which its streams last timed out. */
   readonly #timedOutMs = new Map<MemberId, number>()
+  /** The URL at which each peer last accepted a stream. It is tried first, until it fails. */
+  readonly #workingUrls = new Map<MemberId, string>()
   #isClosed = false
 
   constructor(options: OutgoingStreamsOptions) {
@@ -104,8 +107,11 @@ export class OutgoingStreams {
     const isSilent =
       this.#options.network.monotonicMs() - (this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY) <
       2 * silenceTimeoutMs
-    if (!isSilent || stream?.open === undefined) return undefined
-    return `member ${id} does not answer: it takes connections at ${urlsOf(id).join()}; check the way back`
+    const url = this.#workingUrls.get(id)
+    if (stream?.open === undefined || url === undefined) return undefined
+    if (isSilent) return `member ${id} does not answer: it takes connections at ${url}; check the way back`
+    if (urlsOf(id).includes(url)) return undefined
+    return `member ${id} has a new address: it answers at ${url}; update its peer URL in the member list`
   }
 
   close(): void {
@@ -139,9 +145,10 @@ export class OutgoingStreams {
 
   async #open(stream: Stream): Promise<void> {
     const view = this.#options.view()
-    const urls = this.#options.urlsOf(stream.to)
+    const listed = this.#options.urlsOf(stream.to)
+    const urls = [...new Set([...listed, ...this.#options.unlistedUrlsOf(stream.to)])]
     // The URLs of a member are tried in turn.
-    const url = urls[stream.attempts % urls.length]
+    const url = urls.find((one) => one === this.#workingUrls.get(stream.to)) ?? urls[stream.attempts % urls.length]
     if (view === undefined || url === undefined || stream.open !== undefined || stream.isOpening || this.#isClosed)
       return
     stream.isOpening = true
@@ -149,8 +156,10 @@ export class OutgoingStreams {
     try {
       await this.#handshake(stream, url, view)
       stream.failure = undefined
+      this.#workingUrls.set(stream.to, url)
     } catch (error) {
-      stream.failure = describeError(error).join('; ')
+      if (this.#workingUrls.get(stream.to) === url) this.#workingUrls.delete(stream.to)
+      if (listed.includes(url)) stream.failure = describeError(error).join('; ')
     }
     stream.queue = []
     const allowNext = (): void => {
@@ -159,10 +168,13 @@ export class OutgoingStreams {
     this.#options.network.after(stream.open === undefined ? retryMs : 0, allowNext)
   }
 
-  async #handshake(stream: Stream, url: string, { self, clusterId, incarnation }: MembershipView): Promise<void> {
-    const { tls, urlsOf, deliver } = this.#options
+  async #handshake(stream: Stream, url: string, view: MembershipView): Promise<void> {
+    const { self, clusterId, incarnation } = view
+    const { tls, urlsOf, unlistedUrlsOf, status, deliver } = this.#options
     const { to, channel } = stream
-    const isLogEmpty = this.#options.isLogEmpty()
+    const isLogEmpty = status().lastIndex <= 1
+    const ownLog = () => view.log && { incarnation: view.log.incarnation, origin: view.log.origin.toString(16), term: status().term, index: status().lastIndex }
+    const log = ownLog()
     let sender: FrameSender | undefined
     const opened = await openInCommonVersion(this.#options.network, {
       url,
@@ -173,8 +185,9 @@ export class OutgoingStreams {
         'X-From': self,
         'X-To': to,
         'X-Channel': channel,
-        'X-Urls': urlsOf(self).join(),
+        'X-Urls': [...new Set([...urlsOf(self), ...unlistedUrlsOf(self)])].join(),
         ...(incarnation === undefined ? {} : { 'X-Incarnation': incarnation }),
+        ...(log && logHeaders(log)),
         ...(isLogEmpty ? { 'X-Log': 'empty' } : {}),
         ...(this.#timedOutMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
       },
@@ -185,7 +198,7 @@ export class OutgoingStreams {
       },
     })
     if (opened.kind === 'refused') {
-      const why = exclusionIn(opened, { self, clusterId, isLogEmpty })
+      const why = exclusionIn(opened, { self, clusterId, isLogEmpty, log: ownLog() })
       if (why !== undefined) deliver({ type: 'excluded', from: to, to: self, why })
       throw new Error(`${url} answers: ${opened.reason}`)
     }

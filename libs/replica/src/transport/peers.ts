@@ -15,9 +15,9 @@ export type PeerMessage =
   | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
   /**
    * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
-   * election.
+   * election. `applied` is the sender's last applied index.
    */
-  | ({ readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId } & PeerReport)
+  | ({ readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly applied?: number } & PeerReport)
   /** See consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
@@ -64,7 +64,7 @@ export type SnapshotPart = {
 export type Exclusion =
   /** The member was removed from the cluster. */
   | 'removed'
-  /** The member has run before and has lost its log, and with it its votes and the entries that it acknowledged. */
+  /** The member has run before, and its log is new or an older copy: it has forgotten votes and entries. */
   | 'lost-log'
   /** It has founded a new cluster with the IDs of an older one, which still runs and counts it as a member. */
   | 'refounded'
@@ -108,6 +108,8 @@ export type MembershipView = {
   readonly clusterId: string
   /** See incarnation.ts. Absent until this member has applied a command. */
   readonly incarnation?: string | undefined
+  /** The random ID of this member's log, and the origin of its process. See peer-logs.ts. */
+  readonly log?: { readonly incarnation: string; readonly origin: number } | undefined
   readonly configuration: Configuration
   readonly members: readonly {
     readonly id: MemberId

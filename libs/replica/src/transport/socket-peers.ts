@@ -10,16 +10,23 @@ import {
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { Findings } from '../problems.ts'
 import { processTimers } from '../timers.ts'
+import { type ConfiguredUrls, configuredPeerUrls, hasMoved, movedFindings } from './addresses.ts'
 import { protocol } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
 import { OutgoingStreams } from './outgoing-streams.ts'
 import type { PeerNetwork } from './peer-network.ts'
+import { PeerLogs } from './peer-logs.ts'
+import { openPeerLogs, type StoredPeerLogs } from './peer-logs-file.ts'
 import type { MemberStatus, MembershipView, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: PeerTls | undefined }[]
   /** The other members' URLs, for a joining member whose log does not list them yet. */
   readonly members?: MembershipView['members'] | undefined
+  /** The peer URLs in the settings, by which members with new addresses find each other. */
+  readonly configured?: ConfiguredUrls | undefined
+  /** The data directory. Without it, what is known about the logs of the peers is lost at a restart. */
+  readonly directory?: string | undefined
   /** Logs a line for the operator. */
   readonly say: (text: string) => void
   /** Streams to a peer are reopened after it has been silent for this long. Default 3000. */
@@ -36,10 +43,15 @@ const frameBytesMax = 128 * 1024 * 1024
 
 /** @throws HttpError when an address cannot be listened on */
 export async function openSocketPeers(options: SocketPeersOptions): Promise<SocketPeers> {
-  const { listen, say } = options
+  const { listen, directory, say } = options
+  let stored: StoredPeerLogs | undefined
   const { receive, answer, close, ...peers } = createStreamPeers({
     ...options,
     network: { openFrames, monotonicMs: () => performance.now(), after: processTimers.after },
+    loadPeerLogs: (owner) => {
+      if (directory !== undefined) stored = openPeerLogs(directory, owner)
+      return stored?.logs
+    },
     // The server certificate is also the client certificate.
     tls: listen.find(({ tls }) => tls !== undefined)?.tls,
   })
@@ -56,11 +68,14 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
     close: async () => {
       close()
       await Promise.all(listeners.map((listener) => listener.close(0)))
+      await stored?.close()
     },
   }
 }
 
-export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen'> & {
+export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen' | 'directory'> & {
+  /** Called once the log is open, with a text that identifies it. By default nothing is known about the peers' logs. */
+  readonly loadPeerLogs?: ((owner: string) => PeerLogs | undefined) | undefined
   readonly network: PeerNetwork
   readonly tls?: PeerTls | undefined
 }
@@ -69,9 +84,10 @@ export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen'> & {
 export type StreamPeers = Peers & Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
 
 export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
-  const { network, tls, members = [], say, silenceTimeoutMs = 3000 } = options
+  const { network, tls, members = [], configured = { own: [], all: [] }, loadPeerLogs, say, silenceTimeoutMs = 3000 } = options
   const inbox: PeerMessage[] = []
   let known: { readonly view: MembershipView; readonly status: () => MemberStatus } | undefined
+  let peerLogs = new PeerLogs()
   let onMessage = (): void => undefined
 
   const view = (): MembershipView | undefined => known?.view
@@ -83,17 +99,24 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
     // The leader may be a member that this one's log does not list yet. Its own handshake then gives its URLs.
     urlsOf: (member) =>
       [...(view()?.members ?? []), ...members].find(({ id }) => id === member)?.peerUrls ?? incoming.urlsOf(member),
-    isLogEmpty: () => (known?.status().lastIndex ?? 0) <= 1,
+    unlistedUrlsOf: (member) => {
+      if (known === undefined) return []
+      if (member === known.view.self) return configured.own
+      return [...incoming.urlsOf(member), ...configuredPeerUrls(known.view, configured)]
+    },
+    status: () => known?.status() ?? { term: 0, lastIndex: 0 },
     network,
     tls,
     silenceTimeoutMs,
     deliver,
   })
-  const incoming = new IncomingStreams({ network, view, outgoing, deliver, say })
+  const incoming = new IncomingStreams({ network, view, logs: () => peerLogs, outgoing, deliver, say })
 
   const problems = (): Findings => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
-    return Object.fromEntries([['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined))
+    const found = Object.fromEntries([['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined))
+    if (known === undefined || known.status().leader !== undefined || Object.keys(found).length === 0) return found
+    return hasMoved(known.view, configured) ? { ...found, ...movedFindings(known.view, configured) } : found
   }
 
   const answer = (path: string) => {
@@ -115,7 +138,9 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
       onMessage = callback
     },
     know: (view, status) => {
+      if (known === undefined) peerLogs = loadPeerLogs?.(`${view.self} ${view.log?.incarnation}`) ?? peerLogs
       known = { view, status }
+      peerLogs.forget(view.removed)
       incoming.recheck(view)
       for (const { id } of view.members) if (id !== view.self) outgoing.connect(id)
     },

@@ -1,9 +1,10 @@
 /**
- * Decides when to believe other members that refuse this one as removed. A removed member often cannot learn it from its
+ * Decides when to believe other members that refuse this one as removed, or as having lost its log. A removed member often cannot learn it from its
  * log, because the leader stops replicating to it. But a learner, or a member that was started with a forced new cluster,
  * must not be able to shut down a healthy majority.
  */
 import type { MemberId } from '@cluster/raft'
+import type { Findings } from '../problems.ts'
 
 export type ClusterSituation = {
   /** Empty for a member that is joining and has no configuration yet. */
@@ -12,7 +13,7 @@ export type ClusterSituation = {
   readonly isInWorkingCluster: boolean
 }
 
-export class RemovalClaims {
+export class ExclusionClaims {
   readonly #claimants = new Set<MemberId>()
 
   /** Records a claim. Returns true if this member should shut down. Peers repeat their claim at each connection attempt. */
@@ -24,3 +25,8 @@ export class RemovalClaims {
     return !isInWorkingCluster || 2 * remaining.length <= voters.length
   }
 }
+
+/** The problem of a member without a leader whose removal is claimed by a learner, which may have been promoted since. */
+export const unverifiedRemoval = (from: MemberId): Findings => ({
+  removed: `this member may have been removed: member ${from} says so, but is no voter in this member's log; look at the member list there, and stop this member if it is missing`,
+})

@@ -1,0 +1,33 @@
+/**
+ * Where to dial the other members. The member list can be changed only through a leader, so members that all have new
+ * addresses find each other by their settings instead. The handshake names the receiver, so a wrong guess is refused.
+ */
+import type { Findings } from '../problems.ts'
+import type { MembershipView } from './peers.ts'
+
+/** The peer URLs in this member's settings. */
+export type ConfiguredUrls = {
+  readonly own: readonly string[]
+  /** Those of all members. */
+  readonly all: readonly string[]
+}
+
+type MemberList = Pick<MembershipView, 'self' | 'members'>
+
+const ownListedUrls = ({ self, members }: MemberList): readonly string[] =>
+  members.find(({ id }) => id === self)?.peerUrls ?? []
+
+/** Whether the member list has none of the URLs that this member is configured with. */
+export function hasMoved(list: MemberList, { own }: ConfiguredUrls): boolean {
+  const listed = ownListedUrls(list)
+  return listed.length > 0 && own.length > 0 && !own.some((url) => listed.includes(url))
+}
+
+/** The configured URLs at which other members may be. None unless this member has moved: settings are often outdated. */
+export const configuredPeerUrls = (list: MemberList, configured: ConfiguredUrls): readonly string[] =>
+  hasMoved(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
+
+/** The problem of a member that has moved and reaches no leader. */
+export const movedFindings = (list: MemberList, { own }: ConfiguredUrls): Findings => ({
+  address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
+})

@@ -1,0 +1,53 @@
+/** Keeps `PeerLogs` in the data directory, so that it survives a restart of all members. Format: docs/formats/peer.md. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeFileAtomic } from '@cluster/fs'
+import { type ClaimedLog, PeerLogs } from './peer-logs.ts'
+
+export type StoredPeerLogs = {
+  readonly logs: PeerLogs
+  /** Writes pending changes. */
+  readonly close: () => Promise<void>
+}
+
+/** A new peer is saved at once. Terms and indexes wait this long, because they change with every write. */
+const saveDelayMs = 5000
+
+/**
+ * Call it while the log is open, which locks the directory.
+ *
+ * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore it.
+ */
+export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
+  const path = join(directory, '.peers')
+  let timer: NodeJS.Timeout | undefined
+  let saving = Promise.resolve()
+  const save = (): void => {
+    clearTimeout(timer)
+    timer = undefined
+    const text = `${JSON.stringify({ owner, peers: logs.all })}\n`
+    // A full disk must not stop the member. The file keeps an older state, which is still true.
+    saving = saving.then(() => writeFileAtomic(path, text, { mode: 0o600, fsync: true })).catch(() => undefined)
+  }
+  const logs: PeerLogs = new PeerLogs(readPeers(path, owner), (isNewPeer) => {
+    if (isNewPeer) save()
+    else timer ??= setTimeout(save, saveDelayMs).unref()
+  })
+  return {
+    logs,
+    close: () => {
+      if (timer !== undefined) save()
+      return saving
+    },
+  }
+}
+
+/** A missing or unreadable file counts as empty, because the peers show their logs again. */
+function readPeers(path: string, owner: string): Record<string, ClaimedLog> | undefined {
+  try {
+    const stored = JSON.parse(readFileSync(path, 'utf8'))
+    return stored.owner === owner ? stored.peers : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,42 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { PeerLogs } from './peer-logs.ts'
+import { openPeerLogs } from './peer-logs-file.ts'
+
+const first = { incarnation: 'aa', origin: '1', term: 1, index: 1 }
+const between = { from: 'b', to: 'a' }
+
+function takePart(logs: PeerLogs): PeerLogs {
+  logs.note({ type: 'append-accepted', ...between, term: 3, index: 50 }, first)
+  logs.note({ type: 'alive', ...between, applied: 40 }, first)
+  return logs
+}
+
+it.each([
+  ['a new log, however long', { incarnation: 'bb', origin: '2', term: 9, index: 99 }, true],
+  ['an earlier term', { origin: '2', term: 2, index: 50 }, true],
+  ['fewer entries than it had applied', { origin: '2', term: 3, index: 39 }, true],
+  ['a truncated tail', { origin: '2', term: 4, index: 40 }, false],
+  ['a delayed handshake of the same process', {}, false],
+])('a peer that comes back with %s (%j) has lost its log: %s', (_, claimed, isLost) => {
+  expect(takePart(new PeerLogs()).findLoss('b', { ...first, ...claimed }) !== undefined).toBe(isLost)
+})
+
+it('a founder that has neither voted nor stored entries may start again with a new log', () => {
+  const logs = new PeerLogs()
+  logs.note({ type: 'request-pre-vote', ...between, term: 2, lastIndex: 1, lastTerm: 1 }, first)
+  logs.note({ type: 'alive', ...between, applied: 1 }, first)
+  expect(logs.findLoss('b', { ...first, incarnation: 'bb', origin: '2' })).toBeUndefined()
+})
+
+it('the logs of the peers are known after a restart, but not to a new log in the same directory', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'peer-logs-'))
+  onTestFinished(() => rm(directory, { recursive: true }))
+  const before = openPeerLogs(directory, 'a 11')
+  takePart(before.logs)
+  await before.close()
+  expect(openPeerLogs(directory, 'a 11').logs.all).toEqual({ b: { ...first, term: 3, index: 40 } })
+  expect(openPeerLogs(directory, 'a 22').logs.all).toEqual({})
+})

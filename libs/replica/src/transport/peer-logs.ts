@@ -1,0 +1,71 @@
+/**
+ * What this member knows about the logs of its peers. Raft is safe only if a member never forgets a vote or an entry, so
+ * a peer that returns with another log, or with an older copy of its own, is refused before any of its messages counts.
+ */
+import type { MemberId } from '@cluster/raft'
+import type { PeerMessage } from './peers.ts'
+
+export type LogState = {
+  /** A random ID that the log got when it was created. */
+  readonly incarnation: string
+  readonly term: number
+  readonly index: number
+}
+
+/** The sender's current term and last index in a handshake. `origin` identifies its process. */
+export type ClaimedLog = LogState & { readonly origin: string }
+
+/** Whether `log` cannot be a later state of `earlier`. */
+export const hasLost = (log: LogState, earlier: LogState): boolean =>
+  log.incarnation !== earlier.incarnation || log.term < earlier.term || log.index < earlier.index
+
+export class PeerLogs {
+  /** The highest durable term and applied index that each peer has shown, and the process that showed them. */
+  readonly #known: Map<MemberId, ClaimedLog>
+  readonly #onChange: (isNewPeer: boolean) => void
+
+  constructor(stored: Readonly<Record<MemberId, ClaimedLog>> = {}, onChange = (_isNewPeer: boolean): void => undefined) {
+    this.#known = new Map(Object.entries(stored))
+    this.#onChange = onChange
+  }
+
+  get all(): Readonly<Record<MemberId, ClaimedLog>> {
+    return Object.fromEntries(this.#known)
+  }
+
+  /** The state that the peer's log had before, if the log that it now claims has lost some of it. */
+  findLoss(member: MemberId, claimed: ClaimedLog): LogState | undefined {
+    const known = this.#known.get(member)
+    // Messages of a running process can overtake the handshake of another of its streams.
+    return known !== undefined && known.origin !== claimed.origin && hasLost(claimed, known) ? known : undefined
+  }
+
+  /** Call it for each message of an accepted stream. A peer that has neither voted nor stored entries may start anew. */
+  note(message: PeerMessage, claimed: ClaimedLog): void {
+    switch (message.type) {
+      // Raft sends these only when their term is durable.
+      case 'request-vote':
+      case 'vote':
+      case 'append-accepted':
+        this.#raise(message.from, claimed, message.term, 0)
+        return
+      // Unlike an acknowledged entry, an applied one is never truncated. Entry 1 comes from the settings.
+      case 'alive':
+        if (message.applied !== undefined && message.applied > 1) this.#raise(message.from, claimed, 0, message.applied)
+        return
+      default:
+    }
+  }
+
+  forget(members: readonly MemberId[]): void {
+    for (const member of members) if (this.#known.delete(member)) this.#onChange(false)
+  }
+
+  #raise(member: MemberId, { incarnation, origin }: ClaimedLog, term: number, index: number): void {
+    const known = this.#known.get(member)
+    if (known !== undefined && term <= known.term && index <= known.index) return
+    const highest = { term: Math.max(term, known?.term ?? 0), index: Math.max(index, known?.index ?? 0) }
+    this.#known.set(member, { incarnation, origin, ...highest })
+    this.#onChange(known === undefined)
+  }
+}

@@ -1,0 +1,220 @@
+/** Mistakes of operators, made with real kvd processes: lost and copied disks, forced clusters, wrong addresses. */
+import { cpSync, readFileSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { freePort } from '@cluster/testing/support/free-port'
+import { expect, it, onTestFinished } from 'vitest'
+import { openPrograms, type Program } from './programs.ts'
+
+const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`
+const ask = (url: string, init?: RequestInit): Promise<string> => fetch(url, init).then((answer) => answer.text(), String)
+
+/** The members `n0`, `n1`, …, which are stopped when the test ends. The first `founderCount` found the cluster. */
+async function createMembers(founderCount: number) {
+  const programs = openPrograms()
+  onTestFinished(() => programs[Symbol.asyncDispose]())
+  const create = async (at: number) => {
+    const name = `n${at}`
+    const [url, peerUrl] = [await freeUrl(), await freeUrl()]
+    let program: Program | undefined
+    const member = {
+      name,
+      url,
+      peerUrl,
+      directory: join(programs.folder, name),
+      /** Starts the process, without waiting for it. */
+      spawn: (flags = ''): Program => {
+        const listed = all.slice(0, Math.max(founderCount, at + 1)).map((one) => `${one.name}=${one.peerUrl}`)
+        program = programs.start(`kvd --name ${name} --data-dir ${name} --initial-cluster ${listed.join()}
+          --listen-client-urls ${url} --advertise-client-urls ${url} --heartbeat-interval 50 --election-timeout 500
+          --listen-peer-urls ${member.peerUrl} --initial-advertise-peer-urls ${member.peerUrl} ${flags}`)
+        return program
+      },
+      start: async (flags = ''): Promise<Program> => {
+        const started = member.spawn(flags)
+        await expect.poll(started.said).toContain('listening for client requests')
+        return started
+      },
+      stop: async () => void (await program?.stop()),
+      wipe: () => rmSync(member.directory, { recursive: true }),
+      put: (key: string) => expect.poll(() => ask(`${url}/v2/keys/${key}?value=1`, { method: 'PUT' })).toContain('"set"'),
+      keys: async () => (await ask(`${url}/v2/keys?quorum=true&sorted=true`)).match(/(?<="key":"\/)\w+/g),
+      memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
+      add: (peerUrl: string, query = '') =>
+        ask(`${url}/v2/members${query}`, {
+          method: 'POST',
+          headers: { 'Content-Type': 'application/json' },
+          body: JSON.stringify({ peerURLs: [peerUrl] }),
+        }),
+    }
+    return member
+  }
+  const members = [await create(0), await create(1), await create(2)] as const
+  const all: readonly { readonly name: string; readonly peerUrl: string }[] = members
+  return members
+}
+
+type Member = Awaited<ReturnType<typeof createMembers>>[number]
+
+const startAll = (...members: readonly Member[]) => Promise.all(members.map((member) => member.start()))
+const stopAll = (...members: readonly Member[]) => Promise.all(members.map((member) => member.stop()))
+const joining = '--initial-cluster-state existing'
+const forced = '--force-new-cluster'
+
+async function grow(first: Member, added: Member): Promise<Program> {
+  expect(await first.add(added.peerUrl)).toContain(added.peerUrl)
+  return added.start(joining)
+}
+
+it('every founding, joined and restarted member logs the cluster version as etcd does', async () => {
+  const [a, b, c] = await createMembers(2)
+  const started = [...(await startAll(a, b)), await grow(a, c)]
+  await c.stop()
+  started.push(await c.start(joining))
+  for (const { said } of started) expect(said()).toMatch(/ N \| etcdserver: set the initial cluster version to 2\.3\n/)
+  await c.stop()
+  const fromSnapshot = await c.start(`${joining} --snapshot-count 2`)
+  expect(fromSnapshot.said().match(/. \| .*cluster version.*/g)).toEqual([
+    'I | etcdserver: set the cluster version to 2.3 from store',
+  ])
+})
+
+it('the first member of a grown cluster ends when it comes back with an empty disk, and the others keep the data', async () => {
+  const [a, b, c] = await createMembers(1)
+  await a.start()
+  await a.put('old')
+  await grow(a, b)
+  await grow(a, c)
+  await a.stop()
+  a.wipe()
+  const emptied = a.spawn()
+  expect(await emptied.ended).toBe(1)
+  expect(emptied.said()).toMatch(/came back with an empty data directory|data directory is empty/)
+  await b.put('new')
+  await expect.poll(c.keys).toEqual(['new', 'old'])
+})
+
+it('two emptied members that found the cluster anew do not touch the data of the third', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await c.put('old')
+  await stopAll(a, b, c)
+  for (const member of [a, b]) member.wipe()
+  await startAll(a, b)
+  await a.put('new')
+  await expect.poll(c.spawn().said).toMatch(/was founded anew.*keep its directory/)
+  await stopAll(a, b, c)
+  await c.start(forced)
+  expect(await c.keys()).toEqual(['old'])
+})
+
+it('a member with an older copy of its disk gets no vote after a restart of all, so no write is lost', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await b.stop()
+  cpSync(b.directory, `${b.directory}.copy`, { recursive: true })
+  await b.start()
+  // Waits until c has seen the new entries of b, and saved that.
+  const seen = (): number => Math.min(...[...readFileSync(join(c.directory, '.peers'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) => Number(index)))
+  const { lastIndex } = JSON.parse(await ask(`${b.peerUrl}/status`))
+  await expect.poll(seen).toBeGreaterThanOrEqual(lastIndex)
+  await c.stop()
+  await a.put('acknowledged')
+  await stopAll(a, b)
+  b.wipe()
+  cpSync(`${b.directory}.copy`, b.directory, { recursive: true })
+  // Together these two would be a majority without the write.
+  const [witness, setBack] = [c.spawn(), b.spawn()]
+  expect(await setBack.ended).toBe(1)
+  expect(setBack.said()).toMatch(/empty or too old[^]*move \S+ aside/)
+  await expect.poll(witness.said).toContain('came back with an older copy of its data directory')
+  await a.start()
+  await expect.poll(c.keys).toEqual(['acknowledged'])
+})
+
+it('a web server that answers 410 at the URL of a learner ends no member', async () => {
+  const [a] = await createMembers(1)
+  const member = await a.start()
+  const gone = createServer((_, response) => response.writeHead(410).end('Gone'))
+  const port = await freePort()
+  gone.listen(port, '127.0.0.1')
+  onTestFinished(() => void gone.close().closeAllConnections())
+  await a.add(`http://127.0.0.1:${port}`, '?learner=true')
+  await expect.poll(member.said).toContain('answers: Gone')
+  await a.put('after')
+  expect(member.hasEnded()).toBe(false)
+})
+
+it('--force-new-cluster is refused while the others have a leader, and ignored after it has acted', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await a.stop()
+  await b.put('meanwhile')
+  const refused = a.spawn(forced)
+  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('the old one still works')])
+  await stopAll(b, c)
+  expect((await b.start(forced)).said()).toMatch(/forcing a new cluster of this member alone dropped="?\w+, \w+/)
+  c.wipe()
+  await grow(b, c)
+  await b.stop()
+  await c.stop()
+  // The flag is still in the settings, and the other member is down.
+  await expect.poll(b.spawn(forced).said).toContain('acts only once')
+  await c.start()
+  await expect.poll(c.keys).toEqual(['meanwhile'])
+  expect(await c.memberCount()).toBe(2)
+})
+
+it('--force-new-cluster is not undone by an uncommitted addition, and works on a removed member', async () => {
+  const [a, b, c] = await createMembers(2)
+  const [first] = await startAll(a, b)
+  const idOf = async ({ url }: Member): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id
+  await ask(`${a.url}/v2/members/${await idOf(a)}`, { method: 'DELETE' })
+  expect(await first?.ended).toBe(0)
+  await b.put('kept')
+  // With c added and never started, b has no majority for the next addition.
+  await b.add(c.peerUrl)
+  void b.add(await freeUrl())
+  await ask(`${b.peerUrl}/status`)
+  await b.stop()
+  for (const member of [a, b]) {
+    for (const flags of [forced, '']) {
+      await member.start(flags)
+      await member.put('after')
+      expect(await member.memberCount()).toBe(1)
+      await member.stop()
+    }
+  }
+})
+
+it('members with new addresses say so while they wait, and find each other by their settings', async () => {
+  const [a, b] = await createMembers(2)
+  await startAll(a, b)
+  await a.put('kept')
+  await stopAll(a, b)
+  for (const member of [a, b]) member.peerUrl = await freeUrl()
+  const waiting = a.spawn()
+  await expect.poll(waiting.said).toMatch(/this member has a new address.*list the new peer URLs of all members/)
+  await b.start()
+  await expect.poll(b.keys).toEqual(['kept'])
+  await expect.poll(waiting.said).toContain(`it answers at ${b.peerUrl}`)
+})
+
+it('a removed member that reaches only a member that it knows as a learner reports that it may have been removed', async () => {
+  const [a, b, c] = await createMembers(2)
+  await startAll(a, b)
+  const { id } = JSON.parse(await ask(`${a.url}/v2/stats/self`))
+  await a.add(c.peerUrl, '?learner=true')
+  await expect.poll(b.memberCount).toBe(3)
+  await stopAll(a)
+  cpSync(a.directory, `${a.directory}.copy`, { recursive: true })
+  await a.start()
+  await c.start(joining)
+  await expect.poll(async () => JSON.parse(await ask(`${c.peerUrl}/status`)).voters).toHaveLength(3)
+  await a.stop()
+  await expect.poll(() => ask(`${c.url}/v2/members/${id}`, { method: 'DELETE' })).toMatch(/^$|permanently removed/)
+  await b.stop()
+  a.wipe()
+  cpSync(`${a.directory}.copy`, a.directory, { recursive: true })
+  await expect.poll(a.spawn().said).toContain('this member may have been removed')
+})
