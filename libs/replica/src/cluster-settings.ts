@@ -63,7 +63,11 @@ export function resolveSettings({
     // Founders with different lists get different ids, and refuse each other.
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
     founding: joins === undefined ? encodeFounders(listed) : null,
-    peerPort: { listen: [{ address, tls }], members: listed, configured: { own: [url], all: all.map((member) => member.url) } },
+    peerPort: {
+      listen: [{ address, tls }],
+      members: listed,
+      configured: { own: [url], all: all.map((member) => member.url) },
+    },
   }
 }
 

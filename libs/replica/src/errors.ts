@@ -78,7 +78,9 @@ const lostLog = (memberId: string, directory: string): ReplicaError =>
   new ReplicaError(
     'replica/lost-log',
     `member ${memberId} was part of this cluster before, and its data directory is empty or too old: it has forgotten votes and entries`,
-    { hint: `start it with its latest data directory; if that is lost, move ${directory} aside, remove member ${memberId}, and add a member with another id` },
+    {
+      hint: `start it with its latest data directory; if that is lost, move ${directory} aside, remove member ${memberId}, and add a member with another id`,
+    },
   )
 
 /** After a forced new cluster, this member may hold committed writes that the other members lack. */

@@ -110,7 +110,9 @@ it('all members get new addresses at once', async () => {
   await Promise.all([a, b, c].map((machine) => on(machine, 'systemctl stop kvd')))
   const moved = async (machine: Machine) => ({ ...machine, peerUrl: `http://127.0.0.1:${await freePort()}` })
   ;[a, b, c] = await Promise.all([moved(a), moved(b), moved(c)])
-  const cluster = { CLUSTER: `ETCD_INITIAL_CLUSTER=${[a, b, c].map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}` }
+  const cluster = {
+    CLUSTER: `ETCD_INITIAL_CLUSTER=${[a, b, c].map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`,
+  }
   await Promise.all([a, b, c].map((machine) => on(machine, step('settings') + step('readdress'), cluster)))
   await expectCluster(a, b, c)
 })

@@ -7,7 +7,8 @@ import { expect, it, onTestFinished } from 'vitest'
 import { openPrograms, type Program } from './programs.ts'
 
 const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`
-const ask = (url: string, init?: RequestInit): Promise<string> => fetch(url, init).then((answer) => answer.text(), String)
+const ask = (url: string, init?: RequestInit): Promise<string> =>
+  fetch(url, init).then((answer) => answer.text(), String)
 
 /** The members `n0`, `n1`, …, which are stopped when the test ends. The first `founderCount` found the cluster. */
 async function createMembers(founderCount: number) {
@@ -37,8 +38,10 @@ async function createMembers(founderCount: number) {
       },
       stop: async () => void (await program?.stop()),
       wipe: () => rmSync(member.directory, { recursive: true }),
-      put: (key: string) => expect.poll(() => ask(`${url}/v2/keys/${key}?value=1`, { method: 'PUT' })).toContain('"set"'),
+      put: (key: string) =>
+        expect.poll(() => ask(`${url}/v2/keys/${key}?value=1`, { method: 'PUT' })).toContain('"set"'),
       keys: async () => (await ask(`${url}/v2/keys?quorum=true&sorted=true`)).match(/(?<="key":"\/)\w+/g),
+      status: async (): Promise<{ lastIndex: number; voters: string[] }> => JSON.parse(await ask(`${member.peerUrl}/status`)),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
       add: (peerUrl: string, query = '') =>
         ask(`${url}/v2/members${query}`, {
@@ -115,8 +118,13 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
   cpSync(b.directory, `${b.directory}.copy`, { recursive: true })
   await b.start()
   // Waits until c has seen the new entries of b, and saved that.
-  const seen = (): number => Math.min(...[...readFileSync(join(c.directory, '.peers'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) => Number(index)))
-  const { lastIndex } = JSON.parse(await ask(`${b.peerUrl}/status`))
+  const seen = (): number =>
+    Math.min(
+      ...[...readFileSync(join(c.directory, '.peers'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) =>
+        Number(index),
+      ),
+    )
+  const { lastIndex } = await b.status()
   await expect.poll(seen).toBeGreaterThanOrEqual(lastIndex)
   await c.stop()
   await a.put('acknowledged')
@@ -126,7 +134,7 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
   // Together these two would be a majority without the write.
   const [witness, setBack] = [c.spawn(), b.spawn()]
   expect(await setBack.ended).toBe(1)
-  expect(setBack.said()).toMatch(/empty or too old[^]*move \S+ aside/)
+  expect(setBack.said()).toMatch(/empty or too old.*move \S+ aside/s)
   await expect.poll(witness.said).toContain('came back with an older copy of its data directory')
   await a.start()
   await expect.poll(c.keys).toEqual(['acknowledged'])
@@ -172,10 +180,13 @@ it('--force-new-cluster is not undone by an uncommitted addition, and works on a
   await ask(`${a.url}/v2/members/${await idOf(a)}`, { method: 'DELETE' })
   expect(await first?.ended).toBe(0)
   await b.put('kept')
-  // With c added and never started, b has no majority for the next addition.
+  await b.stop()
+  // With c added and never started, b has no majority for the next addition. The long timeout keeps it leading.
+  await b.start('--election-timeout 50000')
   await b.add(c.peerUrl)
+  const { lastIndex } = await b.status()
   void b.add(await freeUrl())
-  await ask(`${b.peerUrl}/status`)
+  await expect.poll(async () => (await b.status()).lastIndex).toBeGreaterThan(lastIndex)
   await b.stop()
   for (const member of [a, b]) {
     for (const flags of [forced, '']) {
@@ -210,7 +221,7 @@ it('a removed member that reaches only a member that it knows as a learner repor
   cpSync(a.directory, `${a.directory}.copy`, { recursive: true })
   await a.start()
   await c.start(joining)
-  await expect.poll(async () => JSON.parse(await ask(`${c.peerUrl}/status`)).voters).toHaveLength(3)
+  await expect.poll(async () => (await c.status()).voters).toHaveLength(3)
   await a.stop()
   await expect.poll(() => ask(`${c.url}/v2/members/${id}`, { method: 'DELETE' })).toMatch(/^$|permanently removed/)
   await b.stop()

@@ -216,7 +216,8 @@ export class RaftDriver {
     const isCertain = why === 'refounded' || (why === 'lost-log' && lastIndex <= 1)
     if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
       toApply.send({ type: 'excluded', why })
-    else if (why === 'removed' && !isInWorkingCluster) toApply.send({ type: 'findings', findings: unverifiedRemoval(from) })
+    else if (why === 'removed' && !isInWorkingCluster)
+      toApply.send({ type: 'findings', findings: unverifiedRemoval(from) })
   }
 
   #readApply(): boolean {
@@ -247,7 +248,8 @@ export class RaftDriver {
         return
       case 'health':
         this.#health.problems = message.problems
-        for (const to of this.#membership.others) peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
+        for (const to of this.#membership.others)
+          peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
         // A single member has no ticks to trigger the report.
         if (this.#membership.isAlone) this.#health.report()
         return

@@ -52,7 +52,11 @@ function parseLogState(text: string): LogState | undefined {
 }
 
 /** The receiver's decision: returns why the stream is refused, or undefined to accept it. */
-export function checkHandshake(headers: FrameHeaders, view: MembershipView, logs: Pick<PeerLogs, 'findLoss'>): Refusal | undefined {
+export function checkHandshake(
+  headers: FrameHeaders,
+  view: MembershipView,
+  logs: Pick<PeerLogs, 'findLoss'>,
+): Refusal | undefined {
   const { self, clusterId } = view
   const from = String(headers['x-from'])
   if (headers['x-cluster'] !== clusterId) {
@@ -92,7 +96,10 @@ export function checkHandshake(headers: FrameHeaders, view: MembershipView, logs
   return {
     status: lostLog.status,
     reason: `${lostLog.reason}${earlierLogPrefix}${known.incarnation} ${known.term} ${known.index}`,
-    problem: headers['x-log'] === 'empty' ? emptied : cameBack(isOlderCopy ? 'an older copy of its data directory' : 'another data directory'),
+    problem:
+      headers['x-log'] === 'empty'
+        ? emptied
+        : cameBack(isOlderCopy ? 'an older copy of its data directory' : 'another data directory'),
   }
 }
 

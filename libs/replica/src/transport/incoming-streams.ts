@@ -4,8 +4,8 @@ import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { checkHandshake, claimedLogOf, compareIncarnations, type Refusal } from './handshake.ts'
 import type { OutgoingStreams } from './outgoing-streams.ts'
-import type { PeerNetwork } from './peer-network.ts'
 import type { ClaimedLog, PeerLogs } from './peer-logs.ts'
+import type { PeerNetwork } from './peer-network.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
 
@@ -19,7 +19,12 @@ export type IncomingStreamsOptions = {
   readonly say: (text: string) => void
 }
 
-type Stream = { readonly from: MemberId; readonly headers: FrameHeaders; readonly log: ClaimedLog | undefined; readonly close: () => void }
+type Stream = {
+  readonly from: MemberId
+  readonly headers: FrameHeaders
+  readonly log: ClaimedLog | undefined
+  readonly close: () => void
+}
 
 /** How long the status shows that a peer was refused. */
 const refusalShownMs = 5000

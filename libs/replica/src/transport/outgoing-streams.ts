@@ -173,7 +173,13 @@ export class OutgoingStreams {
     const { tls, urlsOf, unlistedUrlsOf, status, deliver } = this.#options
     const { to, channel } = stream
     const isLogEmpty = status().lastIndex <= 1
-    const ownLog = () => view.log && { incarnation: view.log.incarnation, origin: view.log.origin.toString(16), term: status().term, index: status().lastIndex }
+    const ownLog = () =>
+      view.log && {
+        incarnation: view.log.incarnation,
+        origin: view.log.origin.toString(16),
+        term: status().term,
+        index: status().lastIndex,
+      }
     const log = ownLog()
     let sender: FrameSender | undefined
     const opened = await openInCommonVersion(this.#options.network, {

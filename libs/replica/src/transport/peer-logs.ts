@@ -24,7 +24,10 @@ export class PeerLogs {
   readonly #known: Map<MemberId, ClaimedLog>
   readonly #onChange: (isNewPeer: boolean) => void
 
-  constructor(stored: Readonly<Record<MemberId, ClaimedLog>> = {}, onChange = (_isNewPeer: boolean): void => undefined) {
+  constructor(
+    stored: Readonly<Record<MemberId, ClaimedLog>> = {},
+    onChange = (_isNewPeer: boolean): void => undefined,
+  ) {
     this.#known = new Map(Object.entries(stored))
     this.#onChange = onChange
   }

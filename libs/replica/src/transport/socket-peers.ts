@@ -14,9 +14,9 @@ import { type ConfiguredUrls, configuredPeerUrls, hasMoved, movedFindings } from
 import { protocol } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
 import { OutgoingStreams } from './outgoing-streams.ts'
-import type { PeerNetwork } from './peer-network.ts'
 import { PeerLogs } from './peer-logs.ts'
 import { openPeerLogs, type StoredPeerLogs } from './peer-logs-file.ts'
+import type { PeerNetwork } from './peer-network.ts'
 import type { MemberStatus, MembershipView, PeerMessage, Peers } from './peers.ts'
 
 export type SocketPeersOptions = {
@@ -84,7 +84,15 @@ export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen' | 'directory'
 export type StreamPeers = Peers & Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
 
 export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
-  const { network, tls, members = [], configured = { own: [], all: [] }, loadPeerLogs, say, silenceTimeoutMs = 3000 } = options
+  const {
+    network,
+    tls,
+    members = [],
+    configured = { own: [], all: [] },
+    loadPeerLogs,
+    say,
+    silenceTimeoutMs = 3000,
+  } = options
   const inbox: PeerMessage[] = []
   let known: { readonly view: MembershipView; readonly status: () => MemberStatus } | undefined
   let peerLogs = new PeerLogs()
@@ -114,7 +122,9 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
 
   const problems = (): Findings => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
-    const found = Object.fromEntries([['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined))
+    const found = Object.fromEntries(
+      [['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined),
+    )
     if (known === undefined || known.status().leader !== undefined || Object.keys(found).length === 0) return found
     return hasMoved(known.view, configured) ? { ...found, ...movedFindings(known.view, configured) } : found
   }
