@@ -41,7 +41,8 @@ async function createMembers(founderCount: number) {
       put: (key: string) =>
         expect.poll(() => ask(`${url}/v2/keys/${key}?value=1`, { method: 'PUT' })).toContain('"set"'),
       keys: async () => (await ask(`${url}/v2/keys?quorum=true&sorted=true`)).match(/(?<="key":"\/)\w+/g),
-      status: async (): Promise<{ lastIndex: number; voters: string[] }> => JSON.parse(await ask(`${member.peerUrl}/status`)),
+      status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
+        JSON.parse(await ask(`${member.peerUrl}/status`)),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
       add: (peerUrl: string, query = '') =>
         ask(`${url}/v2/members${query}`, {
