@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream'
 export interface FrameSender {
   /**
    * Sends the pieces as one frame. Returns false, and sends nothing, if the stream is closed or its write buffer is
-   * full.
+   * full. The pieces must not change before the next tick.
    */
   readonly send: (pieces: readonly Uint8Array[]) => boolean
   readonly close: () => void
@@ -14,29 +14,32 @@ export interface FrameSender {
 /** Frames are dropped while more than this is buffered, because the receiver is not reading. */
 const waitingBytesMax = 64 * 1024 * 1024
 const lengthBytes = 4
-const noLength = Buffer.alloc(lengthBytes)
 /** The largest initial buffer for a frame that arrives in several reads. */
 const firstBytes = 1024 * 1024
 
 export function createFrameSender(socket: Duplex): FrameSender {
-  let isCorked = false
-  const uncork = (): void => {
-    isCorked = false
-    socket.uncork()
+  /** The frames of this tick. They go out in one write, because one copy costs less than a write for each piece. */
+  let queued: Uint8Array[] = []
+  let queuedBytes = 0
+  const flush = (): void => {
+    const bytes = Buffer.concat(queued, queuedBytes)
+    queued = []
+    queuedBytes = 0
+    if (socket.writable) socket.write(bytes)
   }
   return {
     send: (pieces) => {
-      if (socket.destroyed || !socket.writable || socket.writableLength > waitingBytesMax) return false
-      // Cork the socket, so that the frames of one tick go out in one write.
-      if (!isCorked) {
-        isCorked = true
-        socket.cork()
-        process.nextTick(uncork)
+      if (socket.destroyed || !socket.writable || socket.writableLength + queuedBytes > waitingBytesMax) return false
+      if (queued.length === 0) process.nextTick(flush)
+      const length = Buffer.allocUnsafe(lengthBytes)
+      queued.push(length)
+      let frameBytes = 0
+      for (const piece of pieces) {
+        queued.push(piece)
+        frameBytes += piece.length
       }
-      // One copy costs less than a write for each piece.
-      const frame = Buffer.concat([noLength, ...pieces])
-      frame.writeUInt32LE(frame.length - lengthBytes)
-      socket.write(frame)
+      length.writeUInt32LE(frameBytes)
+      queuedBytes += lengthBytes + frameBytes
       return true
     },
     close: () => {
