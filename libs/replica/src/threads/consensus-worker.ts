@@ -4,9 +4,9 @@ import { createConsensusPart } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
 import { noPeers } from '../transport/peers.ts'
 import { openSocketPeers, type SocketPeersOptions } from '../transport/socket-peers.ts'
-import type { Part } from './part.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
-import { createWake, sleep, sleepAsync } from './wake.ts'
+import { runPart, runPartOnEventLoop } from './run-part.ts'
+import { createWake } from './wake.ts'
 
 export type ConsensusWorkerData = {
   readonly role: 'consensus'
@@ -46,42 +46,9 @@ export async function runConsensusWorker(
     runPart(part, memory.consensusWord)
     return
   }
-  peers.onMessage(createWake(memory.consensusWord).signal)
   try {
-    await runPartBesideEvents(part, memory.consensusWord)
+    await runPartOnEventLoop(part, memory.consensusWord, peers.onMessage)
   } finally {
     await peers.close()
-  }
-}
-
-/** Runs a part in its own thread, and sleeps whenever the part has no work. */
-export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
-  const word = new Int32Array(wordMemory)
-  while (!part.isOver) {
-    if (!part.step()) sleep(word, part.hasWork, part.sleepMs())
-  }
-}
-
-/** After this many consecutive steps the thread yields to its event loop. */
-const stepsPerTurn = 16
-/** The resolution of the part's timers. */
-const timerMs = 20
-
-/** As `runPart`, in a thread that also has sockets. */
-async function runPartBesideEvents(part: Part, wordMemory: SharedArrayBuffer): Promise<void> {
-  const word = new Int32Array(wordMemory)
-  const timer = setInterval(createWake(wordMemory).signal, timerMs)
-  try {
-    while (!part.isOver) {
-      let steps = 0
-      while (steps < stepsPerTurn && part.step()) steps += 1
-      const isBusy = steps === stepsPerTurn
-      await new Promise<void>((resolve) => {
-        if (isBusy) setImmediate(resolve)
-        else sleepAsync(word, part.hasWork, resolve)
-      })
-    }
-  } finally {
-    clearInterval(timer)
   }
 }

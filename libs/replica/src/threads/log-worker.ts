@@ -1,9 +1,9 @@
 /** The log part in its own thread: opens the log, writes synchronously, and closes it at the end. */
 import { randomBytes } from 'node:crypto'
 import { createNodeDisk, openLog } from '@cluster/wal'
-import { runPart } from './consensus-worker.ts'
 import { createLogPart } from './log-part.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
+import { runPart } from './run-part.ts'
 import { createWake } from './wake.ts'
 
 export type LogWorkerData = {

@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest'
+import type { Part } from './part.ts'
+import { runPartOnEventLoop } from './run-part.ts'
+import { createWake, createWakeMemory } from './wake.ts'
+
+/** Runs a part whose work is a queue of callbacks. `sleepMs` is an hour, so a lost wake-up makes the test time out. */
+function start(overrides: Partial<Part> = {}) {
+  const queue: (() => void)[] = []
+  const memory = createWakeMemory()
+  let isOver = false
+  let notifyInput = (): void => undefined
+  const part: Part = {
+    step: () => {
+      const work = queue.shift()
+      work?.()
+      return work !== undefined
+    },
+    hasWork: () => queue.length > 0,
+    sleepMs: () => 3_600_000,
+    ...overrides,
+    get isOver() {
+      return isOver
+    },
+  }
+  const ended = runPartOnEventLoop(part, memory, (callback) => {
+    notifyInput = callback
+  })
+  const finish = (): void => {
+    isOver = true
+  }
+  return { queue, ended, finish, notifyInput, signal: createWake(memory).signal }
+}
+
+describe('runPartOnEventLoop', () => {
+  it('steps for signals and for socket input, in any order', async () => {
+    const { queue, ended, finish, notifyInput, signal } = start()
+    for (const wake of [signal, notifyInput, notifyInput, signal, signal]) {
+      await new Promise<void>((resolve) => {
+        queue.push(resolve)
+        wake()
+      })
+    }
+    queue.push(finish)
+    signal()
+    await expect(ended).resolves.toBeUndefined()
+  })
+
+  it('keeps a deadline that is earlier than the one it already waits for', async () => {
+    let sleepMs = 3_600_000
+    const { queue, ended, finish, notifyInput } = start({ sleepMs: () => sleepMs })
+    await new Promise<void>((resolve) => {
+      queue.push(resolve)
+      sleepMs = 1
+      notifyInput()
+    })
+    queue.push(finish)
+    await expect(ended).resolves.toBeUndefined()
+  })
+
+  it.each([100, Number.POSITIVE_INFINITY])(
+    'lets the event loop run while work never ends (sleepMs %d)',
+    async (sleepMs) => {
+      const { ended, finish } = start({ step: () => true, sleepMs: () => sleepMs })
+      setImmediate(finish)
+      await expect(ended).resolves.toBeUndefined()
+    },
+  )
+
+  it('rejects with the error of a step', async () => {
+    const { queue, ended, notifyInput } = start()
+    queue.push(() => {
+      throw new Error('broken')
+    })
+    notifyInput()
+    await expect(ended).rejects.toThrow('broken')
+  })
+})
