@@ -97,7 +97,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       recovery.hasWork ||
       ((driver?.isAccepting ?? true) && fromApply.reader.hasNext()) ||
       log.hasDurable,
-    sleepMs: () => driver?.msUntilTick ?? Number.POSITIVE_INFINITY,
+    sleepMs: () => driver?.sleepMs ?? Number.POSITIVE_INFINITY,
     get isOver() {
       return (recovery.isLogClosed && toApply.isEmpty) || isStopped()
     },

@@ -5,6 +5,7 @@ import type { ApplyToConsensus, ConsensusToApply, LogPosition } from '../threads
 import type { Outbox } from '../threads/outbox.ts'
 import { type MessageReceiver, recordKind } from '../threads/records.ts'
 import type { Exclusion, MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
+import { CommitBatching } from './commit-batching.ts'
 import { CommitFeed } from './commit-feed.ts'
 import type { ConsensusContext } from './context.ts'
 import { ExclusionClaims, unverifiedRemoval } from './exclusion-claims.ts'
@@ -47,6 +48,7 @@ export class RaftDriver {
   readonly #membership: Membership
   readonly #forwarding: Forwarding
   readonly #commits: CommitFeed
+  readonly #commitBatching: CommitBatching
   readonly #snapshotReceiver: SnapshotReceiver
   readonly #snapshotSender: SnapshotSender
   readonly #health: ConsensusHealth
@@ -84,6 +86,7 @@ export class RaftDriver {
     this.#membership = membership
     this.#forwarding = forwarding
     this.#commits = new CommitFeed(context, { toApply, forwarding, retained, appliedIndex: applied.index, recentMax })
+    this.#commitBatching = new CommitBatching(context.send, monotonicMs)
     this.#snapshotReceiver = new SnapshotReceiver(context)
     this.#snapshotSender = new SnapshotSender(context, retained)
     this.#health = new ConsensusHealth(context, timing, () => ({
@@ -106,8 +109,13 @@ export class RaftDriver {
     return this.#shutdown === undefined && !this.#options.log.isBackedUp
   }
 
+  /** The time until `step` has work even without input. */
+  get sleepMs(): number {
+    return Math.min(this.#msUntilTick, this.#commitBatching.msUntilDue)
+  }
+
   /** Infinite for the leader of a one-member cluster, which has no timeouts. */
-  get msUntilTick(): number {
+  get #msUntilTick(): number {
     if (this.#membership.isAlone && this.#raft.role.kind === 'leader') return Number.POSITIVE_INFINITY
     return Math.max(0, this.#nextTickMs - this.#options.monotonicMs())
   }
@@ -124,11 +132,12 @@ export class RaftDriver {
       toApply.send({ type: 'caught-up', electionMs: timing.electionMs })
     if (this.#reads.poll(this.#commits.appliedIndex)) toApply.send({ type: 'read-ready' })
     worked = this.#handleReadys() || worked
+    this.#commitBatching.sendDue()
     return this.#closeLogIfDue() || worked
   }
 
   #tick(): boolean {
-    if (this.msUntilTick > 0) return false
+    if (this.#msUntilTick > 0) return false
     const { peers, timing, monotonicMs } = this.#options
     const timeoutNow = this.#elections.tick(this.#raft)
     if (timeoutNow !== undefined) peers.send(timeoutNow)
@@ -156,6 +165,7 @@ export class RaftDriver {
     const { toApply, monotonicMs } = this.#options
     const { from } = message
     this.#health.noteHeard(from)
+    if (message.type === 'proposals' || message.type === 'forward-read') this.#commitBatching.noteClient(from)
     switch (message.type) {
       case 'proposals':
         if (toApply.waitingBytes <= applyBacklogBytesMax) this.#forwarding.accept(message)
@@ -324,7 +334,8 @@ export class RaftDriver {
     for (const message of sendNow) {
       if (message.type === 'heartbeat') this.#health.heartbeats.noteSent(message.to, message.round, monotonicMs())
       if (message.type === 'install-snapshot') this.#snapshotSender.noteOffered(message.to)
-      peers.send(message)
+      if (message.type === 'append-entries') this.#commitBatching.sendAppend(message)
+      else peers.send(message)
     }
     if (persist.snapshot !== undefined) {
       this.#commits.install(persist.snapshot)
