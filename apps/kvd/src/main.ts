@@ -18,6 +18,7 @@ import { composeKvd } from './compose.ts'
 import { configOf, type KvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'
 import { readFlags } from './flags.ts'
+import { optimizeEarlier } from './v8-tuning.ts'
 import { versionText } from './version.ts'
 
 type KvdLog = Logger & Pick<EtcdLogger, 'say' | 'setDebug'>
@@ -151,6 +152,7 @@ async function serve(
   if ('replica' in server) announce(config, server, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
   for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
+  optimizeEarlier()
   await notifier.ready()
   await Promise.race([stopped, failed])
   log.say('N', `osutil: received ${signalTexts[host.askedBy() ?? ''] ?? 'terminated'} signal, shutting down...`)
