@@ -29,6 +29,7 @@ kv         kvd and etcd 3.4 in turns: durable writes and reads through the v2 AP
   --watchers N    watchers in the part "watchers" (10000)
   --tls           clients connect over TLS; not with --members
   --members N     clusters of N members; clients connect to the leader (1). "million" needs 1, "failover" 3 or more
+  --baseline DIR  compare with the kvd of another built checkout instead of etcd
 steady     three kvd with many keys at 80 % of their highest load: is there an election?
   --minutes N     (10)
   --keys N, --connections N   as above
@@ -85,7 +86,7 @@ type Bench = {
   readonly parts: readonly string[]
   readonly run: (
     only: readonly string[],
-    numbers: Numbers & { readonly isSecure: boolean },
+    numbers: Numbers & { readonly isSecure: boolean; readonly baseline: string | undefined },
     context: BenchContext,
   ) => string | Promise<string>
 }
@@ -168,6 +169,7 @@ async function main(): Promise<number> {
       ttl: { type: 'string', default: '5' },
       members: { type: 'string', default: '1' },
       minutes: { type: 'string', default: '10' },
+      baseline: { type: 'string' },
       folder: { type: 'string' },
       tls: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
@@ -208,7 +210,7 @@ async function main(): Promise<number> {
   const root = fileURLToPath(new URL('../../../', import.meta.url))
   const body = await bench.run(
     values.only,
-    { ...numbers, isSecure: values.tls },
+    { ...numbers, isSecure: values.tls, baseline: values.baseline },
     {
       root,
       folder: values.folder ?? tmpdir(),

@@ -23,6 +23,8 @@ export type KvOptions = {
   readonly isSecure: boolean
   /** The number of members in each cluster. */
   readonly members: number
+  /** As in `peerCommands`. */
+  readonly baseline?: string | undefined
 }
 
 export const kvParts = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
@@ -41,7 +43,7 @@ const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
  */
 export async function benchKv(options: KvOptions, { root, folder, say }: BenchContext): Promise<string> {
   const sections: string[] = []
-  const commands = peerCommands(root, options)
+  const commands = peerCommands(root, options, options.baseline)
   const withPeers = async <Value>(work: (peers: readonly Peer[]) => Promise<Value>): Promise<Value> => {
     const base = mkdtempSync(join(folder, 'bench-kv-'))
     const peers: Peer[] = []
@@ -90,17 +92,14 @@ export async function benchKv(options: KvOptions, { root, folder, say }: BenchCo
     )
   }
   if (options.parts.includes('failover')) {
-    const found = { etcd: [] as number[], kvd: [] as number[] }
+    const found = new Map(commands.map(({ name }) => [name, [] as number[]]))
     for (let round = 1; round <= options.rounds; round += 1) {
       await withPeers(async (peers) => {
-        for (const peer of peers) found[peer.name].push(await measureFailoverMs(peer))
+        for (const peer of peers) found.get(peer.name)?.push(await measureFailoverMs(peer))
       })
       say(`round ${round} of killed leaders`)
     }
-    const rows = Object.entries(found).map(([name, all]) => [
-      name,
-      ...[Math.min(...all), median(all), Math.max(...all)].map(ms),
-    ])
+    const rows = [...found].map(([name, all]) => [name, ...[Math.min(...all), median(all), Math.max(...all)].map(ms)])
     const title = `First write after kill -9 of the leader, ${options.rounds} rounds`
     sections.push(`**${title}**\n\n${table(['server', 'shortest', 'median', 'longest'], rows)}`)
   }
@@ -139,13 +138,15 @@ async function millionSection(
 function throughputSection(rounds: readonly Round[], what: string): string {
   const failures = rounds.reduce((sum, one) => sum + one.failures, 0)
   const rows = operations.flatMap((operation) => {
-    const [etcd, kvd] = (['etcd', 'kvd'] as const).map((peer) => medianRound(rounds, peer, operation))
-    if (etcd === undefined || kvd === undefined) return []
-    return [etcd, kvd].map((one) => [
+    const [reference, kvd] = [...new Set(rounds.map(({ peer }) => peer))].map((peer) =>
+      medianRound(rounds, peer, operation),
+    )
+    if (reference === undefined || kvd === undefined) return []
+    return [reference, kvd].map((one) => [
       operation,
       one.peer,
       String(Math.round(one.perSecond)),
-      one === etcd ? '1' : (kvd.perSecond / etcd.perSecond).toFixed(2),
+      one === reference ? '1' : (kvd.perSecond / reference.perSecond).toFixed(2),
       ms(one.p50Ms),
       ms(one.p99Ms),
       ms(one.p999Ms),

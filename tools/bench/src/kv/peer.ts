@@ -13,7 +13,7 @@ import { createAuthority, createKey, issueCertificate, renderKey } from '@cluste
 import { freePort } from '@cluster/testing/support/free-port'
 import type { Target } from './load.ts'
 
-export type PeerName = 'etcd' | 'kvd'
+export type PeerName = 'etcd' | 'baseline' | 'kvd'
 
 export type Peer = {
   readonly name: PeerName
@@ -34,9 +34,20 @@ export type PeerCommand = {
   readonly members: number
 }
 
-/** The commands that start both servers. `root` is the repository root. */
-export const peerCommands = (root: string, how: Pick<PeerCommand, 'isSecure' | 'members'>): readonly PeerCommand[] => [
-  { ...how, name: 'etcd', command: etcdCommand },
+/**
+ * The commands that start both servers, the reference first.
+ *
+ * @param root the repository root
+ * @param baseline the root of another built checkout, whose kvd takes the place of etcd
+ */
+export const peerCommands = (
+  root: string,
+  how: Pick<PeerCommand, 'isSecure' | 'members'>,
+  baseline?: string,
+): readonly PeerCommand[] => [
+  baseline === undefined
+    ? { ...how, name: 'etcd', command: etcdCommand }
+    : { ...how, name: 'baseline', command: kvdCommand(baseline) },
   { ...how, name: 'kvd', command: kvdCommand(root) },
 ]
 

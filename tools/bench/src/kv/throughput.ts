@@ -1,6 +1,10 @@
 /**
- * Claim: PUT throughput is at least 1.7 times, and GET at least 1.4 times, that of etcd 3.4, on the same disk with the
- * same client. With three members, PUT and quorum GET are at least as fast as etcd.
+ * Claims, as multiples of etcd 3.4's rate on the same disk with the same client:
+ *
+ * - 64 connections, one member: PUT 1.7, GET 1.4
+ * - 64 connections, three members: PUT 1.5, quorum GET 2
+ * - one connection, one or three members: PUT 0.9, quorum GET 1
+ *
  * Rounds are interleaved, so that background load affects both servers equally. Medians are compared.
  */
 
