@@ -1,13 +1,12 @@
 /**
- * Renders the JSON of events lazily, and only once: the writer, all watchers and readers of the history get the same
- * text.
+ * Renders the JSON of events lazily, and only once for all watchers and readers of the history.
  */
 import type { StoreEvent } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderEvent } from './node-json.ts'
 
 export interface EventBodies {
-  /** The body for one answer. */
+  /** The body for the writer. It is not added to the cache, where the garbage collector would have to copy it. */
   readonly textOf: (event: StoreEvent) => ByteString
   /** The body for many recipients. A long one is encoded once, and all share the same buffer. */
   readonly sharedOf: (event: StoreEvent) => ByteString | Uint8Array
@@ -30,24 +29,21 @@ export function createEventBodies(clockOffsetMs: () => number, longBytesMax = 32
   const long = new Map<StoreEvent, Uint8Array>()
   let longBytes = 0
 
-  const textOf = (event: StoreEvent): ByteString => {
-    // Each index has one event, so a slot is reused only after its event has left the history.
-    const place = event.index & (keptCount - 1)
-    if (events[place] === event) return texts[place] ?? ''
-    const text = renderEvent(event, clockOffsetMs())
-    if (text.length < sharedFromBytes) {
-      events[place] = event
-      texts[place] = text
-    }
-    return text
-  }
+  /** Each index has one event, so a slot is reused only after its event has left the history. */
+  const slotOf = (event: StoreEvent): number => event.index & (keptCount - 1)
+  const textOf = (event: StoreEvent): ByteString =>
+    events[slotOf(event)] === event ? (texts[slotOf(event)] ?? '') : renderEvent(event, clockOffsetMs())
   return {
     textOf,
     sharedOf: (event) => {
       const known = long.get(event)
       if (known !== undefined) return known
       const text = textOf(event)
-      if (text.length < sharedFromBytes) return text
+      if (text.length < sharedFromBytes) {
+        events[slotOf(event)] = event
+        texts[slotOf(event)] = text
+        return text
+      }
       const bytes = Buffer.from(text, 'latin1')
       long.set(event, bytes)
       longBytes += bytes.length
