@@ -1,5 +1,5 @@
 /**
- * State machines behind the store. `@cluster/kv-store/v2` is the etcd v2 tree; here are the errors.
+ * The errors of the store's state machines. The etcd v2 tree itself is in `@cluster/kv-store/v2`.
  * @packageDocumentation
  */
 export { KvStoreError, type KvStoreErrorCode } from './errors.ts'

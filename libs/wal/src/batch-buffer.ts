@@ -1,4 +1,4 @@
-/** One batch of records, encoded into a buffer that is used again and again: appending allocates nothing per record. */
+/** Encodes one batch of records into a reused buffer, so that appending allocates nothing per record. */
 import type { HardState, LogEntry } from './log-port.ts'
 import {
   encodeHardState,
@@ -14,14 +14,14 @@ import {
 } from './payload.ts'
 import { headerBytes, markBatchEnd, recordBytes, recordType, writeHeader } from './record.ts'
 
-/** Bytes that an entry takes in the file. */
+/** The on-disk size of an entry's record. */
 export const entryRecordBytes = (entry: LogEntry): number => recordBytes(entryPrefixBytes + entry.data.length)
-/** Bytes that a hard state takes in the file. */
+/** The on-disk size of a hard state's record. */
 export const hardStateRecordBytes = ({ votedFor = '' }: HardState): number =>
   recordBytes(hardStatePrefixBytes + Buffer.byteLength(votedFor))
-/** Bytes that a snapshot record takes in the file. */
+/** The on-disk size of a snapshot record. */
 export const snapshotRecordBytes = recordBytes(16)
-/** Bytes of a "synced" or "end" record. */
+/** The on-disk size of a "synced" or "end" record. */
 export const markRecordBytes = recordBytes(8)
 
 export class BatchBuffer {

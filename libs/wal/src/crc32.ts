@@ -25,7 +25,7 @@ export function crc32(bytes: Uint8Array, start: number, end: number, seed: numbe
 export function crc32ByTables(bytes: Uint8Array, start: number, end: number, seed: number): number {
   let crc = ~seed
   let at = start
-  // Within the bounds every read is defined; `| 0` only says so to the compiler's types at no cost.
+  // All reads are in bounds, so the fallbacks for undefined only satisfy the type checker.
   for (; at + 8 <= end; at += 8) {
     const low =
       crc ^ (byte(bytes, at) | (byte(bytes, at + 1) << 8) | (byte(bytes, at + 2) << 16) | (byte(bytes, at + 3) << 24))

@@ -8,7 +8,7 @@ export interface DiskFile {
   readonly path: string
   /** Fills `target` from `position` on, as far as the file goes. Returns how many bytes were read. */
   read(target: Uint8Array, position: number): number
-  /** Writes at `position`, which may enlarge the file. Returns how many bytes were taken: fewer is a short write. */
+  /** Writes at `position`, which may extend the file. Returns the number of bytes written, which may be short. */
   write(bytes: Uint8Array, position: number): number
   /** Makes all writes durable, including the file size but not timestamps (fdatasync). */
   sync(): void
@@ -31,11 +31,11 @@ export interface Disk {
   /** Replaces an existing file at `to`. */
   rename(from: string, to: string): void
   unlink(path: string): void
-  /** Makes one directory (0700); its parent must exist. `EEXIST` when there is something. */
+  /** Creates one directory (0700); its parent must exist. Fails with `EEXIST` if the path exists. */
   mkdir(path: string): void
   /** Names that were created, renamed or removed in this directory are durable when this returns. */
   syncDirectory(path: string): void
-  /** Names in the directory, in order. */
+  /** The names in the directory, sorted. */
   list(path: string): readonly string[]
   /** Returns undefined if the path does not exist. */
   stat(path: string): DiskEntry | undefined

@@ -1,6 +1,6 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** What can go wrong with a log or a snapshot. */
+/** The error codes of the log and its snapshots. */
 export type WalErrorCode =
   /** The disk is nearly full. Nothing was written; retry when there is space. */
   | 'wal/no-space'
@@ -12,7 +12,7 @@ export type WalErrorCode =
   | 'wal/corrupt'
   /** A file was written by a newer version. Nothing was changed. */
   | 'wal/newer-version'
-  /** The directory holds something else. Nothing was changed. */
+  /** The directory contains files that are not a log. Nothing was changed. */
   | 'wal/not-a-log'
   /** The parent of the data directory does not exist. Nothing was created. */
   | 'wal/no-parent'
@@ -33,7 +33,7 @@ export function errnoOf(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined
 }
 
-/** Whether a failed call says that there is no room: disk full, or the user's quota reached. */
+/** Whether an error is ENOSPC (disk full) or EDQUOT (quota exceeded). */
 export const isNoSpace = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '')
 
 /** Runs every cleanup step after a failure. Their errors are ignored, so that they cannot mask the original one. */

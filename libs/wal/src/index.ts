@@ -20,6 +20,6 @@ export {
 } from './inspect-log.ts'
 export { createNodeDisk } from './node-disk.ts'
 
-// For tests: a disk that forgets what was not flushed, fills up and fails.
+// The disk interface, so that tests can inject power cuts, full disks and I/O errors.
 
 export { type AsyncDisk, type Disk, type DiskEntry, type DiskFile, type DiskLock, toAsyncDisk } from './disk.ts'

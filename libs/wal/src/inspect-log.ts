@@ -32,7 +32,7 @@ export type InspectedSnapshot = {
 export type LogFinding = {
   readonly severity: 'warning' | 'error'
   readonly path: string
-  /** Byte in the file. */
+  /** The byte offset of the problem in the file. */
   readonly offset: number
   readonly what: string
 }
@@ -45,12 +45,12 @@ export type LogInspection = {
   readonly segments: readonly InspectedSegment[]
   /** Newest first. */
   readonly snapshots: readonly InspectedSnapshot[]
-  /** Index of the oldest entry that is there; `lastIndex` is one less when there are none. */
+  /** The index of the oldest stored entry. In an empty log it is `lastIndex + 1`. */
   readonly firstIndex: number
   readonly lastIndex: number
-  /** All entries that are there, also those that a snapshot covers. Each iteration reads the files again. */
+  /** All stored entries, including those that a snapshot covers. Each iteration reads the files again. */
   readonly entries: Iterable<LogEntry>
-  /** Empty when all is well. */
+  /** The problems found; empty for a healthy directory. */
   readonly findings: readonly LogFinding[]
 }
 

@@ -7,16 +7,16 @@ export const logDirectory = (directory: string): string => join(directory, 'log'
 export const newLogDirectory = (directory: string): string => join(directory, 'log.tmp')
 export const snapshotDirectory = (directory: string): string => join(directory, 'snapshots')
 
-/** Names that are ours in a data directory. */
+/** The names that this library creates in a data directory. */
 export const ownNames: readonly string[] = ['log', 'log.tmp', 'snapshots', 'lock']
 
-/** The segment that is ready for use, and the one that is still being filled with zeros. */
+/** The file names of the preallocated spare segment: when it is ready, and while it is being zero-filled. */
 export const spareName = 'spare'
 export const newSpareName = 'spare.tmp'
 
 const hex = (value: number): string => value.toString(16).padStart(16, '0')
 
-/** `<number>-<first index>.log`, both 16 hex digits: names sort as segments follow each other. */
+/** `<number>-<first index>.log`, both as 16 hex digits, so that the names sort in log order. */
 export const segmentName = (number: number, firstIndex: number): string => `${hex(number)}-${hex(firstIndex)}.log`
 export const snapshotName = ({ index, term }: SnapshotPosition): string => `${hex(index)}-${hex(term)}.snapshot`
 
@@ -32,7 +32,7 @@ export function parseSnapshotName(name: string): SnapshotPosition | undefined {
   return found === null ? undefined : { index: parseHex(found[1]), term: parseHex(found[2]) }
 }
 
-/** Whether a name in `log` is one that this library gives. */
+/** Whether a file in the `log` directory is named like one that this library creates. */
 export const isOwnLogName = (name: string): boolean =>
   parseSegmentName(name) !== undefined || name === spareName || name === newSpareName || name.endsWith('.broken')
 

@@ -7,9 +7,9 @@ import type { SnapshotPosition } from './payload.ts'
 
 /** The terms of consecutive entries, run-length encoded; most logs have only a few runs. */
 export class TermRuns {
-  /** Index of the last entry; the base when there are none. */
+  /** The index of the last entry; `baseIndex` if there is none. */
   lastIndex = 0
-  /** The entry before the first one that is known. */
+  /** The index that precedes the first known entry. */
   baseIndex = 0
   /** The term of the entry at `baseIndex`; undefined if it is no longer known. */
   baseTerm: number | undefined = 0
@@ -39,7 +39,7 @@ export class TermRuns {
     this.lastIndex = index
   }
 
-  /** Undefined for an index that is not there. */
+  /** Returns undefined for an index outside the known range. */
   termOf(index: number): number | undefined {
     if (index === this.baseIndex) return this.baseTerm
     if (index < this.baseIndex || index > this.lastIndex) return undefined
@@ -69,7 +69,7 @@ export class LogState {
   /** The file position of each entry from `terms.baseIndex + 1` on: segment ordinal × 2^32 + offset. */
   readonly positions: number[] = []
   hardState: HardState = { term: 0, votedFor: undefined, commit: 0 }
-  /** The newest snapshot that a record names. */
+  /** The position in the latest snapshot record. */
   snapshot: SnapshotPosition | undefined
 
   /** Initializes the base from the first segment's header. A `previousTerm` of 0 means unknown. */
@@ -88,7 +88,7 @@ export class LogState {
     return undefined
   }
 
-  /** Takes a snapshot record. */
+  /** Replays a snapshot record. */
   putSnapshot(snapshot: SnapshotPosition): void {
     this.snapshot = snapshot
     if (this.terms.matchesSnapshot(snapshot)) return

@@ -37,7 +37,7 @@ export type LogDependencies = {
   readonly onSync: (durationMs: number) => void
 }
 
-/** The state that a log continues from. */
+/** The recovered state from which the writer continues. */
 export type LogPosition = {
   readonly info: SegmentInfo
   readonly file: DiskFile
@@ -78,7 +78,7 @@ export function addSegmentStart(
  */
 const zerosAfter = (end: number): number => alignToSector(end) + headerBytes - end
 
-/** Writes all of it or throws: a short write is a failure like any other. */
+/** Writes all bytes. A short write throws ENOSPC. */
 export function writeAll(file: DiskFile, bytes: Uint8Array, position: number): void {
   const count = file.write(bytes, position)
   if (count === bytes.length) return
@@ -101,7 +101,7 @@ export class DurableLog implements Log {
   #seed: number
   #offset: number
   #sequence: number
-  /** Records since the last flush; the place of the next one within its flush. */
+  /** The number of records written since the last fdatasync. Each record's header stores it, for recovery. */
   #place = 0
   #hardState: HardState
   #snapshot: SnapshotPosition | undefined
@@ -295,7 +295,7 @@ export class DurableLog implements Log {
     this.#isMarkDue = true
   }
 
-  /** A batch larger than a segment: entries first, the hard state with the last of them. */
+  /** Splits a batch that is larger than a segment. The hard state is written with the last piece. */
   #appendInPieces(
     entries: readonly LogEntry[],
     hardState: HardState | undefined,
@@ -356,7 +356,7 @@ export class DurableLog implements Log {
     this.#deps.onSync(this.#lastSyncMs - startMs)
   }
 
-  /** True while a mark is due but the log has not been idle for long enough. */
+  /** Writes a "synced" record once the log is idle. Returns true while that record is still to be written. */
   #writeSyncedMark(): boolean {
     if (!this.#isMarkDue || this.#isDirty) return false
     if (this.#deps.monotonicMs() - this.#lastSyncMs < markAfterIdleMs) return true
@@ -395,7 +395,7 @@ export class DurableLog implements Log {
     return this.#room.freeBytes >= this.#spare.missingBytes + this.#deps.segmentSizeBytes
   }
 
-  /** Finishes the current segment and begins the spare. */
+  /** Closes the current segment, and continues in the spare. */
   #cut(): void {
     // Flush even if only a mark is pending: a finished segment must have no gaps.
     if (this.#place > 0) this.#flush()

@@ -71,7 +71,7 @@ class DescriptorReserve {
   }
 }
 
-/** The machine's disk through synchronous calls: for a thread of its own. */
+/** A `Disk` over the synchronous calls of node:fs. It blocks, so use it in a dedicated thread. */
 export function createNodeDisk(): Disk {
   const reserve = new DescriptorReserve()
   return {
@@ -135,7 +135,7 @@ function openNodeFile(path: string, opened: number, closed: () => void): DiskFil
   }
 }
 
-/** The machine's disk through promises, on the pool of node:fs. */
+/** An `AsyncDisk` over node:fs/promises, which runs on libuv's thread pool. */
 export function createNodeAsyncDisk(): AsyncDisk {
   return {
     open: async (path, mode) => {

@@ -21,23 +21,23 @@ import { fillZeros } from './spare.ts'
 
 export type OpenLogOptions = {
   readonly disk?: Disk | undefined
-  /** The data directory. Made if it does not exist; its parent must. */
+  /** The data directory. It is created if missing; its parent must exist. */
   readonly directory: string
   /** The identity for a new log. An existing log keeps its own and returns it in `recovered`. */
   readonly identity: LogIdentity
-  /** Size of the segments that are made from now on. */
+  /** The size of new segments. Existing ones keep theirs. */
   readonly segmentSizeBytes?: number | undefined
   /** Random bytes for segment ids. */
   readonly randomBytes?: (count: number) => Uint8Array
   /** A monotonic clock in milliseconds. */
   readonly monotonicMs?: () => number
-  /** Told how long each flush took. */
+  /** Called with the duration of each fdatasync. */
   readonly onSync?: (durationMs: number) => void
 }
 
-/** How many files with remains of broken tails are kept. */
+/** The number of `.broken` files (copies of torn tails) to keep. */
 const brokenFilesMax = 8
-/** The smallest segment that makes sense: its start, a margin and a few small entries. */
+/** A segment must hold its initial records, the end margin and a few small entries. */
 const segmentSizeBytesMin = 4096
 
 /**
@@ -231,7 +231,7 @@ function advanceToSnapshot(
     : { ...hardState, commit }
 }
 
-/** The newest snapshot that verifies, if the log reaches back to it. */
+/** Chooses the newest valid snapshot, provided that there is no gap between it and the log. */
 function chooseSnapshot(
   directory: string,
   findings: readonly SnapshotFinding[],
@@ -358,7 +358,7 @@ const notALog = (path: string, what: string): WalError =>
     hint: 'choose another directory, or an empty one',
   })
 
-/** Directories wider than 0700 and files wider than 0600. */
+/** Finds directories with permissions beyond 0700, and files with permissions beyond 0600. */
 function wideModes(disk: Disk, directory: string): readonly string[] {
   const folders = [directory, logDirectory(directory), snapshotDirectory(directory)]
   const files = folders

@@ -4,11 +4,11 @@ import type { HardState, LogIdentity } from './log-port.ts'
 
 /** The header of a segment, stored in its first record. */
 export type SegmentInfo = {
-  /** 16 hex digits, random: no two segments have the same. */
+  /** The segment's unique ID: 16 random hex digits. */
   readonly id: string
   /** The ID of the previous segment; 16 zeros in the first. */
   readonly previousId: string
-  /** 1 for the first, counting up. */
+  /** The segment's sequence number, starting at 1. */
   readonly number: number
   /** The index of the next entry at the time when the segment was created. */
   readonly firstIndex: number
@@ -22,9 +22,9 @@ export type SegmentInfo = {
 
 export type SnapshotPosition = { readonly index: number; readonly term: number }
 
-/** Index and term before the data of an entry. */
+/** The size of the index and term that precede an entry's data. */
 export const entryPrefixBytes = 16
-/** Term, commit and whether there is a vote, before the vote of a hard state. */
+/** The size of a hard state without its `votedFor`: term, commit index and a has-vote flag. */
 export const hardStatePrefixBytes = 17
 
 const encoder = new TextEncoder()
@@ -121,7 +121,7 @@ export function decodeSnapshotPosition(bytes: Uint8Array): SnapshotPosition | un
   return index === undefined || term === undefined ? undefined : { index, term }
 }
 
-/** The first sequence number that is not known to be durable. */
+/** Encodes a "synced" record, which states that all records before `sequence` are durable. */
 export function encodeSynced(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8)
   putNumber(viewOf(bytes), 0, sequence)

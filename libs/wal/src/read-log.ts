@@ -18,7 +18,7 @@ export type SegmentScan = {
   readonly sizeBytes: number
   readonly walk: SegmentWalk
   readonly records: number
-  /** Highest index of an entry in it, also of one that was overwritten since; 0 for none. */
+  /** The highest entry index in the segment, including overwritten entries; 0 if it has none. */
   readonly maxIndex: number
 }
 
@@ -148,7 +148,7 @@ function takeRecord(
   }
 }
 
-/** Why this segment does not continue the one before it. */
+/** Checks that this segment continues the previous one. */
 function followProblem(
   before: SegmentScan | undefined,
   walk: SegmentWalk,
@@ -173,7 +173,7 @@ function followProblem(
   return undefined
 }
 
-/** The walk's own problem; only the last segment may have a torn tail. */
+/** The problem at the end of a segment. A torn tail counts as corruption except in the last segment. */
 function endProblem(walk: SegmentWalk, isLast: boolean): SegmentProblem | undefined {
   const { problem } = walk
   if (problem?.kind !== 'torn' || isLast) return problem

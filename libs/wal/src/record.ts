@@ -39,7 +39,7 @@ export type RecordHeader = {
   readonly place: number
 }
 
-/** Bytes that a record with so long a payload takes in the file. */
+/** The on-disk size of a record with this payload size, including header and padding. */
 export const recordBytes = (payloadBytes: number): number => headerBytes + ((payloadBytes + 7) & ~7)
 
 /** Writes the header and the padding of the record at `at`. Its payload must already be in place. */
@@ -76,7 +76,7 @@ export function markBatchEnd(bytes: Uint8Array, view: DataView, at: number, seed
   view.setUint32(at + 28, crc32(bytes, at, at + 28, seed), true)
 }
 
-/** The header at `at` if it passes its checksum with this seed, whatever its version. The payload is not looked at. */
+/** Decodes the header at `at`, of any version; undefined if its checksum fails. Does not verify the payload. */
 export function readHeader(bytes: Uint8Array, view: DataView, at: number, seed: number): RecordHeader | undefined {
   if (at + headerBytes > bytes.length || versionAt(bytes, at) === undefined) return undefined
   if (crc32(bytes, at, at + 28, seed) !== view.getUint32(at + 28, true)) return undefined

@@ -9,7 +9,7 @@ import { numberAt, putNumber, type SnapshotPosition, viewOf } from './payload.ts
 export const snapshotHeaderBytes = 32
 export const partHeaderBytes = 16
 export const footerBytes = 32
-/** A part is at most this long; a longer one is written as several. */
+/** The size limit of a part. A longer one is split. */
 export const partBytesMax = 16 * 1024 * 1024
 /** The newest version of the format that this build writes and reads. */
 export const snapshotVersion = 1
@@ -20,7 +20,7 @@ const footerTag = Uint8Array.of(0x46, 0x6f, 0x6f, 0x74)
 
 /** The running totals while the parts of a file are written or read. */
 export type SnapshotTotals = {
-  /** Checksum of the header: the seed of all others, so that parts of two files cannot be mixed. */
+  /** The header's checksum. It seeds all other checksums, so that parts of two files cannot be mixed. */
   readonly seed: number
   readonly parts: number
   readonly contentBytes: number

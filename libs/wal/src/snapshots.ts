@@ -22,9 +22,9 @@ import {
 
 export type OpenSnapshotsOptions = {
   readonly disk?: AsyncDisk | undefined
-  /** The data directory that the log has too; snapshots are in its folder `snapshots`. */
+  /** The log's data directory. Snapshots are stored in its `snapshots` subdirectory. */
   readonly directory: string
-  /** How many to keep, at least 1. */
+  /** The number of snapshots to retain, at least 1. */
   readonly keep?: number | undefined
 }
 
@@ -136,7 +136,7 @@ async function* readParts(disk: AsyncDisk, path: string, verify: 'first' | 'alon
   }
 }
 
-/** Every part in order; throws for a file that is not whole. */
+/** Yields the parts in order. Throws if the file is truncated or corrupt. */
 async function* walk(file: AsyncDiskFile, path: string): AsyncGenerator<Uint8Array, void> {
   const reading = readSnapshotFile()
   let answer: Uint8Array = new Uint8Array(0)

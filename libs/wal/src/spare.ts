@@ -44,13 +44,13 @@ export class SpareSegment {
     return this.#state.kind === 'ready'
   }
 
-  /** How much is filled, from 0 to 1. */
+  /** The share of the spare that is zero-filled, from 0 to 1. */
   get progress(): number {
     if (this.#state.kind === 'ready') return 1
     return this.#state.kind === 'none' ? 0 : this.#state.filledBytes / this.#sizeBytes
   }
 
-  /** Bytes that filling will still take from the disk. */
+  /** The disk space that the rest of the preallocation needs. */
   get missingBytes(): number {
     return Math.ceil((1 - this.progress) * this.#sizeBytes)
   }

@@ -35,10 +35,10 @@ export type SegmentWalk = {
   /** Undefined when the first record cannot be read. */
   readonly info: SegmentInfo | undefined
   readonly firstSequence: number
-  /** Sequence and offset of the next record to be written. */
+  /** The sequence number and the offset of the next record to be written. */
   readonly nextSequence: number
   readonly endOffset: number
-  /** Where the last flush begins. */
+  /** The offset of the first record of the last flush. */
   readonly flushOffset: number
   readonly lastType: number
   readonly problem: SegmentProblem | undefined
@@ -74,7 +74,7 @@ export function walkSegment(
     const recordSeed = at === 0 ? 0 : seed
     let header = readHeader(bytes, view, at, recordSeed)
     if (header?.sequence !== sequence && batch.length === 0) {
-      // A new flush begins in a sector of its own.
+      // Each flush starts at a sector boundary.
       at = alignToSector(at)
       header = readHeader(bytes, view, at, recordSeed)
       if (header !== undefined && header.place > 0) break

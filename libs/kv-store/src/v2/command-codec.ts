@@ -36,7 +36,7 @@ const bit = {
   isCompareIndexBig: 128,
 } as const
 
-/** An upper bound of what `encodeCommand` writes, in bytes. */
+/** An upper bound for the encoded size of a command, in bytes. */
 export function encodedSizeMax(command: Command): number {
   if (command.kind === 'sync') return 3 + 8
   let size = 3 + varintBytesMax + command.path.length

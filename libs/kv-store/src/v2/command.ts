@@ -69,7 +69,7 @@ export type Command =
       readonly isRecursive: boolean
     }
   | { readonly kind: 'compare-and-delete'; readonly path: StorePath; readonly compare: Compare }
-  /** `quorum=true`: a read that goes through the log. It does not advance the store index. */
+  /** `quorum=true`: a linearizable read. It does not advance the store index. */
   | { readonly kind: 'get'; readonly path: StorePath; readonly isRecursive: boolean; readonly isSorted: boolean }
   /**
    * Expires the nodes with a deadline up to `timeMs`, earliest first, at most 1,000. Each expiry advances the index.
@@ -82,7 +82,7 @@ export type StoreRefusal = {
   readonly code: StoreErrorCode
   /** etcd's `cause` field, possibly empty. Paths in it have no `/1` prefix. */
   readonly cause: ByteString
-  /** The store's index. */
+  /** The store index at the time of the error (etcd's `index` field). */
   readonly index: number
 }
 

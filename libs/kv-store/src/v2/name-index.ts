@@ -58,7 +58,7 @@ export class NameIndex {
     return finalizeHash(hash)
   }
 
-  /** The child of that name, 0 when there is none. */
+  /** Returns the directory's child with that name, or 0 if there is none. */
   find(parent: Slot, path: ByteString, start: number, end: number, hash: number): Slot {
     const length = end - start
     const chunks = this.#slots.chunks

@@ -14,13 +14,13 @@ import { ByteReader } from './varint.ts'
 /** A restore in progress. */
 export interface Restore {
   /**
-   * Takes the next part.
+   * Adds the next part of the snapshot.
    *
    * @throws KvStoreError `kv-store/unknown-version`, `kv-store/invalid-snapshot`
    */
   add(part: Uint8Array): void
   /**
-   * The store, once all parts are there.
+   * Returns the restored store. Call it after the last part.
    *
    * @throws KvStoreError `kv-store/invalid-snapshot`
    */

@@ -22,7 +22,7 @@ export const field = {
   /** Hash of (parent, name). Removed node: epoch of its removal. Saved version: words 4 and 5 are its deadline, a float64. */
   hash: 4,
   nameRef: 5,
-  /** 24 bits of length of the name, 8 bits of flags. */
+  /** The name's length in the low 24 bits, and `slotFlag` in the high 8. */
   nameLengthAndFlags: 6,
   valueRef: 7,
   firstChild: 7,
@@ -32,7 +32,7 @@ export const field = {
   modifiedLow: 10,
   /** Directories reuse the modifiedIndex word, which always equals their createdIndex, to count their descendants. */
   descendantCount: 10,
-  /** 16 high bits each of createdIndex and modifiedIndex. */
+  /** Bits 32 to 47 of createdIndex and of modifiedIndex. */
   indexHigh: 11,
   /** The epoch in which the node was added. In a saved version: the last epoch in which it was current. */
   createdEpoch: 12,
@@ -55,7 +55,7 @@ export const slotFlag = {
   isValuePlain: 1 << 29,
 } as const
 
-/** The length of the name in `nameLengthAndFlags`. */
+/** The mask for the name's length in `nameLengthAndFlags`. */
 export const nameLengthMask = 0xff_ffff
 
 const slotsPerChunk = 65_536

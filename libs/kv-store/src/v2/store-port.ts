@@ -13,7 +13,7 @@ export type ReadOptions = { readonly isRecursive: boolean; readonly isSorted: bo
 
 /** A node of a listing. Nodes come in depth-first pre-order. */
 export type ListedNode = StoreNode & {
-  /** Empty for the node that was asked for, which comes first. */
+  /** The node's name in its directory. Empty for the requested node, which comes first. */
   readonly name: ByteString
   /** Like `isPlain`, for the name. */
   readonly isNamePlain: boolean
@@ -23,7 +23,7 @@ export type ListedNode = StoreNode & {
   readonly bytesLeft: number
 }
 
-/** The next piece of the value of the node before it. */
+/** The next chunk of the preceding node's large value. */
 export type ListedPart = { readonly more: ByteString; readonly bytesLeft: number }
 
 /**
@@ -59,7 +59,7 @@ export type WatchOptions = {
   readonly isRecursive: boolean
   /** `stream=true`: the watch stays open after the first event. */
   readonly isStream: boolean
-  /** waitIndex; 0: from now on. */
+  /** etcd's `waitIndex`; 0 watches only future events. */
   readonly fromIndex: number
 }
 
@@ -70,7 +70,7 @@ export type WatchOptions = {
 export interface Watcher {
   /** X-Etcd-Index of the answer: the index when the watch began. */
   readonly startIndex: number
-  /** Events not yet taken, oldest first; the queue is then empty. */
+  /** Removes and returns the queued events, oldest first. */
   take(): readonly StoreEvent[]
   /** True once no more events will come: a one-shot watch has fired, or the watcher was overrun. */
   readonly isOver: boolean
@@ -84,7 +84,7 @@ export type WatchResult = { readonly kind: 'watching'; readonly watcher: Watcher
 export interface Store {
   /** The store index: X-Etcd-Index. */
   readonly index: number
-  /** How many nodes there are, directories included. */
+  /** The number of nodes, including directories. */
   readonly nodeCount: number
   apply(command: Command, at: AppliedAt): Outcome
   read(path: StorePath, options: ReadOptions): ReadResult

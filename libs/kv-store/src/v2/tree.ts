@@ -27,7 +27,7 @@ const nameBytesMax = nameLengthMask
 export type WalkStop = {
   /** The etcd error code: 100 (key not found) or 104 (not a directory). */
   code: 100 | 104
-  /** Last directory that exists. */
+  /** The deepest directory of the path that exists. */
   directory: Slot
   /** The element in the path at which the walk ended: `path[start]` to `path[end - 1]`. */
   start: number
@@ -73,7 +73,7 @@ export class Tree {
     this.slots.set(root, field.nameLengthAndFlags, slotFlag.isDirectory | slotFlag.isNamePlain)
   }
 
-  /** Nodes below the root. */
+  /** The number of nodes, without the root. */
   get nodeCount(): number {
     return this.slots.get(rootSlot, field.descendantCount)
   }
@@ -87,7 +87,7 @@ export class Tree {
     this.#names.expect(nodeCount)
   }
 
-  /** The node of a path, or 0 and the reason in `stop`. */
+  /** Looks up a path. Returns 0 if it does not exist, and stores the reason in `stop`. */
   walk(path: ByteString): Slot {
     let slot = rootSlot
     let start = 1
@@ -117,7 +117,7 @@ export class Tree {
     return slot
   }
 
-  /** The child of that name, 0 when there is none. */
+  /** Returns the directory's child with that name, or 0 if there is none. */
   childOf(directory: Slot, name: ByteString): Slot {
     return this.#names.find(directory, name, 0, name.length, this.#names.hash(directory, name, 0, name.length))
   }
@@ -190,7 +190,7 @@ export class Tree {
     return slot
   }
 
-  /** Gives a file a value and new indexes. */
+  /** Sets the value and the indexes of a file. */
   write(slot: Slot, value: ByteString, created: number, modified: number): void {
     const slots = this.slots
     const isPreserved = this.#preserve(slot)
@@ -234,7 +234,7 @@ export class Tree {
     this.ttl.put(slot, deadlineMs)
   }
 
-  /** Takes a node and everything below it out of the tree. */
+  /** Removes a node and its descendants. */
   remove(slot: Slot): void {
     const slots = this.slots
     const parent = slots.get(slot, field.parent)
@@ -290,7 +290,7 @@ export class Tree {
     return this.slabs.read(this.slots.get(slot, field.nameRef), length)
   }
 
-  /** The value of a file or of a version of one. */
+  /** The value of a file, or of one of its saved versions. */
   valueOf(version: Slot): ByteString {
     return this.slabs.read(this.slots.get(version, field.valueRef), this.slots.get(version, field.valueLength))
   }
@@ -356,7 +356,7 @@ export class Tree {
     return this.#visible(this.slots.get(slot, field.next), epoch)
   }
 
-  /** The version of a node that an epoch shows. */
+  /** The version of a node that is visible in an epoch. */
   versionAt(slot: Slot, epoch: number): Slot {
     let best = slot
     let version = this.slots.get(slot, field.version)
@@ -480,7 +480,7 @@ export class Tree {
     }
   }
 
-  /** Takes a node out of its siblings, a version out of its node's list. */
+  /** Unlinks a node from its sibling list, or a saved version from its node's version list. */
   #unlink(slot: Slot): void {
     const slots = this.slots
     const parent = slots.get(slot, field.parent)

@@ -34,7 +34,7 @@ export class TtlQueue {
     return place === 0 ? undefined : this.#deadlineAt(place)
   }
 
-  /** Sets, moves or (undefined) removes the deadline of a node. Also to be called when its createdIndex has changed. */
+  /** Sets a node's deadline, or removes it if undefined. Call it also after the node's createdIndex has changed. */
   put(slot: Slot, deadlineMs: number | undefined): void {
     let place = this.#slots.get(slot, field.ttlPosition)
     if (deadlineMs === undefined) {

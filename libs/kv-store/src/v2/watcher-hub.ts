@@ -53,7 +53,7 @@ export class HubWatcher implements Watcher {
     this.#wake(this)
   }
 
-  /** Queues an event. False: the watcher has fallen too far behind and is over. */
+  /** Queues an event. Returns false if the queue has overflowed, which closes the watcher. */
   push(event: StoreEvent): boolean {
     if (this.#queue === undefined) {
       this.#queue = [event]
@@ -158,7 +158,7 @@ export class WatcherHub {
   }
 }
 
-/** Whether an element of the path below the watched one begins with `_`. A removed directory hides nothing below it. */
+/** Whether a path element below the watched path begins with `_`, which hides the event from that watcher. */
 function isHiddenBelow(watchedPath: StorePath, path: StorePath): boolean {
   if (watchedPath.length > path.length) return false
   return path.includes('/_', watchedPath === '/' ? 0 : watchedPath.length)
