@@ -6,7 +6,6 @@ const commands = readdirSync('src/commands').map((name) => `src/commands/${name}
 const rarelyNeeded = [
   'connect',
   'files/glob-files',
-  'files/lint-files',
   'files/machine-crl',
   'files/quadlet-files',
   'machines/forward',

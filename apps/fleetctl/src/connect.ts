@@ -1,2 +1,2 @@
 /** A bundle entry of its own, so that `--help` does not load the HTTP client. */
-export { connectFleet, parseEndpoint } from '@cluster/fleet-api'
+export { connectFleet } from '@cluster/fleet-api'

@@ -2,6 +2,7 @@
  * The dependencies of a command: streams, clock, files, programs and fleetd. `main.ts` supplies real ones, tests supply
  * fakes.
  */
+
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { UnitFileReader } from '@cluster/fleet-ops'
@@ -58,7 +59,7 @@ export type Context = {
   readonly askPassword: (question: string) => Promise<string>
   /** Fires on SIGINT or SIGTERM. */
   readonly signal: AbortSignal
-  /** Creates the client from the global flags. @throws FleetApiError, SettingsError */
+  /** Creates the client from the global flags. @throws FleetApiError, FleetctlError */
   readonly openFleet: (context: Context) => Promise<FleetClient & AsyncDisposable>
 }
 

@@ -1,8 +1,9 @@
-/** The frame of every command that talks to fleetd: it opens the client, expands Quadlet files, and handles `--watch`. */
+/** The frame of every command that talks to fleetd: it opens the client, expands Quadlet files, and prints errors. */
 import {
   type Command,
   type CommandDeclaration,
   defineCommand,
+  exitCodes,
   type Flags,
   type FlagValues,
   type Invocation,
@@ -12,11 +13,12 @@ import { isQuadletArgument } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { Context, FleetContext } from './context.ts'
 import type { QuadletArguments, QuadletUse } from './files/quadlet-files.ts'
-import type { watchFlag } from './flags.ts'
-import { printFailure } from './print/failure.ts'
-import { hint } from './print/log.ts'
+import { unitCompletions } from './flags.ts'
+import { printFailure, printHint, printStderr } from './print/messages.ts'
 
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
+  /** Printed before an error that `run` throws: `Error reading the engine: `. */
+  readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
   /** How the command uses the units of Quadlet files among its arguments. If absent, it takes no such files. */
   readonly quadlet?: QuadletUse
   /** Whether the command runs until it is interrupted or the reader of its output goes away. */
@@ -25,6 +27,7 @@ type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext,
 
 /** Declares a command whose `run` receives a client of fleetd. */
 export const fleetCommand = <F extends Flags = Record<never, never>>({
+  errorPrefix = '',
   quadlet,
   isEndless = () => false,
   run,
@@ -32,45 +35,46 @@ export const fleetCommand = <F extends Flags = Record<never, never>>({
 }: FleetCommandDeclaration<F>): Command<Context> =>
   defineCommand<Context, F>({
     ...declaration,
-    run: async (context, invocation) => {
-      let opened: Awaited<ReturnType<Context['openFleet']>>
-      try {
-        opened = await context.openFleet(context)
-      } catch (error) {
-        // For an invalid endpoint the original prints a single line, so the hint goes only to a terminal.
-        if (!isClusterError(error, 'fleet-api/invalid-endpoint')) {
-          return printFailure(context, 'Unable to initialize client: ', error)
-        }
-        context.io.stderr.write(`Unable to initialize client: ${error.message}\n`)
-        hint(context, error.hint ?? '')
-        return 1
-      }
+    run: async (context, given) => {
+      const opened = await context.openFleet(context).catch((error: unknown) => printOpenFailure(context, error))
+      if (typeof opened === 'number') return opened
       await using fleet = opened
-      const given = await withQuadlet({ ...context, fleet }, quadlet, invocation).catch(
+      const expanded = await withQuadlet({ ...context, fleet }, quadlet, given).catch(
         (error: unknown) => void printFailure(context, '', error),
       )
-      if (given === undefined) return 1
-      const { args, files } = given
-      if (!isEndless(invocation.flags)) return await run({ ...context, files, fleet }, { ...invocation, args })
-      return await untilReaderGone(context.io, context.signal, (signal) =>
-        run({ ...context, files, fleet, signal }, { ...invocation, args }),
-      )
+      if (expanded === undefined) return exitCodes.failed
+      const invocation = { ...given, args: expanded.args }
+      const runWith = (signal: AbortSignal): Promise<number> =>
+        run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) =>
+          printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error),
+        )
+      return await (isEndless(given.flags)
+        ? untilReaderGone(context.io, context.signal, runWith)
+        : runWith(context.signal))
     },
   })
 
-/** Declares a command that prints a list, and prints it again after each change if `--watch` is given. */
-export const listCommand = <F extends Flags & { watch: typeof watchFlag }>({
-  run,
-  ...declaration
-}: FleetCommandDeclaration<F>): Command<Context> =>
+/** Declares a command that changes the units it is given. As in the original, giving none is not an error. */
+export const unitsCommand = <F extends Flags>({ run, ...declaration }: FleetCommandDeclaration<F>): Command<Context> =>
   fleetCommand<F>({
+    completionsFrom: unitCompletions,
+    quadlet: 'act',
     ...declaration,
-    isEndless: ({ watch }) => watch,
-    run: async (context, invocation) =>
-      invocation.flags.watch
-        ? (await import('./watched-list.ts')).watch((each) => run(each, invocation), context)
-        : run(context, invocation),
+    run: async (context, invocation) => {
+      if (invocation.args.length > 0) return await run(context, invocation)
+      printStderr(context, 'No units given')
+      return exitCodes.done
+    },
   })
+
+function printOpenFailure(context: Context, error: unknown): number {
+  const prefix = 'Unable to initialize client: '
+  if (!isClusterError(error, 'fleet-api/invalid-endpoint')) return printFailure(context, prefix, error)
+  // For an invalid endpoint the original prints a single line, so the hint goes only to a terminal.
+  printStderr(context, `${prefix}${error.message}`)
+  printHint(context, error.hint)
+  return exitCodes.failed
+}
 
 /** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */
 async function withQuadlet(

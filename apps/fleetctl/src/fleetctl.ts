@@ -1,231 +1,101 @@
 /** The table of fleetctl's commands. Each command's flags and help are in its own file, which is loaded on demand. */
-import type { CommandEntry, CommandLine } from '@cluster/cli'
+import type { Command, CommandEntry, CommandGroup, CommandLine, CommandSummary } from '@cluster/cli'
 import type { Context } from './context.ts'
 import { globalFlags } from './global-flags.ts'
 import { version } from './version.ts'
 
+/** The names that systemctl, kubectl, docker and others have for a command. The usage error suggests ours. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  start: ['run', 'up', 'create', 'apply', 'enable', 'deploy', 'launch'],
+  stop: ['down', 'kill', 'disable'],
+  restart: ['reload', 'try-restart', 'reload-or-restart'],
+  status: ['describe', 'health', 'is-active', 'info', 'inspect'],
+  journal: ['log', 'logs', 'journalctl', 'tail'],
+  why: ['explain'],
+  'list-units': ['ls', 'ps', 'units', 'get'],
+  'list-unit-files': ['files'],
+  adopt: ['import', 'takeover'],
+  cat: ['show', 'print'],
+  submit: ['add', 'upload', 'push'],
+  load: ['schedule'],
+  unload: ['unschedule'],
+  destroy: ['delete', 'remove', 'rm', 'del'],
+  'list-machines': ['machines', 'nodes', 'hosts', 'list-nodes'],
+  ssh: ['exec', 'shell', 'connect', 'login'],
+  drain: ['evacuate'],
+  engine: ['leader'],
+  store: ['members', 'member'],
+  lint: ['check', 'validate'],
+  'what-if': ['plan', 'simulate'],
+  cluster: ['init', 'join'],
+  auth: ['access', 'rbac', 'roles', 'users'],
+}
+
+type Row = readonly [
+  name: string,
+  summary: string,
+  load: () => Promise<{ command: Command<Context> | CommandGroup<Context> }>,
+]
+
+const listed = (listing: Pick<CommandSummary, 'section' | 'hidden'>, rows: readonly Row[]): CommandEntry<Context>[] =>
+  rows.map(([name, summary, load]) => {
+    return { name, summary, ...listing, suggestFor: synonyms[name], load: async () => (await load()).command }
+  })
+
 const commands: readonly CommandEntry<Context>[] = [
-  {
-    name: 'start',
-    section: 'Units',
-    summary: 'Run units somewhere in the cluster',
-    suggestFor: ['run', 'up', 'create', 'apply', 'enable', 'deploy', 'launch'],
-    load: async () => (await import('./commands/start.ts')).command,
-  },
-  {
-    name: 'stop',
-    section: 'Units',
-    summary: 'Stop units; they stay on their machines',
-    suggestFor: ['down', 'kill', 'disable'],
-    load: async () => (await import('./commands/stop.ts')).command,
-  },
-  {
-    name: 'restart',
-    section: 'Units',
-    summary: 'Stop running units and start them again',
-    suggestFor: ['reload', 'try-restart', 'reload-or-restart'],
-    load: async () => (await import('./commands/restart.ts')).command,
-  },
-  {
-    name: 'status',
-    section: 'Units',
-    summary: 'Show how units are doing, or the whole cluster',
-    suggestFor: ['describe', 'health', 'is-active', 'info', 'inspect'],
-    load: async () => (await import('./commands/status.ts')).command,
-  },
-  {
-    name: 'journal',
-    section: 'Units',
-    summary: 'Show the log of a unit',
-    suggestFor: ['log', 'logs', 'journalctl', 'tail'],
-    load: async () => (await import('./commands/journal.ts')).command,
-  },
-  {
-    name: 'why',
-    section: 'Units',
-    summary: 'Explain why a unit runs where it runs, or nowhere',
-    suggestFor: ['explain'],
-    load: async () => (await import('./commands/why.ts')).command,
-  },
-  {
-    name: 'list-units',
-    section: 'Units',
-    summary: 'List units that machines have, with their state',
-    suggestFor: ['ls', 'ps', 'units', 'get'],
-    load: async () => (await import('./commands/list-units.ts')).command,
-  },
-  {
-    name: 'list-unit-files',
-    section: 'Units',
-    summary: 'List all units of the cluster, running or not',
-    suggestFor: ['files'],
-    load: async () => (await import('./commands/list-unit-files.ts')).command,
-  },
-  {
-    name: 'adopt',
-    section: 'Units',
-    summary: 'Take over services that run on this computer, without a restart',
-    suggestFor: ['import', 'takeover'],
-    load: async () => (await import('./commands/adopt.ts')).command,
-  },
-  {
-    name: 'cat',
-    section: 'Units',
-    summary: 'Print the text of a unit as the cluster has it',
-    suggestFor: ['show', 'print'],
-    load: async () => (await import('./commands/cat.ts')).command,
-  },
-  {
-    name: 'submit',
-    section: 'Units',
-    summary: 'Send units to the cluster without starting them',
-    suggestFor: ['add', 'upload', 'push'],
-    load: async () => (await import('./commands/submit.ts')).command,
-  },
-  {
-    name: 'load',
-    section: 'Units',
-    summary: 'Put units on machines without starting them',
-    suggestFor: ['schedule'],
-    load: async () => (await import('./commands/load.ts')).command,
-  },
-  {
-    name: 'unload',
-    section: 'Units',
-    summary: 'Take units off their machines; they stay in the cluster',
-    suggestFor: ['unschedule'],
-    load: async () => (await import('./commands/unload.ts')).command,
-  },
-  {
-    name: 'destroy',
-    section: 'Units',
-    summary: 'Stop units and remove them from the cluster',
-    suggestFor: ['delete', 'remove', 'rm', 'del'],
-    load: async () => (await import('./commands/destroy.ts')).command,
-  },
-  {
-    name: 'list-machines',
-    section: 'Machines',
-    summary: 'List the machines that are up',
-    suggestFor: ['machines', 'nodes', 'hosts', 'list-nodes'],
-    load: async () => (await import('./commands/list-machines.ts')).command,
-  },
-  {
-    name: 'ssh',
-    section: 'Machines',
-    summary: 'Open a shell or run a command on a machine',
-    suggestFor: ['exec', 'shell', 'connect', 'login'],
-    load: async () => (await import('./commands/ssh.ts')).command,
-  },
-  {
-    name: 'cordon',
-    section: 'Machines',
-    summary: 'Send no new units to machines; running units stay',
-    load: async () => (await import('./commands/cordon.ts')).command,
-  },
-  {
-    name: 'uncordon',
-    section: 'Machines',
-    summary: 'Send units to machines again; ends a drain',
-    load: async () => (await import('./commands/uncordon.ts')).command,
-  },
-  {
-    name: 'drain',
-    section: 'Machines',
-    summary: 'Move all units off machines',
-    suggestFor: ['evacuate'],
-    load: async () => (await import('./commands/drain.ts')).command,
-  },
-  {
-    name: 'brake',
-    section: 'Machines',
-    summary: 'Show or release units that wait after many machines were lost',
-    load: async () => (await import('./commands/brake.ts')).command,
-  },
-  {
-    name: 'engine',
-    section: 'Machines',
-    summary: 'Show which machine places units now',
-    suggestFor: ['leader'],
-    load: async () => (await import('./commands/engine.ts')).command,
-  },
-  {
-    name: 'store',
-    section: 'Machines',
-    summary: 'Show and change which machines keep the store of the cluster',
-    suggestFor: ['members', 'member'],
-    load: async () => (await import('./commands/store.ts')).command,
-  },
-  {
-    name: 'doctor',
-    section: 'Machines',
-    summary: 'Find what is wrong with this machine, or with a connection',
-    load: async () => (await import('./commands/doctor.ts')).command,
-  },
-  {
-    name: 'lint',
-    section: 'Before you change something',
-    summary: 'Find mistakes in unit files',
-    suggestFor: ['check', 'validate'],
-    load: async () => (await import('./commands/lint.ts')).command,
-  },
-  {
-    name: 'what-if',
-    section: 'Before you change something',
-    summary: 'Show what a change would do, without making it',
-    suggestFor: ['plan', 'simulate'],
-    load: async () => (await import('./commands/what-if.ts')).command,
-  },
-  {
-    name: 'cluster',
-    section: 'Access',
-    summary: 'Make this machine the first of a cluster, let it join one, or replace the authority',
-    suggestFor: ['init', 'join'],
-    load: async () => (await import('./commands/cluster.ts')).command,
-  },
-  {
-    name: 'token',
-    section: 'Access',
-    summary: 'Print a line that lets another machine join the cluster',
-    load: async () => (await import('./commands/token.ts')).command,
-  },
-  {
-    name: 'machine',
-    section: 'Access',
-    summary: 'Shut a machine out of the cluster',
-    load: async () => (await import('./commands/machine.ts')).command,
-  },
-  {
-    name: 'auth',
-    section: 'Access',
-    summary: 'Show and change who may do what',
-    suggestFor: ['access', 'rbac', 'roles', 'users'],
-    load: async () => (await import('./commands/auth.ts')).command,
-  },
-  {
-    name: 'completion',
-    section: 'Other',
-    summary: 'Print a script that completes commands in your shell',
-    load: async () => (await import('./commands/completion.ts')).commandFor(fleetctl),
-  },
-  {
-    name: 'version',
-    section: 'Other',
-    summary: 'Print the version',
-    load: async () => (await import('./commands/version.ts')).command,
-  },
-  {
-    name: 'fd-forward',
-    summary: 'Connect stdin and stdout with a socket',
-    hidden: true,
-    load: async () => (await import('./commands/fd-forward.ts')).command,
-  },
-  {
-    name: 'verify',
-    summary: 'Has no effect',
-    hidden: true,
-    load: async () => (await import('./commands/verify.ts')).command,
-  },
+  ...listed({ section: 'Units' }, [
+    ['start', 'Run units somewhere in the cluster', () => import('./commands/start.ts')],
+    ['stop', 'Stop units; they stay on their machines', () => import('./commands/stop.ts')],
+    ['restart', 'Stop running units and start them again', () => import('./commands/restart.ts')],
+    ['status', 'Show how units are doing, or the whole cluster', () => import('./commands/status.ts')],
+    ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
+    ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
+    ['list-units', 'List units that machines have, with their state', () => import('./commands/list-units.ts')],
+    ['list-unit-files', 'List all units of the cluster, running or not', () => import('./commands/list-unit-files.ts')],
+    ['adopt', 'Take over services that run on this computer, without a restart', () => import('./commands/adopt.ts')],
+    ['cat', 'Print the text of a unit as the cluster has it', () => import('./commands/cat.ts')],
+    ['submit', 'Send units to the cluster without starting them', () => import('./commands/submit.ts')],
+    ['load', 'Put units on machines without starting them', () => import('./commands/load.ts')],
+    ['unload', 'Take units off their machines; they stay in the cluster', () => import('./commands/unload.ts')],
+    ['destroy', 'Stop units and remove them from the cluster', () => import('./commands/destroy.ts')],
+  ]),
+  ...listed({ section: 'Machines' }, [
+    ['list-machines', 'List the machines that are up', () => import('./commands/list-machines.ts')],
+    ['ssh', 'Open a shell or run a command on a machine', () => import('./commands/ssh.ts')],
+    ['cordon', 'Send no new units to machines; running units stay', () => import('./commands/cordon.ts')],
+    ['uncordon', 'Send units to machines again; ends a drain', () => import('./commands/uncordon.ts')],
+    ['drain', 'Move all units off machines', () => import('./commands/drain.ts')],
+    ['brake', 'Show or release units that wait after many machines were lost', () => import('./commands/brake.ts')],
+    ['engine', 'Show which machine places units now', () => import('./commands/engine.ts')],
+    ['store', 'Show and change which machines keep the store of the cluster', () => import('./commands/store.ts')],
+    ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
+  ]),
+  ...listed({ section: 'Before you change something' }, [
+    ['lint', 'Find mistakes in unit files', () => import('./commands/lint.ts')],
+    ['what-if', 'Show what a change would do, without making it', () => import('./commands/what-if.ts')],
+  ]),
+  ...listed({ section: 'Access' }, [
+    [
+      'cluster',
+      'Make this machine the first of a cluster, let it join one, or replace the authority',
+      () => import('./commands/cluster.ts'),
+    ],
+    ['token', 'Print a line that lets another machine join the cluster', () => import('./commands/token.ts')],
+    ['machine', 'Shut a machine out of the cluster', () => import('./commands/machine.ts')],
+    ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
+  ]),
+  ...listed({ section: 'Other' }, [
+    [
+      'completion',
+      'Print a script that completes commands in your shell',
+      async () => ({ command: (await import('./commands/completion.ts')).completionCommand(fleetctl) }),
+    ],
+    ['version', 'Print the version', () => import('./commands/version.ts')],
+  ]),
+  ...listed({ hidden: true }, [
+    ['fd-forward', 'Connect stdin and stdout with a socket', () => import('./commands/fd-forward.ts')],
+    ['verify', 'Has no effect', () => import('./commands/verify.ts')],
+  ]),
 ]
 
 export const fleetctl: CommandLine<Context, typeof globalFlags> = {

@@ -7,7 +7,10 @@ import type { FleetContext } from './context.ts'
 /**
  * Runs until it is interrupted or the arguments prove invalid. If fleetd is unreachable, shows the error and continues.
  */
-export async function watch(list: (context: FleetContext) => Promise<number>, context: FleetContext): Promise<number> {
+export async function watchList(
+  list: (context: FleetContext) => Promise<number>,
+  context: FleetContext,
+): Promise<number> {
   const { io } = context
   let shown: string | undefined
   for await (const _ of clusterChanges(context)) {

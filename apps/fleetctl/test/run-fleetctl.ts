@@ -67,7 +67,12 @@ export async function fleetctlIn(
     parseEndpoint(settings.endpoint)
     return world.cluster.client
   }
-  return await fleetctlWith({ ...world, openFleet }, argv, { passTime: async () => world.cluster.tick(), ...options })
+  const passTime = async (): Promise<void> => {
+    // Work that takes no time finishes before time passes, however many promises it awaits.
+    await new Promise(setImmediate)
+    world.cluster.tick()
+  }
+  return await fleetctlWith({ ...world, openFleet }, argv, { passTime, ...options })
 }
 
 export async function fleetctlWith(

@@ -30,7 +30,7 @@ export {
 } from './flag-types.ts'
 export type { Flag, Flags, FlagValues, ParsedFlags } from './flags.ts'
 export { type Io, ioOf, memoryIo } from './io.ts'
-export { type OutputForm, outputFlag, printJson, printTable, type Table } from './output.ts'
+export { type OutputForm, outputFlag, printJson, printTable, renderLines, type Table } from './output.ts'
 export { type Progress, startProgress } from './progress.ts'
 export { readPassword } from './read-password.ts'
 export { runCommandLine } from './run.ts'

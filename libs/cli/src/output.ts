@@ -1,4 +1,5 @@
 /** Prints a command's result in the format that `--output` selects. JSON keys are API; tables are for people. */
+
 import { choiceFlag } from './flag-types.ts'
 import type { Flag } from './flags.ts'
 import type { Io } from './io.ts'
@@ -41,6 +42,10 @@ function renderOutput(form: OutputForm, { heading, rows, withoutHeading = false,
       return form satisfies never
   }
 }
+
+/** Joins lines, each ended by a newline. An `undefined` line is left out. */
+export const renderLines = (lines: readonly (string | undefined)[]): string =>
+  lines.map((line) => (line === undefined ? '' : `${line}\n`)).join('')
 
 const renderJson = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
 

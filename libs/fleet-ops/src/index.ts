@@ -79,7 +79,7 @@ export {
   withMachineLabels,
 } from './cluster/machine-label.ts'
 export { type MachineTarget, resolveMachineTarget, type TargetError } from './cluster/machine-target.ts'
-export { type FleetSnapshot, readSnapshot, statesOf } from './cluster/read-snapshot.ts'
+export { type FleetSnapshot, readMachines, readSnapshot, statesOf } from './cluster/read-snapshot.ts'
 export {
   type ClusterProblem,
   type ClusterStatus,
@@ -102,7 +102,7 @@ export {
   type UnplacedUnit,
 } from './explain/consequences.ts'
 export { explainUnit } from './explain/explain-unit.ts'
-export { groupBy, groupReasons, type MachineReason, pluralize, type ReasonGroup } from './explain/machine-reasons.ts'
+export { groupBy, groupReasons, type MachineReason, type ReasonGroup } from './explain/machine-reasons.ts'
 export { reasonDetails, reasonLines } from './explain/reason-text.ts'
 export { runYielding } from './explain/run-yielding.ts'
 export {
@@ -141,12 +141,6 @@ export { type FileLine, fileLineText, sourceOf, storedSource, type UnitSource } 
 
 export { checkHost } from './doctor/check-host.ts'
 export type { HostCheck, HostProbe } from './doctor/host-probe.ts'
-export {
-  formatShort,
-  journalFormats,
-  type LogLocation,
-  type LogRequest,
-  logHostOf,
-  type UnitLogLine,
-} from './logs/journal-formats.ts'
-export { type LogLocations, locateLogs } from './logs/locate-logs.ts'
+export { formatShort, journalFormats, logHostOf, type UnitLogLine } from './logs/journal-formats.ts'
+export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
+export { joinTruncated, pluralize } from './text.ts'

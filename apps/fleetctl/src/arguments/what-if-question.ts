@@ -19,7 +19,7 @@ export const questionFlags = {
 type QuestionInvocation = Invocation<typeof questionFlags>
 
 /** The first argument of `what-if`. */
-export const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
+const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
 
 /** A question whose machine and unit arguments are not resolved yet. */
 export type UnresolvedQuestion =
@@ -27,14 +27,16 @@ export type UnresolvedQuestion =
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
 /** A usage error, with an example of valid arguments. */
-export type QuestionUsageError = { readonly message: string; readonly example: string }
+type QuestionUsageError = { readonly message: string; readonly example: string }
+
+type Parsed = Result<UnresolvedQuestion, QuestionUsageError>
 
 /** Limit of `--any N`: the number of combinations grows as machines to the power of N. */
 const anyMax = 3
 const machinesMax = 10_000
 
 /** Parses the question without contacting the cluster. */
-export function parseQuestion(invocation: QuestionInvocation): Result<UnresolvedQuestion, QuestionUsageError> {
+export function parseQuestion(invocation: QuestionInvocation): Parsed {
   const { args, given } = invocation
   const [word, ...names] = args
   const subject = subjects.find((each) => each === word)
@@ -43,23 +45,13 @@ export function parseQuestion(invocation: QuestionInvocation): Result<Unresolved
     const near = subjects.find((each) => nearestWords(word, [each]).length > 0) ?? 'lose'
     return wrong(`${word} is none of ${subjects.join(', ')}`, exampleOf[near])
   }
-  const stray = strayFlag(subject, invocation)
+  const stray = subjectOfFlag.find(([flag, owner]) => given[flag] && owner !== subject)?.[0]
   if (stray !== undefined) return wrong(`--${stray} does not go with ${subject}`, exampleOf[subject])
-  switch (subject) {
-    case 'add-machine':
-      return parseAddMachine(names, invocation)
-    case 'lose':
-      return given.any || given.by ? parseSets(names, invocation) : someOf(subject, names, 'machines')
-    case 'drain':
-      return someOf(subject, names, 'machines')
-    case 'add':
-    case 'remove':
-    case 'edit':
-      if (names.length === 0) return wrong(`Name units to ${subject}`, exampleOf[subject])
-      return ok({ kind: subject, units: names })
-    default:
-      return subject satisfies never
-  }
+  if (subject === 'add-machine') return parseAddMachine(names, invocation)
+  if (given.any || given.by) return parseSets(names, invocation)
+  const takesMachines = subject === 'drain' || subject === 'lose'
+  if (names.length === 0) return wrong(`Name ${takesMachines ? 'machines' : 'units'} to ${subject}`, exampleOf[subject])
+  return ok(takesMachines ? { kind: subject, machines: names } : { kind: subject, units: names })
 }
 
 const exampleOf: Readonly<Record<(typeof subjects)[number], string>> = {
@@ -73,14 +65,6 @@ const exampleOf: Readonly<Record<(typeof subjects)[number], string>> = {
 
 const wrong = (message: string, example: string): Result<never, QuestionUsageError> => err({ message, example })
 
-function someOf(
-  kind: 'drain' | 'lose',
-  machines: readonly string[],
-  what: string,
-): Result<UnresolvedQuestion, QuestionUsageError> {
-  return machines.length === 0 ? wrong(`Name ${what} to ${kind}`, exampleOf[kind]) : ok({ kind, machines })
-}
-
 /** The subject to which each flag belongs. */
 const subjectOfFlag = [
   ['any', 'lose'],
@@ -89,13 +73,7 @@ const subjectOfFlag = [
   ['count', 'add-machine'],
 ] as const
 
-const strayFlag = (subject: string, { given }: QuestionInvocation): string | undefined =>
-  subjectOfFlag.find(([flag, owner]) => given[flag] && owner !== subject)?.[0]
-
-function parseSets(
-  names: readonly string[],
-  { flags, given }: QuestionInvocation,
-): Result<UnresolvedQuestion, QuestionUsageError> {
+function parseSets(names: readonly string[], { flags, given }: QuestionInvocation): Parsed {
   if (names.length > 0) return wrong('Name machines, or give --any or --by, not both', exampleOf.lose)
   if (given.any && given.by) return wrong('Give one of --any and --by', exampleOf.lose)
   if (given.any) {
@@ -103,17 +81,13 @@ function parseSets(
     if (count < 1 || count > anyMax) return wrong(`--any takes 1 to ${anyMax} machines, not ${count}`, exampleOf.lose)
     return ok({ kind: 'lose-sets', which: { kind: 'any', count } })
   }
-  const by = flags.by
-  const [key = '', ...values] = by.split('=')
+  const [key = '', ...values] = flags.by.split('=')
   if (key === '') return wrong('--by takes a key of metadata, such as zone, or zone=eu-1a', 'lose --by zone')
   const value = values.join('=')
   return ok({ kind: 'lose-sets', which: { kind: 'metadata', key, value: values.length === 0 ? undefined : value } })
 }
 
-function parseAddMachine(
-  names: readonly string[],
-  { flags }: QuestionInvocation,
-): Result<UnresolvedQuestion, QuestionUsageError> {
+function parseAddMachine(names: readonly string[], { flags }: QuestionInvocation): Parsed {
   const { 'add-machine': example } = exampleOf
   if (names.length > 0) return wrong(`A new machine has no ID yet: leave ${names.join(' ')} out`, example)
   const { count } = flags

@@ -3,7 +3,7 @@
  * cluster already, shows how the local files differ.
  */
 
-import { booleanFlag, exitCodes, type Invocation, isInterruption, stringFlag } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import {
   type AdoptionCandidate,
   describeDrift,
@@ -11,13 +11,14 @@ import {
   parseUnitArguments,
   planAdoption,
   pollUnits,
+  readMachines,
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
 import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { printFailure } from '../print/failure.ts'
+import { printRefusal, printStderr, printUsage } from '../print/messages.ts'
 import { printEvents } from '../print/progress.ts'
 
 const adoptFlags = {
@@ -40,71 +41,54 @@ export const command = fleetCommand({
     { line: 'fleetctl adopt --all', about: 'All that run from files in /etc/systemd/system' },
   ],
   flags: adoptFlags,
+  errorPrefix: 'Not taken over: ',
   run,
 })
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof adoptFlags>): Promise<number> {
   const { io, fleet, host, ask, signal } = context
   const isAll = flags.all
-  if (isAll === args.length > 0) {
-    io.stderr.write('Name units of this computer, or use --all\nExample: fleetctl adopt web.service\n')
-    return exitCodes.usage
+  if (isAll === args.length > 0)
+    return printUsage(context, 'Name units of this computer, or use --all', 'adopt web.service')
+  const machineId = await host.machineId()
+  const here = (await readMachines(context)).get(machineId ?? '')
+  if (here === undefined)
+    return printRefusal(context, 'This computer is not a machine of the cluster', 'Start fleetd here first.')
+  const found = await host.readHostUnits(parseUnitArguments(args).map(({ name }) => name))
+  if (found.length === 0 && !isAll)
+    return printRefusal(context, `No unit of this computer has a name like ${args.join(' or ')}`)
+  const related = new Set(found.flatMap(({ name, neededBy }) => [name, ...neededBy]))
+  const inCluster = await findUnits(fleet, [...related], signal)
+  let exitCode: number = exitCodes.done
+  for (const own of found) {
+    const known = inCluster.get(own.name)
+    if (known === undefined) continue
+    const drift = describeDrift(own, known.options)
+    if (drift !== undefined) exitCode = exitCodes.failed
+    if (drift !== undefined || !isAll)
+      io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
   }
-  try {
-    const machineId = await host.machineId()
-    const here = (await fleet.listMachines(signal)).find(({ id }) => id === machineId)
-    if (here === undefined) {
-      io.stderr.write('This computer is not a machine of the cluster\nStart fleetd here first.\n')
-      return exitCodes.failed
-    }
-    const found = await host.readHostUnits(parseUnitArguments(args).map(({ name }) => name))
-    if (found.length === 0 && !isAll) {
-      io.stderr.write(`No unit of this computer has a name like ${args.join(' or ')}\n`)
-      return exitCodes.failed
-    }
-    const inCluster = await findUnits(
-      fleet,
-      [...new Set(found.flatMap(({ name, neededBy }) => [name, ...neededBy]))],
-      signal,
-    )
-    let exitCode: number = exitCodes.done
-    for (const own of found) {
-      const known = inCluster.get(own.name)
-      if (known === undefined) continue
-      const drift = describeDrift(own, known.options)
-      if (drift !== undefined) exitCode = exitCodes.failed
-      if (drift !== undefined || !isAll)
-        io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
-    }
-    const candidates: AdoptionCandidate[] = []
-    for (const [own, checked] of planAdoption(found, inCluster, here.id)) {
-      if (typeof checked !== 'string') candidates.push(checked)
-      else if (!isAll) {
-        io.stderr.write(`${own.name} cannot be taken over: ${checked}\n`)
-        exitCode = exitCodes.failed
-      } else if (own.files[0]?.path.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
-    }
-    if (candidates.length === 0) {
-      if (isAll)
-        io.stderr.write('Nothing to take over: --all takes running services whose files are in /etc/systemd/system\n')
-      return exitCode
-    }
-    for (const { own } of candidates) {
-      io.stdout.write(`${own.name} runs here${asProcess(own)}, from ${own.files.map(({ path }) => path).join(' ')}\n`)
-    }
-    io.stdout.write(
-      'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
-    )
-    if (!flags.yes && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim())) {
-      io.stderr.write('Nothing done\n')
-      return exitCodes.failed
-    }
-    for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
+  const candidates: AdoptionCandidate[] = []
+  for (const [own, checked] of planAdoption(found, inCluster, here.id)) {
+    if (typeof checked !== 'string') candidates.push(checked)
+    else if (!isAll) exitCode = printRefusal(context, `${own.name} cannot be taken over: ${checked}`)
+    else if (own.files[0]?.path.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
+  }
+  if (candidates.length === 0) {
+    if (isAll)
+      io.stderr.write('Nothing to take over: --all takes running services whose files are in /etc/systemd/system\n')
     return exitCode
-  } catch (error) {
-    if (isInterruption(error)) throw error
-    return printFailure(context, 'Not taken over: ', error)
   }
+  for (const { own } of candidates) {
+    io.stdout.write(`${own.name} runs here${asProcess(own)}, from ${own.files.map(({ path }) => path).join(' ')}\n`)
+  }
+  io.stdout.write(
+    'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
+  )
+  if (!flags.yes && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim()))
+    return printRefusal(context, 'Nothing done')
+  for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
+  return exitCode
 }
 
 /** A service with `RemainAfterExit=yes` is active without a process. */
@@ -129,7 +113,5 @@ async function adopt(context: FleetContext, { own, options }: AdoptionCandidate,
   })
   const timedOut = await printEvents(context, adopted)
   io.stdout.write(`Unit ${name} belongs to the cluster, and still runs${asProcess(own)}\n`)
-  if (timedOut.length > 0) {
-    io.stderr.write(`fleetd has not reported it yet; see "fleetctl status ${name}"\n`)
-  }
+  if (timedOut.length > 0) printStderr(context, `fleetd has not reported it yet; see "fleetctl status ${name}"`)
 }

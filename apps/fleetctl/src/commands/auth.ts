@@ -1,73 +1,48 @@
 /** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
-import { type CommandGroup, type CommandSummary, exitCodes, outputFlag, printJson } from '@cluster/cli'
-import { type FleetAccessRules, orUnsupported } from '@cluster/fleet-api'
+import { type CommandGroup, exitCodes, printJson } from '@cluster/cli'
+import type { FleetAccessRules } from '@cluster/fleet-api'
 import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
 import { visibleText } from '@cluster/prelude'
 import type { Context, FleetContext } from '../context.ts'
+import { outputFlags } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { printFailure } from '../print/failure.ts'
-import { printUnsupported } from '../shared/cordons.ts'
+import { printRefusal, printStderr, printUsage, requireRoute } from '../print/messages.ts'
 
-/** The input of every subcommand. */
-type Request = {
+/** The context of a subcommand, with the current access rules. */
+type AuthContext = FleetContext & {
   readonly rules: FleetAccessRules
-  readonly args: readonly string[]
   readonly isJson: boolean
   /** Prints a confirmation, unless JSON was asked for, and returns exit code 0. */
-  readonly say: (text: string) => number
+  readonly confirm: (text: string) => number
 }
 
-/** The input of a subcommand whose first argument is a user. */
-type UserRequest = Request & {
-  readonly user: string
-  /** The user's entry in the rules, if there is one. */
-  readonly known: FleetAccessRules['users'][number] | undefined
-  /** The user's roles before this command. */
-  readonly before: readonly string[]
-  /** The arguments after the user. */
-  readonly others: readonly string[]
-}
-
-type Declaration = CommandSummary & { readonly usage?: string; readonly argsMax?: number }
-
+/** Declares a subcommand. With a `usage`, its first argument is a user; without one, it takes no arguments. */
 const subcommand = (
-  { name, summary, ...declaration }: Declaration,
-  run: (context: FleetContext, request: Request) => Promise<number>,
+  name: string,
+  summary: string,
+  usage: string | undefined,
+  run: (context: AuthContext, user: string, others: readonly string[]) => Promise<number>,
 ) => ({
   name,
   summary,
   ...fleetCommand({
-    ...declaration,
-    flags: { output: outputFlag },
-    run: async (context, { args, flags }) => {
-      const { io, fleet, signal } = context
+    usage,
+    argsMax: usage === undefined ? 0 : undefined,
+    flags: outputFlags,
+    errorPrefix: `Error with "auth ${name}": `,
+    run: async (context, { args: [user, ...others], flags }) => {
+      const rules = await requireRoute('show who may do what', context.fleet.accessRules(context.signal))
+      if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
       const isJson = flags.output === 'json'
-      const say = (text: string): number => {
-        if (!isJson) io.stdout.write(`${text}\n`)
+      const confirm = (text: string): number => {
+        if (!isJson) context.io.stdout.write(`${text}\n`)
         return exitCodes.done
       }
-      try {
-        const rules = await orUnsupported(fleet.accessRules(signal))
-        if (rules === 'unsupported') return printUnsupported(context, 'show who may do what')
-        return await run(context, { rules, args, isJson, say })
-      } catch (error) {
-        return printFailure(context, `Error with "auth ${name}": `, error)
-      }
+      return await run({ ...context, rules, isJson, confirm }, user ?? '', others)
     },
   }),
 })
-
-const userSubcommand = (
-  declaration: Declaration,
-  run: (context: FleetContext, request: UserRequest) => Promise<number>,
-) =>
-  subcommand(declaration, async (context, request) => {
-    const [user, ...others] = request.args
-    if (user === undefined) return usage(context, `Name a user\nExample: fleetctl auth ${declaration.name} anna`)
-    const known = request.rules.users.find(({ name }) => name === user)
-    return await run(context, { ...request, user, known, before: known?.roles ?? [], others })
-  })
 
 export const command: CommandGroup<Context> = {
   description:
@@ -87,86 +62,68 @@ export const command: CommandGroup<Context> = {
   ],
   defaultSubcommand: 'list',
   subcommands: [
-    subcommand(
-      { name: 'list', summary: 'List the users and their roles', argsMax: 0 },
-      async (context, { rules, isJson }) => list(context, rules, isJson),
-    ),
-    subcommand({ name: 'on', summary: 'Enforce the roles', argsMax: 0 }, async ({ fleet, signal }, { say }) => {
+    subcommand('list', 'List the users and their roles', undefined, list),
+    subcommand('on', 'Enforce the roles', undefined, async ({ fleet, signal, confirm }) => {
       await fleet.switchAccess(true, signal)
-      return say('Roles hold from now on.')
+      return confirm('Roles hold from now on.')
     }),
-    subcommand({ name: 'off', summary: 'Stop enforcing the roles', argsMax: 0 }, async ({ fleet, signal }, { say }) => {
+    subcommand('off', 'Stop enforcing the roles', undefined, async ({ fleet, signal, confirm }) => {
       await fleet.switchAccess(false, signal)
-      return say('Roles hold no more: whoever reaches the API may do everything.')
+      return confirm('Roles hold no more: whoever reaches the API may do everything.')
     }),
-    userSubcommand({ name: 'grant', summary: 'Give roles to a user', usage: 'USER ROLE...' }, grant),
-    userSubcommand(
-      { name: 'revoke', summary: 'Take roles from a user; all of them if none is named', usage: 'USER [ROLE...]' },
-      revoke,
-    ),
-    userSubcommand({ name: 'token', summary: 'Print a new token for a user', usage: 'USER' }, createToken),
-    userSubcommand({ name: 'password', summary: 'Ask for a new password for a user', usage: 'USER' }, setPassword),
-    userSubcommand(
-      { name: 'can-i', summary: 'Explain whether a user may do something', usage: 'USER VERB [UNIT|MACHINE]' },
-      canI,
-    ),
+    subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
+    subcommand('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
+    subcommand('token', 'Print a new token for a user', 'USER', createToken),
+    subcommand('password', 'Ask for a new password for a user', 'USER', setPassword),
+    subcommand('can-i', 'Explain whether a user may do something', 'USER VERB [UNIT|MACHINE]', canI),
   ],
 }
 
-async function grant(context: FleetContext, { rules, user, before, others, say }: UserRequest): Promise<number> {
-  const { fleet, signal } = context
-  if (others.length === 0) return usage(context, `Name a role\nExample: fleetctl auth grant ${user} viewer`)
-  await fleet.setRoles(user, [...new Set([...before, ...others])], signal)
-  return say(`${user} has ${others.join(', ')}.${rules.isOn ? '' : ' Roles do not hold yet: fleetctl auth on'}`)
+async function grant(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
+  const { fleet, signal, rules, confirm } = context
+  if (roles.length === 0) return printUsage(context, 'Name a role', `auth grant ${user} viewer`)
+  const before = rules.users.find(({ name }) => name === user)?.roles ?? []
+  await fleet.setRoles(user, [...new Set([...before, ...roles])], signal)
+  return confirm(`${user} has ${roles.join(', ')}.${rules.isOn ? '' : ' Roles do not hold yet: fleetctl auth on'}`)
 }
 
-async function revoke(context: FleetContext, { user, known, before, others, say }: UserRequest): Promise<number> {
-  const { io, fleet, signal } = context
-  const missing = others.find((role) => !before.includes(role))
+async function revoke(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
+  const before = context.rules.users.find(({ name }) => name === user)?.roles
+  const missing = roles.find((role) => !before?.includes(role))
   // Test for the user, not for roles: a user may have a token and no role.
-  if (known === undefined || missing !== undefined) {
-    io.stderr.write(`Nothing done: ${user} does not have ${missing ?? 'any role'}\n`)
-    return exitCodes.failed
-  }
-  const left = others.length === 0 ? [] : before.filter((role) => !others.includes(role))
-  await fleet.setRoles(user, left, signal)
-  return say(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
+  if (before === undefined || missing !== undefined)
+    return printRefusal(context, `Nothing done: ${user} does not have ${missing ?? 'any role'}`)
+  const left = roles.length === 0 ? [] : before.filter((role) => !roles.includes(role))
+  await context.fleet.setRoles(user, left, context.signal)
+  return context.confirm(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
 }
 
-async function createToken(context: FleetContext, { user, isJson }: UserRequest): Promise<number> {
-  const { io, fleet, signal } = context
-  const made = await fleet.newToken(user, signal)
-  if (isJson) printJson(io, { user, token: made.token })
-  else io.stdout.write(`${made.token}\n`)
-  return exitCodes.done
+async function createToken({ io, fleet, signal, isJson, confirm }: AuthContext, user: string): Promise<number> {
+  const { token } = await fleet.newToken(user, signal)
+  if (isJson) printJson(io, { user, token })
+  return confirm(token)
 }
 
-async function setPassword(context: FleetContext, { user, others, say }: UserRequest): Promise<number> {
-  const { fleet, signal } = context
-  if (others.length > 0) return usage(context, 'Name only the user. The password is asked for, or read from stdin')
-  await fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), signal)
-  return say(`${user} has a new password.`)
+async function setPassword(context: AuthContext, user: string, others: readonly string[]): Promise<number> {
+  if (others.length > 0) return printUsage(context, 'Name only the user. The password is asked for, or read from stdin')
+  await context.fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), context.signal)
+  return context.confirm(`${user} has a new password.`)
 }
 
-async function canI(context: FleetContext, { rules, user, others, isJson }: UserRequest): Promise<number> {
+async function canI(context: AuthContext, user: string, others: readonly string[]): Promise<number> {
   const [verb = '', subject] = others
-  const decision = await checkAccess(context, rules, { user, verb, subject })
+  const decision = await checkAccess(context, context.rules, { user, verb, subject })
   if (decision === undefined) {
-    const example = `Example: fleetctl auth can-i ${user} stop web@1.service`
-    return usage(context, `Say one of ${accessVerbs.join(', ')}, and what to do it with\n${example}`)
+    const message = `Say one of ${accessVerbs.join(', ')}, and what to do it with`
+    return printUsage(context, message, `auth can-i ${user} stop web@1.service`)
   }
   const { isAllowed, rule = 'roles do not hold; see "fleetctl auth on"' } = decision
-  if (isJson) printJson(context.io, { allowed: isAllowed, rule })
+  if (context.isJson) printJson(context.io, { allowed: isAllowed, rule })
   else context.io.stdout.write(`${isAllowed ? 'yes' : 'no'}: ${rule}\n`)
   return isAllowed ? exitCodes.done : exitCodes.failed
 }
 
-function usage({ io }: FleetContext, text: string): number {
-  io.stderr.write(`${text}\n`)
-  return exitCodes.usage
-}
-
-function list({ io }: FleetContext, { isOn, users }: FleetAccessRules, isJson: boolean): number {
+async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promise<number> {
   if (isJson) printJson(io, { on: isOn, users })
   else {
     for (const { name, roles, hasToken, hasPassword } of users) {
@@ -174,11 +131,8 @@ function list({ io }: FleetContext, { isOn, users }: FleetAccessRules, isJson: b
       const has = `${hasToken ? '\thas a token' : ''}${hasPassword ? '\thas a password' : ''}`
       io.stdout.write(`${visibleText(name)}\t${rights}${has}\n`)
     }
-    io.stderr.write(
-      isOn
-        ? 'Roles hold.\n'
-        : 'Roles do not hold: whoever reaches the API may do everything. See "fleetctl auth on".\n',
-    )
+    const off = 'Roles do not hold: whoever reaches the API may do everything. See "fleetctl auth on".'
+    printStderr({ io }, isOn ? 'Roles hold.' : off)
   }
   return exitCodes.done
 }

@@ -3,16 +3,13 @@
  * the original.
  */
 
-import { exitCodes, type Invocation, outputFlag, paintFor, printJson } from '@cluster/cli'
-import { type FleetBrake, orUnsupported } from '@cluster/fleet-api'
+import { exitCodes, printJson } from '@cluster/cli'
+import type { FleetBrake } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import { outputFlags } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { printFailure } from '../print/failure.ts'
-import { wrapText } from '../print/wrap.ts'
-import { printUnsupported } from '../shared/cordons.ts'
-
-const brakeFlags = { output: outputFlag }
+import { printUsage, requireRoute } from '../print/messages.ts'
+import { type TextStyle, textStyleFor, wrapText } from '../print/text-style.ts'
 
 export const command = fleetCommand({
   usage: '[release]',
@@ -23,44 +20,31 @@ export const command = fleetCommand({
     { line: 'fleetctl brake', about: 'Is anything held back?' },
     { line: 'fleetctl brake release', about: 'The machines are lost for good' },
   ],
-  flags: brakeFlags,
+  flags: outputFlags,
   completions: ['release', 'status'],
-  run,
-})
-
-async function run(context: FleetContext, { args, flags }: Invocation<typeof brakeFlags>): Promise<number> {
-  const { io, fleet, signal } = context
-  const [word = 'status', ...others] = args
-  if (others.length > 0 || (word !== 'status' && word !== 'release')) {
-    io.stderr.write('Say nothing, or release\nExample: fleetctl brake release\n')
-    return exitCodes.usage
-  }
-  const isJson = flags.output === 'json'
-  try {
-    const brake = await orUnsupported(fleet.brake(signal))
-    if (brake === 'unsupported') return printUnsupported(context, 'show the brake')
+  errorPrefix: ({ args }) => `Error ${args[0] === 'release' ? 'releasing' : 'reading'} the brake: `,
+  run: async (context, { args: [word = 'status', ...others], flags }) => {
+    const { io, fleet, signal } = context
+    if (others.length > 0 || (word !== 'status' && word !== 'release'))
+      return printUsage(context, 'Say nothing, or release', 'brake release')
+    const brake = await requireRoute('show the brake', fleet.brake(signal))
     if (word === 'status') {
-      if (isJson) printJson(io, brakeJson(brake))
-      else io.stdout.write(brakeLines(context, brake))
+      if (flags.output === 'json') printJson(io, brakeJson(brake))
+      else io.stdout.write(renderBrake(brake, textStyleFor(context, 'stdout')))
       return exitCodes.done
     }
-    const outcome = await fleet.releaseBrake(signal)
-    const isReleased = outcome === 'done' && brake.kind === 'held'
-    if (isJson) printJson(io, { released: isReleased ? brake.lostMachines : [] })
+    const isReleased = (await fleet.releaseBrake(signal)) === 'done' && brake.kind === 'held'
+    if (flags.output === 'json') printJson(io, { released: isReleased ? brake.lostMachines : [] })
     else if (isReleased) {
       const units = pluralize(brake.wouldMove, 'unit')
       io.stdout.write(`Released: ${units} may leave ${brake.lostMachines.map((id) => shortMachineId(id)).join(', ')}\n`)
     } else io.stdout.write('The brake does not hold: there is nothing to release\n')
     return exitCodes.done
-  } catch (error) {
-    return printFailure(context, `Error ${word === 'release' ? 'releasing' : 'reading'} the brake: `, error)
-  }
-}
+  },
+})
 
-function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
+function renderBrake(brake: FleetBrake, { paint, width }: TextStyle): string {
   if (brake.kind === 'idle') return 'The brake does not hold.\n'
-  const paint = paintFor(io.stdout, io.env, { noColor: settings.noColor })
-  const width = io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,
     wrapText(`${withMachineLabels(brake.text)}.`, { width }),
@@ -69,17 +53,9 @@ function brakeLines({ io, settings }: FleetContext, brake: FleetBrake): string {
 }
 
 /** The JSON keys are a stable interface. */
-const brakeJson = (brake: FleetBrake): unknown =>
-  brake.kind === 'idle'
-    ? { held: false, released: brake.released }
-    : {
-        held: true,
-        since: new Date(brake.sinceMs).toISOString(),
-        lostMachines: brake.lostMachines,
-        wouldMove: brake.wouldMove,
-        moved: brake.moved,
-        allowed: brake.allowed,
-        placedUnits: brake.placedUnits,
-        text: brake.text,
-        released: brake.released,
-      }
+function brakeJson(brake: FleetBrake): unknown {
+  if (brake.kind === 'idle') return { held: false, released: brake.released }
+  const { sinceMs, lostMachines, wouldMove, moved, allowed, placedUnits, text, released } = brake
+  const since = new Date(sinceMs).toISOString()
+  return { held: true, since, lostMachines, wouldMove, moved, allowed, placedUnits, text, released }
+}

@@ -6,14 +6,12 @@
 import { existsSync } from 'node:fs'
 import {
   booleanFlag,
-  type CommandDeclaration,
   type CommandGroup,
-  defineCommand,
   exitCodes,
-  type Flags,
   type FlagValues,
   type Invocation,
   integerFlag,
+  stringFlag,
 } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
 import { joinPem } from '@cluster/pki'
@@ -28,28 +26,19 @@ import {
 } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
-import { clusterFileFlags, machineIdFlag } from '../flags.ts'
-import { type ClusterFolders, foldersOf, machineIdOf, withRootHint } from '../machines/cluster-files.ts'
+import { type ClusterFolders, clusterFileFlags, clusterFoldersIn, rootSubcommand } from '../machines/cluster-files.ts'
 import { chooseHostAddress } from '../machines/host-address.ts'
 import { rotateAuthority } from '../machines/rotate-authority.ts'
 import { storeMembers } from '../machines/store-members.ts'
-import { printFailure, SettingsError } from '../print/failure.ts'
+import { settingsError } from '../print/messages.ts'
 
 const initFlags = {
   ...clusterFileFlags,
-  machineId: machineIdFlag,
+  machineId: stringFlag({ placeholder: 'ID', help: 'If fleetd is told another ID than that in /etc/machine-id' }),
   port: integerFlag({ default: 2379, help: 'The first of three ports: store, its members, machines that join' }),
 }
 
 const joinFlags = { ...initFlags, store: booleanFlag({ help: 'This machine keeps the store, too' }) }
-
-/** Prints the errors of a subcommand under its name. */
-const reporting =
-  <F extends Flags>(name: string, run: CommandDeclaration<Context, F>['run']): CommandDeclaration<Context, F>['run'] =>
-  (context, invocation) =>
-    run(context, invocation).catch((error: unknown) =>
-      printFailure(context, `Error with "cluster ${name}": `, withRootHint(error)),
-    )
 
 const setupHelp =
   'Makes certificates for this machine, and writes them and the configuration of fleetd. Needs root; start fleetd next.\n' +
@@ -62,52 +51,57 @@ export const command: CommandGroup<Context> = {
     { line: 'fleetctl cluster join', about: 'Every other machine, with a token from "token create"' },
   ],
   subcommands: [
-    {
+    rootSubcommand({
       name: 'init',
       summary: 'Make this machine the first of a new cluster',
-      ...defineCommand({
-        usage: '[ADDRESS]',
-        description: `${setupHelp}\nAlso makes the authority of the cluster.`,
-        examples: [
-          { line: 'fleetctl cluster init', about: 'The first machine' },
-          { line: 'fleetctl cluster init 10.0.0.11', about: 'The same, on this one of its addresses' },
-        ],
-        flags: initFlags,
-        argsMax: 1,
-        run: reporting<typeof initFlags>('init', (context, invocation) =>
-          init(context, invocation, invocation.args[0]),
-        ),
-      }),
-    },
-    {
+      usage: '[ADDRESS]',
+      description: `${setupHelp}\nAlso makes the authority of the cluster.`,
+      examples: [
+        { line: 'fleetctl cluster init', about: 'The first machine' },
+        { line: 'fleetctl cluster init 10.0.0.11', about: 'The same, on this one of its addresses' },
+      ],
+      flags: initFlags,
+      argsMax: 1,
+      errorPrefix: 'Error with "cluster init": ',
+      run: init,
+    }),
+    rootSubcommand({
       name: 'join',
       summary: 'Let this machine join a cluster',
-      ...defineCommand({
-        usage: '[--store] [ADDRESS]',
-        description: `${setupHelp}\nReads a token from stdin, as "token create" prints it.`,
-        examples: [{ line: 'fleetctl cluster join --store', about: 'One of the three machines that keep the store' }],
-        flags: joinFlags,
-        argsMax: 1,
-        run: reporting<typeof joinFlags>('join', (context, invocation) =>
-          join(context, invocation, invocation.args[0]),
-        ),
-      }),
-    },
-    {
+      usage: '[--store] [ADDRESS]',
+      description: `${setupHelp}\nReads a token from stdin, as "token create" prints it.`,
+      examples: [{ line: 'fleetctl cluster join --store', about: 'One of the three machines that keep the store' }],
+      flags: joinFlags,
+      argsMax: 1,
+      errorPrefix: 'Error with "cluster join": ',
+      run: join,
+    }),
+    rootSubcommand({
       name: 'rotate-ca',
       summary: 'Give the cluster a new authority, and each machine a new certificate',
-      ...defineCommand({
-        description: 'Run it on the first machine, while the cluster runs. Needs root.',
-        flags: {
-          ...clusterFileFlags,
-          timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
-        },
-        argsMax: 0,
-        run: reporting('rotate-ca', (context, { flags }) => rotateAuthority(context, flags)),
-      }),
-    },
+      description: 'Run it on the first machine, while the cluster runs. Needs root.',
+      flags: {
+        ...clusterFileFlags,
+        timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
+      },
+      argsMax: 0,
+      errorPrefix: 'Error with "cluster rotate-ca": ',
+      run: (context, { flags }) => rotateAuthority(context, flags),
+    }),
   ],
 }
+
+/** Reads the machine's ID, from `--machine-id` or /etc/machine-id, and its fleet.conf. */
+async function readMachine({ host }: Context, flags: FlagValues<typeof initFlags>) {
+  const machine = flags.machineId || ((await host.machineId()) ?? '')
+  if (!/^[0-9a-f]{32}$/.test(machine)) {
+    const hint = 'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it'
+    throw settingsError(`"${machine}" is not the ID of a machine`, hint)
+  }
+  return { machine, folders: clusterFoldersIn(flags.dir), conf: await openFleetConf(flags.config) }
+}
+
+const nothingChanged = (message: string, remedy: string) => settingsError(message, `nothing was changed; ${remedy}`)
 
 /** The fleet.conf keys that these commands write. They refuse to run if any is set already. */
 const writtenKeys = ['store_dir', 'store_listen', 'peers', 'peer_address', 'join_listen', 'etcd_servers']
@@ -125,36 +119,24 @@ const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
-/**
- * Fails if fleetd is running: `systemctl enable --now` would not restart it, so it would keep its old, separate store.
- */
-async function refuseRunningFleetd(
-  { runProgram, signal }: Context,
-  flags: FlagValues<typeof clusterFileFlags>,
-): Promise<void> {
-  if (flags.config !== clusterFileFlags.config.default) return
+/** Fails if the machine has a store already: in fleet.conf, or in a running fleetd, which `enable --now` would not restart. */
+async function refuseOtherStore({ runProgram, signal }: Context, path: string, conf: FleetConf): Promise<void> {
+  const taken = writtenKeys.find((key) => conf.get(key) !== undefined)
+  if (taken !== undefined)
+    throw settingsError(`${path} sets ${taken} already`, 'remove that line, and try again; nothing was changed')
+  if (path !== clusterFileFlags.config.default) return
   if ((await runProgram(['systemctl', '--quiet', 'is-active', 'fleetd.service'], signal)) !== 0) return
-  throw new SettingsError(
-    'fleetctl/invalid-settings',
+  throw nothingChanged(
     'fleetd runs already, and would go on with the store that it has',
-    {
-      hint: 'nothing was changed; try again after "systemctl disable --now fleetd.socket fleetd kvd". The units that it has now will end',
-    },
+    'try again after "systemctl disable --now fleetd.socket fleetd kvd". The units that it has now will end',
   )
 }
 
-async function init(context: Context, { flags }: Invocation<typeof initFlags>, given?: string): Promise<number> {
-  const [folders, machine, conf] = [
-    foldersOf(flags),
-    await machineIdOf(context, flags),
-    await openFleetConf(flags.config),
-  ]
+async function init(context: Context, { flags, args: [given] }: Invocation<typeof initFlags>): Promise<number> {
+  const { machine, folders, conf } = await readMachine(context, flags)
   if (conf.get('trust_dir') !== undefined)
-    throw new SettingsError('fleetctl/invalid-settings', 'this machine is in a cluster already', {
-      hint: `nothing was changed; see trust_dir in ${flags.config}. ${toBeginAnew}`,
-    })
-  conf.refuse(writtenKeys)
-  await refuseRunningFleetd(context, flags)
+    throw nothingChanged('this machine is in a cluster already', `see trust_dir in ${flags.config}. ${toBeginAnew}`)
+  await refuseOtherStore(context, flags.config, conf)
   const address = await chooseHostAddress(given ?? conf.get('public_ip'))
   const { client, peer, joins } = urlsAt(address, flags.port)
   const { request } = await createMachineRequest(machine, folders)
@@ -190,41 +172,34 @@ async function init(context: Context, { flags }: Invocation<typeof initFlags>, g
 /** Lifetime of the first certificate. fleetd renews it at start, with the configured `certificate_life`. */
 const briefMs = 30_000
 
-async function join(context: Context, { flags }: Invocation<typeof joinFlags>, address?: string): Promise<number> {
+async function join(context: Context, { flags, args: [address] }: Invocation<typeof joinFlags>): Promise<number> {
   if (address !== undefined && !isIpAddress(address))
-    throw new SettingsError('fleetctl/invalid-settings', `"${address.replace(/#.*/s, '#…')}" is not an IP address`, {
-      hint: 'leave it out, or name the address of this machine that the others use; the token is asked for',
-    })
-  const [folders, machine, conf] = [
-    foldersOf(flags),
-    await machineIdOf(context, flags),
-    await openFleetConf(flags.config),
-  ]
+    throw settingsError(
+      `"${address.replace(/#.*/s, '#…')}" is not an IP address`,
+      'leave it out, or name the address of this machine that the others use; the token is asked for',
+    )
+  const { machine, folders, conf } = await readMachine(context, flags)
   const [hasJoined, keptStore] = [conf.get('trust_dir') !== undefined, conf.get('store_dir') !== undefined]
   const keepsStore = keptStore || flags.store
-  if (!hasJoined) {
-    conf.refuse(writtenKeys)
-    await refuseRunningFleetd(context, flags)
-  }
+  if (!hasJoined) await refuseOtherStore(context, flags.config, conf)
   // Read the token from stdin: every user of the machine can read argv.
   const token = readJoinToken(await context.ask('Paste the token:\n'))
   if (keepsStore && token.role !== 'member')
-    throw new SettingsError('fleetctl/invalid-settings', 'this token is not for machines that keep the store', {
-      hint: 'nothing was changed; make one with "fleetctl token create --store"',
-    })
+    throw nothingChanged(
+      'this token is not for machines that keep the store',
+      'make one with "fleetctl token create --store"',
+    )
   if (hasJoined && (await isOfAnotherCluster(folders, token, context.clock.nowMs())))
-    throw new SettingsError(
-      'fleetctl/invalid-settings',
+    throw nothingChanged(
       `this machine is in another cluster than ${token.url}, or the token is from before "cluster rotate-ca"`,
-      {
-        hint: `nothing was changed; try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
-      },
+      `try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
     )
   // Refuse to rejoin the CA's machine: the new certificate would lack the name that `init` was given.
   if (hasJoined && existsSync(folders.authority))
-    throw new SettingsError('fleetctl/invalid-settings', 'this machine has the authority of the cluster', {
-      hint: 'nothing was changed; paste the line on the machine that is to join',
-    })
+    throw nothingChanged(
+      'this machine has the authority of the cluster',
+      'paste the line on the machine that is to join',
+    )
   const { keyText, request } = await createMachineRequest(machine, folders)
   const joined = await joinCluster(token, { machine, request }, address)
   await writeMachineCredentials(folders, joined)

@@ -2,7 +2,7 @@
  * `fleetctl doctor` checks this machine; `doctor tls HOST` checks a TLS connection and both certificates. Not in the
  * original.
  */
-import { defineCommand, exitCodes, type Invocation, outputFlag, printJson } from '@cluster/cli'
+import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
 import { orUnsupported } from '@cluster/fleet-api'
 import { checkHost } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
@@ -17,9 +17,10 @@ import {
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
+import { outputFlags } from '../flags.ts'
 import { probeThisHost } from '../machines/host-probe.ts'
 import { readTls } from '../open-fleet.ts'
-import { printFailure } from '../print/failure.ts'
+import { printFailure, printUsage } from '../print/messages.ts'
 
 /** The JSON keys are a stable interface. */
 type Finding = {
@@ -28,8 +29,6 @@ type Finding = {
   readonly message: string
   readonly hint: string
 }
-
-const doctorFlags = { output: outputFlag }
 
 export const command = defineCommand({
   usage: '[tls HOST[:PORT]]',
@@ -45,28 +44,24 @@ export const command = defineCommand({
       about: 'Does the store let me in?',
     },
   ],
-  flags: doctorFlags,
+  flags: outputFlags,
   completions: ['tls'],
   run,
 })
 
-async function run(context: Context, { args, flags }: Invocation<typeof doctorFlags>): Promise<number> {
+async function run(context: Context, { args, flags }: Invocation<typeof outputFlags>): Promise<number> {
   const { io, settings } = context
   if (args.length === 0) return await examineComputer(context, flags.output === 'json')
   const [topic, host, ...others] = args
   const url = topic === 'tls' && others.length === 0 ? urlOf(host ?? '') : undefined
-  if (url === undefined) {
-    io.stderr.write('Say nothing, or tls and a host\nExample: fleetctl doctor tls 10.0.0.1:49153\n')
-    return exitCodes.usage
-  }
+  if (url === undefined) return printUsage(context, 'Say nothing, or tls and a host', 'doctor tls 10.0.0.1:49153')
   try {
     const tls = (await readTls(settings)) ?? {}
-    const [server, ...intermediates] = (await fetchServerCertificates(url.origin, { tls })).map((one) =>
-      readCertificate(one),
-    )
+    const chain = await fetchServerCertificates(url.origin, { tls })
+    const [server, ...intermediates] = chain.map((one) => readCertificate(one))
     const findings = [
       ...(server === undefined ? [] : checkCertificate('server', server, intermediates, tls, hostOf(url))),
-      ...(await checkClientCertificate(tls)),
+      ...checkClientCertificate(tls),
       ...(await dial(url, tls)),
     ]
     const isWell = findings.every(({ severity }) => severity === 'warning')
@@ -129,20 +124,15 @@ function checkCertificate(
 ): readonly Finding[] {
   const authorities = ca === undefined ? [] : readCertificates(ca)
   const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
-  return (
-    check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
-      // Without `--ca-file`, Node's root certificates apply; `dial` then finds out whether they cover the issuer.
-      .filter(({ kind }) => ca !== undefined || kind !== 'unknown-authority')
-      .map(({ severity, message, hint }) => ({
-        about,
-        severity,
-        message: `the ${about}'s certificate: ${message}`,
-        hint,
-      }))
-  )
+  const findings = check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
+  return findings.flatMap(({ kind, severity, message, hint }) => {
+    // Without `--ca-file`, Node's root certificates apply; `dial` then finds out whether they cover the issuer.
+    if (ca === undefined && kind === 'unknown-authority') return []
+    return [{ about, severity, message: `the ${about}'s certificate: ${message}`, hint }]
+  })
 }
 
-async function checkClientCertificate(tls: ClientTls): Promise<readonly Finding[]> {
+function checkClientCertificate(tls: ClientTls): readonly Finding[] {
   const [own, ...intermediates] = tls.cert === undefined ? [] : readCertificates(tls.cert)
   return own === undefined ? [] : checkCertificate('client', own, intermediates, tls)
 }

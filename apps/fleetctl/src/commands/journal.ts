@@ -1,15 +1,16 @@
 /** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
-import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
+import type { FleetUnit } from '@cluster/fleet-api'
 import {
   didYouMean,
   findMachine,
   findUnits,
+  type LogLocation,
   type MachinesById,
   machineLabel,
-  machinesById,
   machinesOf,
   parseUnitArguments,
+  readMachines,
   resolveUnits,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
@@ -17,7 +18,7 @@ import { sshPortFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
-import { printFailure } from '../print/failure.ts'
+import { printRefusal, valueOrRefuse } from '../print/messages.ts'
 
 const journalFlags = {
   follow: booleanFlag({ short: 'f', help: 'Keep printing new lines' }),
@@ -48,61 +49,43 @@ export const command = fleetCommand({
   completionsFrom: unitCompletions,
   quadlet: 'act',
   isEndless: ({ follow }) => follow,
+  errorPrefix: ({ args }) => `Error retrieving unit ${parseUnitArguments(args)[0]?.name}: `,
   run,
 })
 
-async function run(context: FleetContext, invocation: Invocation<typeof journalFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
   const { io, fleet, signal } = context
-  const { args, flags } = invocation
-  const request: LogRequest = {
-    lines: flags.lines,
-    follow: flags.follow,
-    form: flags.output,
-    sudo: flags.sudo,
-  }
+  const { machine, ...request } = flags
   const [argument] = parseUnitArguments(args)
-  if (argument === undefined || args.length > 1) {
-    io.stderr.write('One unit file must be provided.\n')
-    return exitCodes.failed
-  }
-  try {
-    const { units: named } = await resolveUnits(context, args)
-    const names = named.map(({ name }) => name)
-    const units = [...(await findUnits(fleet, names, signal)).values()]
-    if (units.length === 0) {
-      const meant = await didYouMean(context, argument)
-      io.stderr.write(`Unit ${argument.name} does not exist.\n${meant === undefined ? '' : `${meant}\n`}`)
-      return exitCodes.failed
-    }
-    const asked = flags.machine
-    if (asked !== '') return await printFrom(context, names, asked, request, invocation)
-    const places = await Promise.all(
-      units.map(
-        async (unit): Promise<readonly LogLocation[]> =>
-          (await machinesOf(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId })),
-      ),
-    )
-    const all = places.flat()
-    if (all.length === 0) {
-      io.stderr.write(`Unit ${names.join(' ')} does not appear to be running.\n`)
-      return exitCodes.failed
-    }
-    const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
-    const machines = all.length === 1 && !hasMoved ? new Map() : machinesById(await fleet.listMachines(signal))
-    for (const { name, cameFrom } of units)
-      if (cameFrom !== undefined) printPreviousMachine(context, name, cameFrom, machines)
-    if (request.follow) return await followLogs(context, names, request, invocation)
+  if (argument === undefined || args.length > 1) return printRefusal(context, 'One unit file must be provided.')
+  const names = (await resolveUnits(context, args)).units.map(({ name }) => name)
+  const units = [...(await findUnits(fleet, names, signal)).values()]
+  if (units.length === 0)
+    return printRefusal(context, `Unit ${argument.name} does not exist.`, await didYouMean(context, argument))
+  const printAll = async (places: readonly LogLocation[], headingsFrom?: MachinesById): Promise<number> => {
     let exitCode: number = exitCodes.done
-    for (const place of all) {
+    for (const place of places) {
       // The heading goes to stderr, so that stdout holds only log lines.
-      if (all.length > 1) io.stderr.write(`${place.unit} on ${machineLabel(place.machineId, machines)}:\n`)
-      const code = await printUnitLog(context, place, request, invocation)
+      if (headingsFrom) io.stderr.write(`${place.unit} on ${machineLabel(place.machineId, headingsFrom)}:\n`)
+      const code = await printUnitLog(context, place, request)
       exitCode ||= code
     }
     return exitCode
-  } catch (error) {
-    return printFailure(context, `Error retrieving unit ${argument.name}: `, error)
   }
+  if (machine !== '') {
+    const { id } = valueOrRefuse('Cannot read there: ', findMachine(machine, await readMachines(context)))
+    return await printAll(names.map((unit) => ({ unit, machineId: id })))
+  }
+  const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
+    (await machinesOf(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
+  const places = (await Promise.all(units.map(placesOf))).flat()
+  if (places.length === 0) return printRefusal(context, `Unit ${names.join(' ')} does not appear to be running.`)
+  const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
+  const machines = places.length === 1 && !hasMoved ? new Map() : await readMachines(context)
+  for (const { name, cameFrom } of units)
+    if (cameFrom !== undefined) printPreviousMachine(context, name, cameFrom, machines)
+  if (request.follow) return await followLogs(context, names, request)
+  return await printAll(places, places.length > 1 ? machines : undefined)
 }
 
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
@@ -110,25 +93,4 @@ function printPreviousMachine({ io }: FleetContext, unit: string, machineId: str
   const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)
-}
-
-/** `--machine`: prints that machine's log of the units, even if they run elsewhere now. */
-async function printFrom(
-  context: FleetContext,
-  units: readonly string[],
-  asked: string,
-  request: LogRequest,
-  invocation: Invocation<typeof journalFlags>,
-): Promise<number> {
-  const machine = findMachine(asked, machinesById(await context.fleet.listMachines(context.signal)))
-  if (!machine.ok) {
-    context.io.stderr.write(`Cannot read there: ${machine.error}\n`)
-    return exitCodes.failed
-  }
-  let exitCode: number = exitCodes.done
-  for (const unit of units) {
-    const code = await printUnitLog(context, { unit, machineId: machine.value.id }, request, invocation)
-    exitCode ||= code
-  }
-  return exitCode
 }

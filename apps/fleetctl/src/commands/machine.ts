@@ -1,56 +1,40 @@
 /** `fleetctl machine revoke`: revokes a machine's certificate. Needs the cluster's CA key. Not in the original. */
 
 import { readFile } from 'node:fs/promises'
-import { type CommandGroup, defineCommand, exitCodes, type Invocation } from '@cluster/cli'
+import { type CommandGroup, exitCodes } from '@cluster/cli'
 import { readTlsFiles } from '@cluster/http'
 import { readCertificate, roleOf } from '@cluster/pki'
 import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
-import { clusterFileFlags } from '../flags.ts'
-import { foldersOf, openLocalAuthority, withRootHint } from '../machines/cluster-files.ts'
+import { clusterFileFlags, clusterFoldersIn, openLocalAuthority, rootSubcommand } from '../machines/cluster-files.ts'
 import { removeFromStore } from '../machines/store-members.ts'
-import { printFailure } from '../print/failure.ts'
+import { printFailure, printRefusal, printUsage } from '../print/messages.ts'
 
 /**
  * How long to wait for fleetd to publish the revocation. If the revoked machine led the store, an election comes first.
  */
 const timeoutMs = 30_000
 
-export const command: CommandGroup<Context> = {
-  examples: [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }],
-  subcommands: [
-    {
-      name: 'revoke',
-      summary: 'Revoke the certificate of a machine',
-      ...defineCommand({
-        usage: 'MACHINE',
-        description:
-          'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
-          'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
-        examples: [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }],
-        flags: clusterFileFlags,
-        argsMax: 1,
-        run: revoke,
-      }),
-    },
-  ],
-}
+const examples = [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }]
 
-async function revoke(context: Context, { args, flags }: Invocation<typeof clusterFileFlags>): Promise<number> {
-  const { io, clock, signal } = context
-  const [wanted = ''] = args
-  if (wanted === '') {
-    io.stderr.write('Name a machine\nExample: fleetctl machine revoke 10.0.0.13\n')
-    return exitCodes.usage
-  }
-  const refuse = (why: string): number => {
-    io.stderr.write(`Nothing done: ${why}\n`)
-    return exitCodes.failed
-  }
-  try {
-    const folders = foldersOf(flags)
+const revoke = rootSubcommand({
+  name: 'revoke',
+  summary: 'Revoke the certificate of a machine',
+  usage: 'MACHINE',
+  description:
+    'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
+    'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
+  examples,
+  flags: clusterFileFlags,
+  argsMax: 1,
+  errorPrefix: 'Error revoking a machine: ',
+  run: async (context, { args: [wanted = ''], flags }) => {
+    const { io, clock, signal } = context
+    if (wanted === '') return printUsage(context, 'Name a machine', 'machine revoke 10.0.0.13')
+    const refuse = (why: string): number => printRefusal(context, `Nothing done: ${why}`)
+    const folders = clusterFoldersIn(flags.dir)
     const authority = await openLocalAuthority(folders)
     const [one, ...more] = (await authority.machines()).filter((each) => isMeant(each, wanted))
     if (one === undefined) return refuse(`no machine with a certificate has the ID or address ${wanted}`)
@@ -65,18 +49,18 @@ async function revoke(context: Context, { args, flags }: Invocation<typeof clust
     const leaving = store === undefined ? undefined : removeFromStore(store, await readTlsFiles(folders), machine)
     const trouble = await leaving?.catch((error: unknown) => error)
     await authority.revoke(machine)
-    if (!(await waitForRevocation(certificate, { storage: machineStorageOf(folders), timeoutMs, clock, signal }))) {
-      io.stderr.write(`${machine} will be shut out when fleetd runs on this machine and reaches the store.\n`)
-      return exitCodes.failed
-    }
+    if (!(await waitForRevocation(certificate, { storage: machineStorageOf(folders), timeoutMs, clock, signal })))
+      return printRefusal(
+        context,
+        `${machine} will be shut out when fleetd runs on this machine and reaches the store.`,
+      )
     io.stdout.write(`${machine} is shut out.\n`)
-    return trouble === undefined
-      ? exitCodes.done
-      : printFailure(context, 'It may still be a member of the store: ', trouble)
-  } catch (error) {
-    return printFailure(context, 'Error revoking a machine: ', withRootHint(error))
-  }
-}
+    if (trouble === undefined) return exitCodes.done
+    return printFailure(context, 'It may still be a member of the store: ', trouble)
+  },
+})
+
+export const command: CommandGroup<Context> = { examples, subcommands: [revoke] }
 
 const isMeant = ({ machine, certificate }: MachineCertificate, wanted: string): boolean =>
   machine.startsWith(wanted) ||

@@ -1,4 +1,5 @@
 /** `fleetctl restart`: a rolling restart of units. */
+
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
   findUnits,
@@ -10,33 +11,26 @@ import {
   sourceOf,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { blockAttemptsFlag, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printFailure } from '../print/failure.ts'
-import { log, printLines } from '../print/log.ts'
+import { blockAttemptsFlag } from '../flags.ts'
+import { unitsCommand } from '../fleet-command.ts'
+import { printFailure, printLog, printStderr } from '../print/messages.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound, type Results } from '../print/results.ts'
 import { createStartPrinter } from '../print/start-events.ts'
 
 const restartFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
 
-export const command = fleetCommand({
+export const command = unitsCommand({
   usage: '[--block-attempts N] UNIT|PATTERN...',
   description: 'Restarts one unit after another: the next one stops only when the one before runs again.',
   examples: [{ line: 'fleetctl restart web@1 web@2', about: 'Two instances, never both down' }],
   flags: restartFlags,
-  completionsFrom: unitCompletions,
-  quadlet: 'act',
   run,
 })
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, fleet, files, signal } = context
-  if (args.length === 0) {
-    io.stderr.write('No units given\n')
-    return exitCodes.done
-  }
-  const results = collectResults(io, flags.output)
+  using results = collectResults(io, flags.output)
   const timeoutMs = timeoutOf(flags.blockAttempts)
   /** The restart that has begun and not finished. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
@@ -63,15 +57,14 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       const { path } = argumentOf(event.unit)
       if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
       const warning = `WARNING: ${path} differs from what the cluster has and restarts now`
-      printLines(context, [`${warning}; to run it: fleetctl start --replace ${path}`])
+      printStderr(context, `${warning}; to run it: fleetctl start --replace ${path}`)
     })
     return isDone ? exitCode : exitCodes.failed
   } catch (error) {
     if (current === undefined) return printFailure(context, 'Error restarting units: ', error)
     return printAbortedWait(context, `${current.unit} is to be launched; fleet keeps trying`, error)
   } finally {
-    if (current?.remaining.length) printLines(context, [`Not restarted: ${current.remaining.join(' ')}.`])
-    results.end()
+    if (current?.remaining.length) printStderr(context, `Not restarted: ${current.remaining.join(' ')}.`)
   }
 }
 
@@ -84,26 +77,26 @@ function createRestartPrinter(context: FleetContext, results: Results, timeoutMs
         const { unit, stored } = event
         const next = `fleetctl ${stored.targetState === 'launched' ? 'why' : 'start'} ${unit}`
         results.note(unit, { action: 'failed', machine: stored.machineId ?? null, reason: 'in state inactive' })
-        return printLines(context, [`Unable to restart unit ${unit} in state inactive`, `See "${next}".`])
+        return printStderr(context, `Unable to restart unit ${unit} in state inactive`, `See "${next}".`)
       }
       case 'starting-loaded':
-        return log(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
+        return printLog(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
       case 'restart-requested':
         return results.note(event.unit, { action: 'restarted', targetState: 'launched' })
       case 'global-restart-unsupported': {
         const reason = 'not all of its machines run this fleetd'
         results.note(event.unit, { action: 'failed', reason })
-        return printLines(context, [`Unable to restart global unit ${event.unit}: ${reason}`])
+        return printStderr(context, `Unable to restart global unit ${event.unit}: ${reason}`)
       }
       case 'on-no-machine':
-        return printLines(context, [`${event.unit} is on no machine`])
+        return printStderr(context, `${event.unit} is on no machine`)
       case 'machine-restarted':
         results.note(event.unit, { action: 'restarted', targetState: 'launched' })
         return results.line(`Unit ${event.unit} launched${await labels.on([event.machineId])}`)
       case 'machines-skipped':
-        return printLines(context, [`${event.unit} was not restarted${await labels.on(event.machineIds)}.`])
+        return printStderr(context, `${event.unit} was not restarted${await labels.on(event.machineIds)}.`)
       case 'restart-finished':
-        return event.wasRunning ? log(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
+        return event.wasRunning ? printLog(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
       default:
         return await printStart(event)
     }

@@ -4,17 +4,14 @@
  */
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
-import type { FleetMachine } from '@cluster/fleet-api'
-import { machineLabel, machinesById, resolveMachineTarget, type TargetError } from '@cluster/fleet-ops'
-import type { Result } from '@cluster/prelude'
+import { machineLabel, machinesById, resolveMachineTarget } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { machineCompletions, sshPortFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { isReachable, runSsh, sshFailedExitCode } from '../machines/on-machine.ts'
 import { processFolderOf } from '../machines/process-machine.ts'
 import { knownHostsFile, sshCommandLine } from '../machines/ssh.ts'
-import { printFailure } from '../print/failure.ts'
-import { hint } from '../print/log.ts'
+import { printHint, printRefusal } from '../print/messages.ts'
 
 const sshFlags = {
   forwardAgent: booleanFlag({ short: 'A', help: 'Let the machine use your SSH keys' }),
@@ -37,6 +34,7 @@ export const command = fleetCommand({
   flags: sshFlags,
   completionsFrom: machineCompletions,
   ownArgsMax: (isGiven) => (isGiven('machine') || isGiven('unit') ? 0 : 1),
+  errorPrefix: 'Unable to proceed: ',
   run,
 })
 
@@ -45,22 +43,18 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   const [machineName, unitName] = [flags.machine, flags.unit]
   const isNamed = machineName !== '' || unitName !== ''
   const words = isNamed ? args : args.slice(1)
-  let found: Result<FleetMachine, TargetError>
-  try {
-    found = await resolveMachineTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
-  } catch (error) {
-    return printFailure(context, 'Unable to proceed: ', error)
-  }
+  const found = await resolveMachineTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
   if (!found.ok) {
     io.stderr.write(`${found.error.message}\n`)
-    if (found.error.more !== undefined) hint(context, found.error.more)
+    printHint(context, found.error.more)
     return exitCodes.failed
   }
   const machine = found.value
-  if ((await processFolderOf(context, machine.id)) !== undefined) {
-    io.stderr.write(`${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed\n`)
-    return exitCodes.failed
-  }
+  if ((await processFolderOf(context, machine.id)) !== undefined)
+    return printRefusal(
+      context,
+      `${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed`,
+    )
   if (!isReachable(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
   const [program, ...call] = sshCommandLine(context, machine.primaryIp, {

@@ -1,11 +1,8 @@
 /** `fleetctl start`: submits, schedules and starts units. */
 
-import { activationFlags, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { runActivation } from '../shared/activation.ts'
+import { activationCommand } from '../shared/activation.ts'
 
-export const command = fleetCommand({
-  usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
+export const command = activationCommand('start', {
   description:
     'Sends units that the cluster does not have, chooses a machine for each, and starts them there.\n' +
     'web@1 is made from the template web@.service, in the cluster or in the same folder.\n' +
@@ -16,8 +13,4 @@ export const command = fleetCommand({
     { line: 'fleetctl start --replace units/*.service', about: 'A whole folder, with its latest changes' },
     { line: 'fleetctl start shop/', about: "All containers of a folder of podman's Quadlet files, on one machine" },
   ],
-  flags: activationFlags,
-  completionsFrom: unitCompletions,
-  quadlet: 'start',
-  run: (context, invocation) => runActivation(context, invocation, 'start'),
 })

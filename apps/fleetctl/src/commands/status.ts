@@ -3,29 +3,25 @@
  * others, prints their published state, and falls back to `systemctl status` over SSH.
  */
 
-import { choiceFlag, exitCodes, type Invocation } from '@cluster/cli'
+import { choiceFlag, exitCodes, type Invocation, renderLines } from '@cluster/cli'
 import { type FleetUnit, orUnsupported } from '@cluster/fleet-api'
 import {
   didYouMean,
   machineLabel,
-  machinesById,
   machinesOf,
-  type ResolvedUnits,
-  reasonDetails,
+  readMachines,
   resolveUnits,
-  storedSource,
   type UnitArgument,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { readFleetLog } from '../machines/fleet-log.ts'
 import { runOnMachine } from '../machines/on-machine.ts'
-import { printProcessStatus, printPublishedStatus, processFolderOf } from '../machines/process-machine.ts'
+import { printPublishedStatus, processFolderOf, reasonWithoutLog } from '../machines/process-machine.ts'
+import { readApiLog } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
-import { printFailure } from '../print/failure.ts'
-import { hint } from '../print/log.ts'
+import { printFailure, printHint, printRefusal, printStderr } from '../print/messages.ts'
 
 const statusFlags = {
   output: choiceFlag({
@@ -36,6 +32,8 @@ const statusFlags = {
   }),
   sshPort: sshPortFlag,
 }
+
+const errorPrefix = 'Error retrieving unit: '
 
 export const command = fleetCommand({
   usage: '[UNIT|PATTERN...]',
@@ -51,119 +49,72 @@ export const command = fleetCommand({
   flags: statusFlags,
   completionsFrom: unitCompletions,
   quadlet: 'act',
+  errorPrefix,
   run,
 })
 
-async function run(context: FleetContext, invocation: Invocation<typeof statusFlags>): Promise<number> {
-  const { io } = context
-  if (invocation.args.length === 0) {
-    const form = invocation.flags.output === 'json' ? 'json' : 'text'
-    return await printClusterStatus(context, form).catch((error: unknown) => {
-      const exitCode = printFailure(context, 'Error asking the cluster: ', error)
-      if (exitCode === exitCodes.failed) io.stderr.write('To find out why: fleetctl doctor\n')
-      return exitCode
+async function run(context: FleetContext, { args, flags }: Invocation<typeof statusFlags>): Promise<number> {
+  if (args.length === 0) {
+    return await printClusterStatus(context, flags.output).catch((error: unknown) => {
+      printFailure(context, 'Error asking the cluster: ', error)
+      return printRefusal(context, 'To find out why: fleetctl doctor')
     })
   }
-  let named: ResolvedUnits
-  try {
-    named = await resolveUnits(context, invocation.args)
-  } catch (error) {
-    return printFailure(context, 'Error retrieving unit: ', error)
-  }
-  const seen: number[] = named.unmatched.map((pattern) => {
-    io.stderr.write(`No unit has a name like ${pattern}.\n`)
-    return exitCodes.failed
-  })
+  const { units, unmatched, byPattern } = await resolveUnits(context, args)
+  const exits = unmatched.map((pattern) => printRefusal(context, `No unit has a name like ${pattern}.`))
   let isFirst = true
-  for (const argument of named.units) {
-    const begin = (): void => {
-      if (!isFirst) io.stdout.write('\n')
+  const printUnit = async (argument: UnitArgument): Promise<void> => {
+    const unit = await context.fleet.getUnit(argument.name, context.signal)
+    const ids = unit === undefined ? [] : await machinesOf(context.fleet, unit, context.signal)
+    if (unit === undefined || ids.length === 0) {
+      if (!byPattern.has(argument.name)) exits.push(await printNotLoaded(context, argument, unit))
+      return
+    }
+    const machines = ids.length > 1 ? await readMachines(context) : undefined
+    for (const id of ids) {
+      const heading = machines === undefined ? '' : `${unit.name} on ${machineLabel(id, machines)}:\n`
+      context.io.stdout.write(`${isFirst ? '' : '\n'}${heading}`)
       isFirst = false
+      exits.push(await printStatusOn(context, unit, id, flags.sshPort))
     }
-    const isOneOfMany = named.byPattern.has(argument.name)
-    seen.push(await printStatus(context, argument, invocation, { begin, isOneOfMany }))
   }
-  return firstBad(seen)
+  for (const argument of units)
+    await printUnit(argument).catch((error: unknown) => exits.push(printFailure(context, errorPrefix, error)))
+  return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
 }
 
-const firstBad = (codes: readonly number[]): number => codes.find((code) => code !== exitCodes.done) ?? exitCodes.done
-
-type Place = {
-  /** Called before the unit's first line on stdout, to separate it from the previous unit. */
-  readonly begin: () => void
-  /** Whether a pattern matched the unit. Such a unit is skipped if no machine has it. */
-  readonly isOneOfMany: boolean
-}
-
-async function printStatus(
-  context: FleetContext,
-  argument: UnitArgument,
-  invocation: Invocation<typeof statusFlags>,
-  { begin, isOneOfMany }: Place,
-): Promise<number> {
-  const { io, fleet, signal } = context
+async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
   const { name } = argument
-  try {
-    const unit = await fleet.getUnit(name, signal)
-    const machines = unit === undefined ? [] : await machinesOf(fleet, unit, signal)
-    if (machines.length === 0 && isOneOfMany) return exitCodes.done
-    if (unit === undefined) {
-      const meant = await didYouMean(context, argument)
-      io.stderr.write(`Unit ${name} does not exist.\n${meant === undefined ? '' : `${meant}\n`}`)
-      return exitCodes.failed
-    }
-    if (machines.length === 0) {
-      io.stderr.write(`Unit ${name} does not appear to be loaded.\n`)
-      const said = unit.targetState === 'inactive' ? 'unsupported' : await orUnsupported(fleet.why(name, signal))
-      const [line] = typeof said === 'string' ? [] : said.lines
-      if (unit.targetState === 'inactive') hint(context, `Nobody has started it: fleetctl start ${name}`)
-      if (line !== undefined) {
-        io.stderr.write(`${withMachineLabels(line, machinesById(await fleet.listMachines(signal)))}\n`)
-      }
-      return exitCodes.failed
-    }
-    begin()
-    const known = machines.length > 1 ? machinesById(await fleet.listMachines(signal)) : new Map()
-    const seen: number[] = []
-    for (const [index, machineId] of machines.entries()) {
-      const gap = index === 0 ? '' : '\n'
-      if (machines.length > 1) io.stdout.write(`${gap}${name} on ${machineLabel(machineId, known)}:\n`)
-      seen.push(await printStatusOn(context, unit, machineId, invocation))
-    }
-    return firstBad(seen)
-  } catch (error) {
-    return printFailure(context, 'Error retrieving unit: ', error)
+  if (unit === undefined)
+    return printRefusal(context, `Unit ${name} does not exist.`, await didYouMean(context, argument))
+  printStderr(context, `Unit ${name} does not appear to be loaded.`)
+  if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
+  else {
+    const explanation = await orUnsupported(context.fleet.why(name, context.signal))
+    const [line] = typeof explanation === 'string' ? [] : explanation.lines
+    if (line !== undefined) printStderr(context, withMachineLabels(line, await readMachines(context)))
   }
+  return exitCodes.failed
 }
 
-async function printStatusOn(
-  context: FleetContext,
-  unit: FleetUnit,
-  machineId: string,
-  invocation: Invocation<typeof statusFlags>,
-): Promise<number> {
-  const { io, fleet, signal } = context
+async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: string, port: number): Promise<number> {
+  const { io, host, fleet, signal } = context
   const { name } = unit
-  const folder = await processFolderOf(context, machineId)
-  if (folder !== undefined) return await printProcessStatus(context, { unit, machineId, folder })
-  if ((await context.host.machineId()) !== machineId) {
-    const log = await readFleetLog(context, name, { lines: 10, machineId })
-    if (log !== 'unsupported') {
-      return await printPublishedStatus(
-        context,
-        { unit, machineId },
-        log.map((line) => ({ ...line, unit: name })),
-      )
-    }
+  const directory = await processFolderOf(context, machineId)
+  if (directory !== undefined) {
+    const [description, manager] = [await host.describeProcess(directory, name), `processes of fleetd, in ${directory}`]
+    const log = host.readProcessLog({ directory, unit: name, lines: 10, signal })
+    return await printPublishedStatus(context, { unit, machineId, description, manager }, log)
   }
-  const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], invocation)
-  // Add the agent's reason: systemd reports some refusals only to its caller. `systemctl` has printed the log already.
+  const isHere = (await host.machineId()) === machineId
+  const lines = isHere ? undefined : await readApiLog(context, name, { lines: 10, machineId })
+  const log = lines?.map((line) => ({ ...line, unit: name }))
+  if (log !== undefined) return await printPublishedStatus(context, { unit, machineId }, log)
+  const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], port)
+  // Add the agent's reason: systemd reports some refusals only to its caller.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
-  const { log: _, ...reason } = state?.report?.reason ?? {}
-  if ('text' in reason) {
-    const lines = [`fleetd: ${reason.text}`, ...reasonDetails(reason, storedSource(unit)).map((line) => `  ${line}`)]
-    io.stdout.write(lines.map((line) => `${line}\n`).join(''))
-  }
+  const [text, ...details] = reasonWithoutLog(unit, state)
+  if (text !== undefined) io.stdout.write(renderLines([`fleetd: ${text}`, ...details.map((line) => `  ${line}`)]))
   return exitCode
 }

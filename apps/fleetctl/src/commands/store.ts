@@ -1,7 +1,15 @@
 /** `fleetctl store`: shows and changes the members of the store inside fleetd. Not in the original. */
 
-import { type CommandGroup, exitCodes, isInterruption, type OutputForm, outputFlag, printTable } from '@cluster/cli'
-import { type FleetStore, type FleetStoreMember, isFleetApiError, orUnsupported } from '@cluster/fleet-api'
+import {
+  type CommandGroup,
+  exitCodes,
+  isInterruption,
+  type OutputForm,
+  outputFlag,
+  printTable,
+  renderLines,
+} from '@cluster/cli'
+import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
 import {
   emptyOnError,
   findStoreMembers,
@@ -14,32 +22,38 @@ import {
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { Context, FleetContext } from '../context.ts'
-import { machineCompletions } from '../flags.ts'
+import { machineCompletions, outputFlags } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { describeFailure, printFailure } from '../print/failure.ts'
-import { tableOf } from '../print/fields.ts'
-import { printUnsupported } from '../shared/cordons.ts'
+import {
+  describeFailure,
+  printFailure,
+  printRefusal,
+  printUsage,
+  requireRoute,
+  valueOrRefuse,
+} from '../print/messages.ts'
+import { type Columns, tableOf } from '../shared/lists.ts'
 
-const changeCommand = (name: string, change: typeof add, description: string) =>
-  fleetCommand({
+/** Declares `add` or `remove`. */
+const changeCommand = (name: string, summary: string, description: string, change: typeof add) => ({
+  name,
+  summary,
+  ...fleetCommand({
     usage: 'MACHINE|URL',
     description,
-    flags: { output: outputFlag },
+    flags: outputFlags,
     argsMax: 1,
     completionsFrom: machineCompletions,
     run: async (context, { args: [wanted = ''] }) => {
-      const { io, fleet, signal } = context
-      if (wanted === '') {
-        io.stderr.write(`Name a machine\nExample: fleetctl store ${name} 10.0.0.12\n`)
-        return exitCodes.usage
-      }
+      if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
       return await withStore(context, name, async (store) => {
         // Without a quorum fleetd cannot list machines, but members can still be named by address.
-        const listed = await emptyOnError(fleet.listMachines(signal))
+        const listed = await emptyOnError(context.fleet.listMachines(context.signal))
         return await change(context, store, wanted, machinesById(listed))
       })
     },
-  })
+  }),
+})
 
 export const command: CommandGroup<Context> = {
   description:
@@ -62,16 +76,18 @@ export const command: CommandGroup<Context> = {
           withStore(context, 'status', async (store) => printStore(context, store, flags.output)),
       }),
     },
-    {
-      name: 'add',
-      summary: 'Let one more machine keep the store',
-      ...changeCommand('add', add, 'Waits until the machine has all data and counts.'),
-    },
-    {
-      name: 'remove',
-      summary: 'Take a machine out of the store for good',
-      ...changeCommand('remove', remove, 'Refused while the others would be no majority.'),
-    },
+    changeCommand(
+      'add',
+      'Let one more machine keep the store',
+      'Waits until the machine has all data and counts.',
+      add,
+    ),
+    changeCommand(
+      'remove',
+      'Take a machine out of the store for good',
+      'Refused while the others would be no majority.',
+      remove,
+    ),
   ],
 }
 
@@ -81,32 +97,25 @@ async function withStore(
   name: string,
   use: (store: FleetStore) => Promise<number>,
 ): Promise<number> {
-  const { io, fleet, signal } = context
   try {
-    const store = await orUnsupported(fleet.store(signal))
-    if (store === 'unsupported') return printUnsupported(context, 'show the store')
-    return await use(store)
+    return await use(await requireRoute('show the store', context.fleet.store(context.signal)))
   } catch (error) {
-    if (isFleetApiError(error) && error.code === 'fleet-api/refused') {
-      io.stderr.write(`Nothing done: ${error.answer?.message || describeFailure(error).message}\n`)
-      return exitCodes.failed
-    }
+    if (isFleetApiError(error) && error.code === 'fleet-api/refused')
+      return printRefusal(context, `Nothing done: ${error.answer?.message || describeFailure(error).message}`)
     return printFailure(context, `Error with "store ${name}": `, error)
   }
 }
 
 function printStore({ io }: FleetContext, store: FleetStore, form: OutputForm): number {
-  const columns = [
-    { name: 'member', cell: ({ name }: FleetStoreMember) => nameCell(name) },
-    { name: 'address', cell: ({ peerUrls }: FleetStoreMember) => peerUrls[0] ?? '-' },
-    { name: 'state', cell: stateOf },
-  ]
-  printTable(io, form, { ...tableOf(columns, store.members), json: store })
+  const columns: Columns<FleetStoreMember> = {
+    member: ({ name }) => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-'),
+    address: ({ peerUrls }) => peerUrls[0] ?? '-',
+    state: stateOf,
+  }
+  printTable(io, form, { ...tableOf(columns, Object.keys(columns), store.members), json: store })
   if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
   return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
 }
-
-const nameCell = (name: string): string => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-')
 
 const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
 
@@ -135,7 +144,7 @@ function faultToleranceText({ mayFail, members }: FleetStore): string {
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
     lines.push(`With ${3 - voters} more, any one may: fleetctl store add MACHINE`)
   }
-  return [`${may} may fail without harm to the store.`, ...lines].map((line) => `${line}\n`).join('')
+  return renderLines([`${may} may fail without harm to the store.`, ...lines])
 }
 
 /** If the new member has not started after this time, print the settings that it needs. */
@@ -143,12 +152,7 @@ const startMs = 5000
 
 async function add(context: FleetContext, store: FleetStore, wanted: string, machines: MachinesById): Promise<number> {
   const { io, fleet, clock, signal } = context
-  const found = peerUrlOf(wanted, store, machines)
-  if (!found.ok) {
-    io.stderr.write(`Nothing done: ${found.error}\n`)
-    return exitCodes.failed
-  }
-  const url = found.value
+  const url = valueOrRefuse('Nothing done: ', peerUrlOf(wanted, store, machines))
   const isIt = ({ peerUrls }: FleetStoreMember): boolean => peerUrls.includes(url)
   if (!store.members.some(isIt)) await fleet.addStoreMember(url, signal)
   io.stdout.write(`${url} may join the store. Waiting for its fleetd.\n`)
@@ -189,8 +193,7 @@ async function remove(
   if (member === undefined || more.length > 0) {
     const places = (more.length > 0 && member ? [member, ...more] : store.members).map(placeOf).join(', ')
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
-    io.stderr.write(`Nothing done: ${why}\n`)
-    return exitCodes.failed
+    return printRefusal(context, `Nothing done: ${why}`)
   }
   await fleet.removeStoreMember(member.id, signal)
   io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)

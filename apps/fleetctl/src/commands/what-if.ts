@@ -3,12 +3,10 @@
 import {
   booleanFlag,
   exitCodes,
-  type Invocation,
-  type OutputForm,
+  type FlagValues,
   outputFlag,
-  paintFor,
   printJson,
-  renderTable,
+  renderLines,
   startProgress,
 } from '@cluster/cli'
 import {
@@ -28,20 +26,24 @@ import {
   readUnitFiles,
   resolveUnits,
   runYielding,
-  type UnitArgument,
   type WhatIfPlan,
   type WhatIfQuestion,
   whatIfErrorLines,
 } from '@cluster/fleet-ops'
-import { nearestWords, ok, type Result } from '@cluster/prelude'
+import { nearestWords } from '@cluster/prelude'
 import { createPlanner, type LossOutcome, type LossProgress, type Planner, whatIfLost } from '@cluster/scheduler'
 import { parseQuestion, questionFlags, type UnresolvedQuestion } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { printFailure } from '../print/failure.ts'
-import { hint, log } from '../print/log.ts'
-import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
+import { printHint, printLog, printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
+import { renderTruncatedTable, type TextStyle, textStyleFor } from '../print/text-style.ts'
+import {
+  type ConsequencesStyle,
+  consequencesJson,
+  plainConsequences,
+  renderConsequences,
+} from '../print/what-if-report.ts'
 
 type WhatIfRun = {
   readonly context: FleetContext
@@ -50,13 +52,8 @@ type WhatIfRun = {
   readonly question: WhatIfQuestion
   /** The question as a sentence. */
   readonly title: string
-  readonly options: {
-    readonly form: OutputForm
-    readonly all: boolean
-    readonly full: boolean
-    /** Exit with 1 if a unit would be left without a machine. */
-    readonly failOnUnplaced: boolean
-  }
+  readonly flags: FlagValues<typeof whatIfFlags>
+  readonly style: ConsequencesStyle
 }
 
 const whatIfFlags = {
@@ -83,67 +80,43 @@ export const command = fleetCommand({
   completions: ['add', 'add-machine', 'drain', 'edit', 'lose', 'remove'],
   completionsFrom: machineCompletions,
   quadlet: 'start',
-  run,
+  errorPrefix: 'Error reading the cluster: ',
+  run: async (context, invocation) => {
+    const { flags } = invocation
+    const asked = parseQuestion(invocation)
+    if (!asked.ok) return printUsage(context, asked.error.message, `what-if ${asked.error.example}`)
+    const [snapshot, found] = await Promise.all([
+      readSnapshot(context.fleet, context.signal),
+      withUnits(context, asked.value),
+    ])
+    const question = withMachineIds(found, snapshot)
+    const planner = createPlanner(snapshot.state)
+    const plan = planWhatIf(question, planner, snapshot)
+    if (!plan.ok)
+      return printRefusal(context, ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())))
+    const title = questionText(question, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
+    const style = { ...textStyleFor(context, 'stdout', snapshot.machines, flags), isDrain: question.kind === 'drain' }
+    const asking = { context, planner, snapshot, question, title, flags, style }
+    return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
+  },
 })
 
-async function run(context: FleetContext, invocation: Invocation<typeof whatIfFlags>): Promise<number> {
-  const { flags } = invocation
-  const { io, fleet, signal } = context
-  const asked = parseQuestion(invocation)
-  if (!asked.ok) {
-    io.stderr.write(`${asked.error.message}\nExample: fleetctl what-if ${asked.error.example}\n`)
-    return exitCodes.usage
-  }
-  const named = asked.value
-  try {
-    const [snapshot, found] = await Promise.all([readSnapshot(fleet, signal), withUnits(context, named)])
-    const question = withMachines(found, snapshot)
-    if (!question.ok) {
-      io.stderr.write(`No answer: ${question.error}\n`)
-      return exitCodes.failed
-    }
-    const planner = createPlanner(snapshot.state)
-    const plan = planWhatIf(question.value, planner, snapshot)
-    if (!plan.ok) {
-      const lines = whatIfErrorLines(plan.error, (unit) => nearestWords(unit, [...snapshot.units.keys()]))
-      io.stderr.write(lines.map((line) => `${line}\n`).join(''))
-      return exitCodes.failed
-    }
-    const options = {
-      form: flags.output,
-      all: flags.all,
-      full: flags.full,
-      failOnUnplaced: flags.failOnUnplaced,
-    }
-    const title = questionText(question.value, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
-    const asking = { context, planner, snapshot, question: question.value, title, options }
-    return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
-  } catch (error) {
-    return printFailure(context, 'Error reading the cluster: ', error)
-  }
-}
-
-/** Reads the files of the units that the question names. */
+/** Reads the files of the units that the question names, or expands its patterns to stored units. */
 async function withUnits(context: FleetContext, question: UnresolvedQuestion): Promise<WhatIfQuestion> {
-  const { files } = context
-  switch (question.kind) {
-    case 'remove':
-      return { kind: 'remove', units: (await inCluster(context, question.units)).map(({ name }) => name) }
-    case 'add':
-    case 'edit': {
-      const units = parseUnitArguments(await expandPatterns(question.units, files))
-      return { kind: question.kind, units, files: await readUnitFiles(files, units) }
-    }
-    default:
-      return question
+  if (!('units' in question)) return question
+  if (question.kind === 'remove') {
+    const { units, unmatched } = await resolveUnits(context, question.units, { templates: true })
+    // Keep a pattern without a match, so that it is reported as a missing unit.
+    return { kind: 'remove', units: [...units, ...parseUnitArguments(unmatched)].map(({ name }) => name) }
   }
+  const units = parseUnitArguments(await expandPatterns(question.units, context.files))
+  return { kind: question.kind, units, files: await readUnitFiles(context.files, units) }
 }
 
-/** Resolves the question's machine arguments to IDs. The error is a one-line message. */
-function withMachines(question: WhatIfQuestion, { machines }: FleetSnapshot): Result<WhatIfQuestion, string> {
-  if (question.kind !== 'lose' && question.kind !== 'drain') return ok(question)
-  const found = findMachines(question.machines, machines)
-  return found.ok ? ok({ ...question, machines: found.value.map(({ id }) => id) }) : found
+function withMachineIds(question: WhatIfQuestion, { machines }: FleetSnapshot): WhatIfQuestion {
+  if (!('machines' in question)) return question
+  const found = valueOrRefuse('No answer: ', findMachines(question.machines, machines))
+  return { ...question, machines: found.map(({ id }) => id) }
 }
 
 /** For `--by KEY`, returns a function that names a set `KEY=VALUE`. Other sets are shown as lists of machines. */
@@ -153,76 +126,47 @@ function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly strin
   return ([first = '']) => `${key}=${snapshot.machines.get(first)?.metadata[key] ?? ''}`
 }
 
-/** Expands patterns. One without a match is kept, so that it is reported as a missing unit. */
-async function inCluster(context: FleetContext, names: readonly string[]): Promise<readonly UnitArgument[]> {
-  const { units, unmatched } = await resolveUnits(context, names, { templates: true })
-  return [...units, ...parseUnitArguments(unmatched)]
-}
-
 function answerChanges(asking: WhatIfRun, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
-  const { context, planner, snapshot, question, title, options } = asking
+  const { context, planner, snapshot, question, title, flags, style } = asking
   const { io } = context
-  for (const notice of plan.notices) log(context, 'WARN', noticeText(notice))
+  for (const notice of plan.notices) printLog(context, 'WARN', noticeText(notice))
   const consequences = consequencesOf(planner, plan, snapshot)
-  if (options.form === 'json') {
+  if (flags.output === 'json') {
     const facts = consequencesJson(consequences, snapshot.machines)
-    printJson(io, { question: questionJson(question, title), consequences: facts })
-  } else if (options.form === 'plain') io.stdout.write(plainConsequences(consequences))
-  else io.stdout.write(`${title}\n\n${rendered(asking, consequences)}`)
-  return options.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
-}
-
-const rendered = ({ context, snapshot, question, options }: WhatIfRun, consequences: Consequences): string => {
-  const { io, settings } = context
-  return renderConsequences(consequences, {
-    machines: snapshot.machines,
-    paint: paintFor(io.stdout, io.env, { noColor: settings.noColor }),
-    all: options.all,
-    full: options.full,
-    width: io.stdout.isTerminal ? (io.stdout.columns ?? 80) : undefined,
-    isDrain: question.kind === 'drain',
-  })
+    printJson(io, { question: { kind: question.kind, text: title }, consequences: facts })
+  } else if (flags.output === 'plain') io.stdout.write(plainConsequences(consequences))
+  else io.stdout.write(`${title}\n\n${renderConsequences(consequences, style)}`)
+  return flags.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
 }
 
 async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kind: 'sets' }>): Promise<number> {
-  const { context, planner, snapshot, options } = asking
+  const { context, planner, snapshot, flags } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
+  // Keep the outcome of every set only with `--by`, which yields few sets.
+  const keepsOutcomes = setNames(asking) !== undefined
   const each: LossOutcome[] = []
-  const steps = whatIfLost(planner, sets)
-  const { last, isComplete } = await runYielding(
-    setNames(asking) === undefined ? steps : collectOutcomes(steps, each),
-    {
-      clock,
-      signal,
-      onSlice: (so) => progress.show(progressText(so)),
-    },
-  )
+  function* steps(): Generator<LossProgress> {
+    for (const step of whatIfLost(planner, sets)) {
+      if (keepsOutcomes && step.latest !== undefined) each.push(step.latest)
+      yield step
+    }
+  }
+  const onSlice = (step: LossProgress): void => progress.show(progressText(step))
+  const { last, isComplete } = await runYielding(steps(), { clock, signal, onSlice })
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
-  const consequences = worst && consequencesOfLoss(planner, worst, snapshot)
-  if (options.form === 'json') printJson(io, setsJson(asking, { last, isComplete, each, consequences }))
-  else if (options.form === 'plain') io.stdout.write(plainSets(each, worst))
-  else io.stdout.write(setsText(asking, { last, isComplete, each, consequences }))
+  const answer = { last, isComplete, each, consequences: worst && consequencesOfLoss(planner, worst, snapshot) }
+  if (flags.output === 'json') printJson(io, setsJson(asking, answer))
+  else io.stdout.write(flags.output === 'plain' ? plainSets(each, worst) : setsText(asking, answer))
   if (!isComplete) {
     io.stderr.write(`Interrupted after ${last.done} of ${last.total} sets: this is the worst so far.\n`)
     return exitCodes.interrupted
   }
-  if (!options.failOnUnplaced || last.failing === 0) return exitCodes.done
-  hint(context, '--fail-on-unplaced: some set leaves a unit without a machine')
+  if (!flags.failOnUnplaced || last.failing === 0) return exitCodes.done
+  printHint(context, '--fail-on-unplaced: some set leaves a unit without a machine')
   return exitCodes.failed
-}
-
-/** Collects the outcome of every set into `each`. Used only with `--by`, which yields few sets. */
-function* collectOutcomes(
-  steps: Iterable<LossProgress>,
-  each: LossOutcome[],
-): Generator<LossProgress, void, undefined> {
-  for (const step of steps) {
-    if (step.latest !== undefined) each.push(step.latest)
-    yield step
-  }
 }
 
 const progressText = ({ done, total, failing, worst }: LossProgress): string => {
@@ -242,7 +186,7 @@ type SetsAnswer = {
 }
 
 function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): string {
-  const { snapshot, options } = asking
+  const { style } = asking
   const { failing, worst, done, total } = last
   const count = isComplete ? pluralize(total, 'set') : `${done} of ${pluralize(total, 'set')} looked at`
   const verdict =
@@ -250,65 +194,46 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
       ? 'every unit keeps a machine in each'
       : `${failing} of them ${failing === 1 ? 'leaves' : 'leave'} units without a machine`
   const nameOf = setNames(asking)
-  const table = nameOf === undefined || each.length < 2 ? '' : `\n${setsTable(each, nameOf, options.all)}`
+  const table = nameOf === undefined || each.length < 2 ? '' : `\n${setsTable(each, nameOf, style)}`
   const head = `${asking.title}\n${total === 1 ? '' : `\n${count}: ${verdict}.\n${table}`}`
   if (worst === undefined || consequences === undefined) return head
-  const cells = worst.machines.map((id) => machineLabel(id, snapshot.machines, { full: options.full }))
+  const cells = worst.machines.map((id) => machineLabel(id, style.machines, style))
   const name =
     nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${pluralize(cells.length, 'machine')})`
   const title = total === 1 ? '' : `\n${isComplete ? 'The worst' : 'The worst so far'}: ${name}\n`
-  return `${head}${title}\n${rendered(asking, consequences)}`
+  return `${head}${title}\n${renderConsequences(consequences, style)}`
 }
 
-/** At most this many sets are shown, the worst first. */
-const shownMax = 20
+const countsOf = ({ outcome }: LossOutcome) => ({ moves: outcome.moves.length, unplaced: outcome.newlyUnplaced.length })
 
-function setsTable(
-  each: readonly LossOutcome[],
-  nameOf: (machines: readonly string[]) => string,
-  all: boolean,
-): string {
-  const sorted = [...each].sort(
-    ({ outcome: one }, { outcome: other }) =>
-      other.newlyUnplaced.length - one.newlyUnplaced.length || other.moves.length - one.moves.length,
-  )
-  const shown = all ? sorted : sorted.slice(0, shownMax)
-  const rows = shown.map(({ machines, outcome }) => [
-    `  ${nameOf(machines)}`,
-    String(machines.length),
-    String(outcome.moves.length),
-    String(outcome.newlyUnplaced.length),
-  ])
-  const left = sorted.length - shown.length
-  const more = left > 0 ? `  and ${left} more (--all names them)\n` : ''
-  return renderTable([['  SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE'], ...rows]) + more
+/** The table of sets, the worst first. */
+function setsTable(each: readonly LossOutcome[], nameOf: (ids: readonly string[]) => string, style: TextStyle): string {
+  const rows = each
+    .map((set) => ({ ...set, ...countsOf(set) }))
+    .sort((one, other) => other.unplaced - one.unplaced || other.moves - one.moves)
+    .map(({ machines, moves, unplaced }) => [nameOf(machines), machines.length, moves, unplaced].map(String))
+  return renderTruncatedTable(['SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE'], rows, style)
 }
 
-const plainSets = (each: readonly LossOutcome[], worst: LossOutcome | undefined): string =>
-  (each.length > 0 ? each : worst === undefined ? [] : [worst])
-    .map(({ machines, outcome }) =>
-      ['set', machines.join(','), outcome.moves.length, outcome.newlyUnplaced.length].join('\t'),
-    )
-    .map((line) => `${line}\n`)
-    .join('')
+function plainSets(each: readonly LossOutcome[], worst: LossOutcome | undefined): string {
+  const sets = each.length > 0 || worst === undefined ? each : [worst]
+  return renderLines(sets.map((set) => ['set', set.machines.join(','), ...Object.values(countsOf(set))].join('\t')))
+}
 
 function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): unknown {
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
-  const setJson = ({ machines, outcome }: LossOutcome) => ({
-    name: nameOf?.(machines) ?? null,
-    machines,
-    moves: outcome.moves.length,
-    unplaced: outcome.newlyUnplaced.length,
+  const setJson = (set: LossOutcome) => ({
+    name: nameOf?.(set.machines) ?? null,
+    machines: set.machines,
+    ...countsOf(set),
   })
   return {
-    question: questionJson(question, title),
+    question: { kind: question.kind, text: title },
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
     worst: worst === undefined ? null : setJson(worst),
     consequences: consequences === undefined ? null : consequencesJson(consequences, snapshot.machines),
   }
 }
-
-const questionJson = (question: WhatIfQuestion, text: string): unknown => ({ kind: question.kind, text })

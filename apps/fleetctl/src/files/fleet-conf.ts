@@ -1,13 +1,11 @@
 /** Reads and edits fleet.conf, and preserves its other lines. */
+
 import { readFile, stat } from 'node:fs/promises'
 import { parseConfigFile } from '@cluster/daemon/flags'
 import { writeFileAtomic } from '@cluster/fs'
-import { SettingsError } from '../print/failure.ts'
 
 export type FleetConf = {
   readonly get: (key: string) => string | undefined
-  /** @throws SettingsError naming the first of these keys that is set */
-  readonly refuse: (keys: readonly string[]) => void
   /** Replaces the lines of these keys. The value `undefined` removes a key. */
   readonly set: (settings: Readonly<Record<string, string | undefined>>) => Promise<void>
 }
@@ -24,16 +22,8 @@ export async function openFleetConf(path: string): Promise<FleetConf> {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
     throw error
   })
-  const get = parseFleetConf(text)
   return {
-    get,
-    refuse(keys) {
-      const taken = keys.find((key) => get(key) !== undefined)
-      if (taken !== undefined)
-        throw new SettingsError('fleetctl/invalid-settings', `${path} sets ${taken} already`, {
-          hint: 'remove that line, and try again; nothing was changed',
-        })
-    },
+    get: parseFleetConf(text),
     async set(settings) {
       const lines = Object.entries(settings).map(([key, value]) => (value === undefined ? '' : `${key} = "${value}"\n`))
       const old = parseConfigFile(text).entries.filter(({ key }) => Object.hasOwn(settings, key))

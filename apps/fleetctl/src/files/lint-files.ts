@@ -1,31 +1,16 @@
 /** The file system adapter of `fleetctl lint`: finds and reads unit files, and writes fixes atomically. */
+
 import { accessSync, constants, statSync } from 'node:fs'
-import { chmod, chown, open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
+import { chown, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops'
-import { encodeText, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'
+import { encodeText, type LintContext, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'
 import { fileOfError, unitFileBytesMax } from './local-files.ts'
 
-export type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
+/** A path that cannot be linted, with the reason and the remedy. */
+type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
 
-export type FoundFiles = { readonly files: readonly LintFile[]; readonly unreadable: readonly UnreadableFile[] }
-
-/** Lets lint check references to other units and to programs on this host. */
-export type LintEnvironment = {
-  /** Whether a folder of the linted files has a unit of this name. */
-  readonly isBeside: (unitName: string) => boolean
-  /** Whether systemd's search path on this host has a unit of this name. */
-  readonly isInstalled: (unitName: string) => boolean
-  readonly isExecutable: (path: string) => boolean
-}
-
-export type LintFiles = {
-  /** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
-  readonly find: (paths: readonly string[]) => Promise<FoundFiles>
-  readonly surroundings: (files: readonly LintFile[]) => Promise<LintEnvironment>
-  /** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. */
-  readonly write: (file: LintFile) => Promise<void>
-}
+export type FoundLintFiles = { readonly files: readonly LintFile[]; readonly unreadable: readonly UnreadableFile[] }
 
 /** Give up on a folder with more unit files than this; it is probably the wrong folder. */
 const filesMax = 100_000
@@ -33,64 +18,58 @@ const filesMax = 100_000
 const unitSuffix = new RegExp(`\\.(?:${unitTypes.join('|')})$|${quadletSuffix.source}`)
 const dropInFolder = new RegExp(`(?:^|\\.)(?:${[...unitTypes, ...quadletTypes].join('|')})\\.d$`)
 
-/** The real file system. Relative paths are resolved against the working directory. */
-export const lintFiles: LintFiles = {
-  find: async (paths) => {
-    const files: LintFile[] = []
-    const unreadable: UnreadableFile[] = []
-    for (const path of paths) {
-      try {
-        const isFolder = (await stat(path)).isDirectory()
-        const found = isFolder ? await unitsBelow(path) : [path]
-        if (found.length === 0) {
-          unreadable.push({
-            path,
-            why: 'there is no unit file in this folder or below it',
-            remedy: `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`,
-          })
-        }
-        for (const file of found) files.push(await readUnit(file))
-      } catch (error) {
-        unreadable.push(unreadableOf(path, error))
-      }
-    }
-    return { files, unreadable }
-  },
-
-  surroundings: async (files) => {
-    const beside = await namesIn(files.map(({ path }) => dirname(path)))
-    const installed = await namesIn([...systemSearchPath.directories, '/lib/systemd/system'])
-    const has = (names: ReadonlySet<string>, name: string): boolean =>
-      names.has(name) || names.has(name.replace(/@[^@]*(\.[a-z]+)$/, '@$1'))
-    return {
-      isBeside: (name) => has(beside, name),
-      isInstalled: (name) => has(installed, name),
-      isExecutable,
-    }
-  },
-
-  write: async ({ path, text }) => {
-    const target = await realpath(path)
-    const before = await stat(target)
-    const temporary = join(dirname(target), `.${basename(target)}.fleetctl-lint`)
+/** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
+export async function findLintFiles(paths: readonly string[]): Promise<FoundLintFiles> {
+  const files: LintFile[] = []
+  const unreadable: UnreadableFile[] = []
+  for (const path of paths) {
     try {
-      await using file = await open(temporary, 'wx', before.mode & 0o7777)
-      await file.writeFile(typeof text === 'string' ? encodeText(text) : text)
-      await file.sync()
-      await chmod(temporary, before.mode & 0o7777)
-      const own = await file.stat()
-      if (own.uid !== before.uid || own.gid !== before.gid) await chown(temporary, before.uid, before.gid)
-      await rename(temporary, target)
+      const found = (await stat(path)).isDirectory() ? await unitsBelow(path) : [path]
+      if (found.length === 0) {
+        const remedy = `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
+        unreadable.push({ path, why: 'there is no unit file in this folder or below it', remedy })
+      }
+      for (const file of found) files.push(await readUnit(file))
     } catch (error) {
-      // On EEXIST the temporary file belongs to a concurrent run, so leave it.
-      const isTaken = error instanceof Error && 'code' in error && error.code === 'EEXIST'
-      if (!isTaken) await rm(temporary, { force: true })
-      throw error
+      unreadable.push(unreadableOf(path, error))
     }
-  },
+  }
+  return { files, unreadable }
 }
 
-class TooManyFiles extends Error {}
+/** Lets lint check references to the units beside `files` and, with `thisMachine`, to this host's units and programs. */
+export async function lintContextFor(
+  files: readonly LintFile[],
+  { thisMachine, systemdVersion }: { readonly thisMachine: boolean; readonly systemdVersion: number },
+): Promise<LintContext> {
+  const installed = thisMachine ? [...systemSearchPath.directories, '/lib/systemd/system'] : []
+  const names = await namesIn([...files.map(({ path }) => dirname(path)), ...installed])
+  const exists = (name: string): boolean => names.has(name) || names.has(name.replace(/@[^@]*(\.[a-z]+)$/, '@$1'))
+  if (thisMachine) return { systemdVersion, unitExists: exists, isExecutable }
+  return { systemdVersion, unitExists: (name) => exists(name) || undefined }
+}
+
+/** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. */
+export async function writeLintFile({ path, text }: LintFile): Promise<void> {
+  const target = await realpath(path)
+  const before = await stat(target)
+  // Not `writeFileAtomic`: this fixed name also keeps a concurrent run from writing the same file.
+  const temporary = join(dirname(target), `.${basename(target)}.fleetctl-lint`)
+  await using file = await open(temporary, 'wx', before.mode & 0o7777)
+  try {
+    await file.writeFile(typeof text === 'string' ? encodeText(text) : text)
+    await file.sync()
+    await file.chmod(before.mode & 0o7777)
+    const own = await file.stat()
+    if (own.uid !== before.uid || own.gid !== before.gid) await file.chown(before.uid, before.gid)
+    await rename(temporary, target)
+  } catch (error) {
+    await rm(temporary, { force: true })
+    throw error
+  }
+}
+
+class TooLarge extends Error {}
 
 /** Lists units and drop-ins recursively, skipping hidden folders. */
 async function unitsBelow(folder: string): Promise<readonly string[]> {
@@ -106,7 +85,7 @@ async function unitsBelow(folder: string): Promise<readonly string[]> {
         // Skip masked units and the symlinks that `systemctl enable` creates.
         if (entry.isFile() || (entry.isSymbolicLink() && isFileAt(path))) found.push(path)
       }
-      if (found.length > filesMax) throw new TooManyFiles(`it has more than ${filesMax} unit files`)
+      if (found.length > filesMax) throw new TooLarge(`it has more than ${filesMax} unit files`)
     }
   }
   return found.sort()
@@ -117,8 +96,6 @@ function isFileAt(path: string): boolean {
   return !isLinkOfEnable && statSync(path, { throwIfNoEntry: false })?.isFile() === true
 }
 
-class TooLarge extends Error {}
-
 async function readUnit(path: string): Promise<LintFile> {
   const { size, mode } = await stat(path)
   if (size > unitFileBytesMax) throw new TooLarge(`it has ${size} bytes, and a unit has at most ${unitFileBytesMax}`)
@@ -126,9 +103,8 @@ async function readUnit(path: string): Promise<LintFile> {
 }
 
 function unreadableOf(path: string, error: unknown): UnreadableFile {
-  if (error instanceof TooLarge || error instanceof TooManyFiles) {
+  if (error instanceof TooLarge)
     return { path, why: error.message, remedy: 'check that it is the right file or folder' }
-  }
   const found = fileOfError(error)
   return found.kind === 'unreadable'
     ? { path, why: found.why, remedy: found.remedy }

@@ -1,49 +1,55 @@
-/** The paths and the machine ID that the cluster commands take from their flags. */
+/** The frame of the commands that work on this machine's certificates and fleet.conf, without fleetd. */
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { FlagValues } from '@cluster/cli'
+import { type CommandDeclaration, type CommandSummary, defineCommand, type Flags, stringFlag } from '@cluster/cli'
+import { defaultConfigFile } from '@cluster/fleet-api'
 import type { ClusterAuthority } from '@cluster/trust'
-import { type MachineFiles, machineFilesIn, openClusterAuthority } from '@cluster/trust/files'
+import { machineFilesIn, openClusterAuthority } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
-import type { clusterFileFlags } from '../flags.ts'
-import { SettingsError } from '../print/failure.ts'
+import { printFailure, settingsError } from '../print/messages.ts'
 
-export type ClusterFolders = MachineFiles & {
-  readonly trust: string
-  readonly store: string
-  readonly auditLog: string
+/** Where a machine keeps its configuration, its certificates and its store. */
+export const clusterFileFlags = {
+  config: stringFlag({ placeholder: 'FILE', default: defaultConfigFile, help: 'Configuration of fleetd' }),
+  dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
 }
 
-export function foldersOf(flags: FlagValues<typeof clusterFileFlags>): ClusterFolders {
-  const trust = join(flags.dir, 'trust')
-  return {
-    ...machineFilesIn(trust),
-    trust,
-    store: join(flags.dir, 'store'),
-    auditLog: join(flags.dir, 'audit.log'),
-  }
+/** Declares a subcommand that needs root. Its errors are printed after `errorPrefix`, EACCES with the hint to run as root. */
+export const rootSubcommand = <F extends Flags>({
+  name,
+  summary,
+  errorPrefix,
+  run,
+  ...declaration
+}: CommandSummary & CommandDeclaration<Context, F> & { readonly errorPrefix: string }) => ({
+  name,
+  summary,
+  ...defineCommand<Context, F>({
+    ...declaration,
+    run: (context, invocation) =>
+      run(context, invocation).catch((error: unknown) => {
+        const isDenied = error instanceof Error && 'code' in error && error.code === 'EACCES'
+        return printFailure(
+          context,
+          errorPrefix,
+          isDenied ? settingsError(error.message, 'run this command as root') : error,
+        )
+      }),
+  }),
+})
+
+export type ClusterFolders = ReturnType<typeof clusterFoldersIn>
+
+/** The paths of certificates, store and audit log below `--dir`. */
+export function clusterFoldersIn(directory: string) {
+  const trust = join(directory, 'trust')
+  return { ...machineFilesIn(trust), trust, store: join(directory, 'store'), auditLog: join(directory, 'audit.log') }
 }
 
-/** Opens the cluster's CA. @throws SettingsError if its files are not on this machine */
+/** Opens the cluster's CA. @throws FleetctlError if its files are not on this machine */
 export async function openLocalAuthority({ authority }: ClusterFolders): Promise<ClusterAuthority> {
   if (!existsSync(authority))
-    throw new SettingsError('fleetctl/invalid-settings', `there is no ${authority}`, {
-      hint: 'use the machine on which "fleetctl cluster init" was run, as root',
-    })
+    throw settingsError(`there is no ${authority}`, 'use the machine on which "fleetctl cluster init" was run, as root')
   return await openClusterAuthority(authority)
-}
-
-/** The ID from `--machine-id` or /etc/machine-id. @throws SettingsError if it is invalid */
-export async function machineIdOf({ host }: Context, flags: { readonly machineId: string }): Promise<string> {
-  const id = flags.machineId || ((await host.machineId()) ?? '')
-  if (/^[0-9a-f]{32}$/.test(id)) return id
-  throw new SettingsError('fleetctl/invalid-settings', `"${id}" is not the ID of a machine`, {
-    hint: 'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it',
-  })
-}
-
-/** Adds the hint to run as root to an EACCES error. */
-export function withRootHint(error: unknown): unknown {
-  if (!(error instanceof Error && 'code' in error && error.code === 'EACCES')) return error
-  return new SettingsError('fleetctl/invalid-settings', error.message, { hint: 'run this command as root' })
 }

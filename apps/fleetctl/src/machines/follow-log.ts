@@ -1,13 +1,11 @@
 /** `journal --follow`: follows the logs of units, and switches machines when a unit is rescheduled. */
 
-import { exitCodes, type Invocation, isInterruption } from '@cluster/cli'
-import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
-import { locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
+import { exitCodes, isInterruption } from '@cluster/cli'
+import { type LogLocation, locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
-import type { sshPortFlag } from '../flags.ts'
 import { sshFailedExitCode } from './on-machine.ts'
-import { printUnitLog } from './unit-log.ts'
+import { type LogRequest, printUnitLog } from './unit-log.ts'
 
 /** How often to check where the units run. */
 const lookAgainMs = 1000
@@ -32,7 +30,6 @@ export async function followLogs(
   context: FleetContext,
   units: readonly string[],
   request: LogRequest,
-  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
 ): Promise<number> {
   const { io, clock, signal } = context
   const readers = new Map<string, Reader>()
@@ -61,7 +58,7 @@ export async function followLogs(
           if (seenMs !== undefined) say(`${place.unit} runs on ${machineLabel(place.machineId, machines)} from here on`)
           const { lines: _, ...all } = request
           const asked = seenMs === undefined ? request : { ...all, sinceMs: seenMs - clockSkewMs }
-          readers.set(key, read(context, place, asked, invocation))
+          readers.set(key, read(context, place, asked))
         }
         if (seen.areGone) {
           say(`${units.join(' ')}: destroyed`)
@@ -86,15 +83,10 @@ export async function followLogs(
 
 const keyOf = ({ unit, machineId }: LogLocation): string => `${unit} ${machineId}`
 
-function read(
-  context: FleetContext,
-  place: LogLocation,
-  request: LogRequest,
-  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
-): Reader {
+function read(context: FleetContext, place: LogLocation, request: LogRequest): Reader {
   const stopping = new AbortController()
   const signal = AbortSignal.any([context.signal, stopping.signal])
-  const ended = printUnitLog({ ...context, signal }, place, request, invocation).then(
+  const ended = printUnitLog({ ...context, signal }, place, request).then(
     (code) => {
       reader.end = { kind: 'exit', code }
     },
@@ -102,13 +94,10 @@ function read(
       reader.end = { kind: 'error', error }
     },
   )
-  const reader: Reader = {
-    place,
-    startedMs: context.clock.monotonicMs(),
-    stop: async () => {
-      stopping.abort()
-      await ended
-    },
+  const stop = (): Promise<void> => {
+    stopping.abort()
+    return ended
   }
+  const reader: Reader = { place, startedMs: context.clock.monotonicMs(), stop }
   return reader
 }

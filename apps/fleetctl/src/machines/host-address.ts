@@ -1,20 +1,19 @@
 /** Chooses and validates this machine's address. It is written into certificates, so a mistake is costly. */
+
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { findPublicIp } from '@cluster/daemon/system'
-import { SettingsError } from '../print/failure.ts'
+import { type FleetctlError, settingsError } from '../print/messages.ts'
 
 /**
  * @param given an IP address or host name; by default, the source address of the default route
- * @throws SettingsError if the address does not belong to this machine
+ * @throws FleetctlError if the address does not belong to this machine
  */
 export async function chooseHostAddress(given: string | undefined): Promise<string> {
   const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
   const outer = own.flatMap(({ internal, scopeid, address }) => (internal || scopeid ? [] : [address]))
-  const refusal = (message: string): SettingsError =>
-    new SettingsError('fleetctl/invalid-settings', message, {
-      hint: `nothing was changed; name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`,
-    })
+  const refusal = (message: string): FleetctlError =>
+    settingsError(message, `nothing was changed; name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`)
   const chosen = given || (await findPublicIp()) || (outer.length === 1 ? outer[0] : undefined)
   if (chosen === undefined) throw refusal('this machine has no default route that tells its address')
   const { address } = await lookup(chosen).catch(() => ({ address: '' }))

@@ -2,39 +2,38 @@
  * Runs a program on a cluster machine: directly on the local one, otherwise through the system's ssh. Source:
  * docs/rules/fleet.md §10.4.
  */
-import type { Invocation } from '@cluster/cli'
+
+import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { machineLabel, machinesById, shortMachineId } from '@cluster/fleet-ops'
+import { machineLabel, machinesById, readMachines, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import type { sshPortFlag } from '../flags.ts'
+import { printRefusal } from '../print/messages.ts'
 import { knownHostsFile, shellQuoted, sshCommandLine } from './ssh.ts'
 
-export type Command = readonly [string, ...string[]]
+type Argv = readonly [string, ...string[]]
 
 /** The exit code of ssh when the connection fails. */
 export const sshFailedExitCode = 255
 
 /** Runs the command on the machine and returns its exit code. Prints an error if the machine is unreachable. */
-export async function runOnMachine(
-  context: FleetContext,
-  machineId: string,
-  command: Command,
-  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
-): Promise<number> {
-  if ((await context.host.machineId()) === machineId) return await runLocally(context, command)
-  const machine = (await context.fleet.listMachines(context.signal)).find(({ id }) => id === machineId)
-  if (machine === undefined) {
-    context.io.stderr.write(
-      `Error getting machine IP: machine ${shortMachineId(machineId)} is not among the machines that are up\n` +
-        'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.\n',
-    )
-    return 1
+export async function runOnMachine(context: FleetContext, id: string, argv: Argv, port: number): Promise<number> {
+  if ((await context.host.machineId()) === id) {
+    const exitCode = await context.runProgram(argv, context.signal)
+    return exitCode ?? printRefusal(context, `There is no ${argv[0]} on this computer. Is it a systemd machine?`)
   }
-  if (!isReachable(context, machine)) return 1
+  const machine = (await readMachines(context)).get(id)
+  if (machine === undefined) {
+    return printRefusal(
+      context,
+      `Error getting machine IP: machine ${shortMachineId(id)} is not among the machines that are up`,
+      'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.',
+    )
+  }
+  if (!isReachable(context, machine)) return exitCodes.failed
   const mayAsk = await context.host.hasTerminal()
   if (mayAsk) await context.host.makeFolderFor(knownHostsFile(context))
-  const call = sshCommandLine(context, machine.primaryIp, { port: invocation.flags.sshPort, mayAsk })
-  return await runSsh(context, [...call, command.map(shellQuoted).join(' ')], machine)
+  const call = sshCommandLine(context, machine.primaryIp, { port, mayAsk })
+  return await runSsh(context, [...call, argv.map(shellQuoted).join(' ')], machine)
 }
 
 /** Whether the machine's address is usable for ssh. If not, prints the reason. */
@@ -55,20 +54,9 @@ export function isReachable({ io }: FleetContext, machine: FleetMachine): boolea
   return false
 }
 
-/** Runs a command on this computer. */
-export async function runLocally({ io, runProgram, signal }: FleetContext, command: Command): Promise<number> {
-  const exitCode = await runProgram(command, signal)
-  if (exitCode !== undefined) return exitCode
-  io.stderr.write(`There is no ${command[0]} on this computer. Is it a systemd machine?\n`)
-  return 1
-}
-
 /** Runs an ssh command line, and prints a hint if the connection fails. */
-export async function runSsh(
-  { io, runProgram, signal, settings }: FleetContext,
-  call: Command,
-  machine: FleetMachine,
-): Promise<number> {
+export async function runSsh(context: FleetContext, call: Argv, machine: FleetMachine): Promise<number> {
+  const { io, runProgram, signal, settings } = context
   const exitCode = await runProgram(call, signal)
   const target = `${settings.sshUsername}@${machine.primaryIp}`
   if (exitCode === undefined) {

@@ -1,12 +1,9 @@
-/**
- * `status` and `journal` without systemctl and journalctl: from a machine's published state, and from the log directory
- * of a local supervisor (`unit_manager = process`).
- */
+/** `status` without systemctl: from a machine's published state, and from a local supervisor (`unit_manager = process`). */
 
-import type { FleetUnit } from '@cluster/fleet-api'
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import {
   formatShort,
-  journalFormats,
+  isUp,
   logHostOf,
   machineLabel,
   machinesById,
@@ -25,39 +22,10 @@ export async function processFolderOf(
   return (await host.processMachines(folders.filter((folder) => folder !== ''))).get(machineId)
 }
 
-type UnitPlace = { readonly name: string; readonly machineId: string; readonly folder: string }
-
-export type ProcessLogRequest = UnitPlace & {
-  readonly lines?: number
-  readonly sinceMs?: number
-  readonly follow: boolean
-  /** A value of `journalctl --output`. */
-  readonly form: string
-}
-
-/** Prints the latest entries, and with `follow` new ones until Ctrl-C. Returns the exit code. */
-export async function printProcessLog(context: FleetContext, request: ProcessLogRequest): Promise<number> {
-  const { io, host, fleet, signal } = context
-  const render = journalFormats.get(request.form)
-  if (render === undefined) {
-    io.stderr.write(
-      `The log of ${request.name} cannot be printed as "${request.form}": its fleetd runs units as processes\n` +
-        `Use --output with one of ${[...journalFormats.keys()].join(', ')}.\n`,
-    )
-    return 1
-  }
-  const { folder, name, machineId, form: _, ...query } = request
-  const machine = logHostOf(machineId, await fleet.listMachines(signal))
-  for await (const entry of host.readProcessLog({ ...query, directory: folder, unit: name, signal })) {
-    io.stdout.write(`${render(entry, machine)}\n`)
-  }
-  return 0
-}
-
 /** Exit code of systemctl for a unit that is not active. */
 const notActive = 3
 
-export type PublishedStatus = {
+type PublishedStatus = {
   readonly unit: FleetUnit
   readonly machineId: string
   /** `Description=` with specifiers expanded. Default: the unexpanded value. */
@@ -79,10 +47,8 @@ export async function printPublishedStatus(
   ])
   const description =
     filledIn ?? options.findLast((option) => option.section === 'Unit' && option.name === 'Description')?.value
-  const isActive = state?.activeState === 'active' || state?.activeState === 'reloading'
-  // Drop the reason's log lines; the log is printed below.
-  const { log: _, ...reason } = state?.report?.reason ?? {}
-  const [text = '', ...details] = 'text' in reason ? [reason.text, ...reasonDetails(reason, storedSource(unit))] : []
+  const isActive = state !== undefined && isUp(state)
+  const [text = '', ...details] = reasonWithoutLog(unit, state)
   const rows = [
     ['Loaded', state?.loadState ?? 'unknown: its machine has published nothing yet'],
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
@@ -103,17 +69,8 @@ export async function printPublishedStatus(
   return isActive ? 0 : notActive
 }
 
-/** {@link printPublishedStatus} for a unit of a local supervisor. */
-export async function printProcessStatus(
-  context: FleetContext,
-  { unit, machineId, folder }: { readonly unit: FleetUnit; readonly machineId: string; readonly folder: string },
-): Promise<number> {
-  const { host, signal } = context
-  const description = await host.describeProcess(folder, unit.name)
-  const status = { unit, machineId, description, manager: `processes of fleetd, in ${folder}` }
-  return await printPublishedStatus(
-    context,
-    status,
-    host.readProcessLog({ directory: folder, unit: unit.name, lines: 10, signal }),
-  )
+/** The agent's reason and its details, if there is one. Its log lines are dropped, because `status` prints the log. */
+export function reasonWithoutLog(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
+  const reason = state?.report?.reason
+  return reason === undefined ? [] : [reason.text, ...reasonDetails({ ...reason, log: [] }, storedSource(unit))]
 }

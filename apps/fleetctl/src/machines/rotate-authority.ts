@@ -1,10 +1,10 @@
 /** `fleetctl cluster rotate-ca`: creates a new CA, and waits while fleetd distributes it to all machines. */
+
 import { exitCodes, type FlagValues } from '@cluster/cli'
 import { type MachineCertificate, rotateClusterAuthority } from '@cluster/trust'
 import { machineStorageOf } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
-import type { clusterFileFlags } from '../flags.ts'
-import { foldersOf, openLocalAuthority } from './cluster-files.ts'
+import { type clusterFileFlags, clusterFoldersIn, openLocalAuthority } from './cluster-files.ts'
 
 const steps = { prepare: 'Machines learn the new authority.', sign: 'Machines get new certificates.' } as const
 
@@ -12,7 +12,7 @@ export async function rotateAuthority(
   { io, clock, signal }: Context,
   flags: FlagValues<typeof clusterFileFlags> & { readonly timeout: number },
 ): Promise<number> {
-  const folders = foldersOf(flags)
+  const folders = clusterFoldersIn(flags.dir)
   const authority = await openLocalAuthority(folders)
   const options = { storage: machineStorageOf(folders), timeoutMs: flags.timeout * 1000, clock, signal }
   for await (const event of rotateClusterAuthority(authority, options)) {

@@ -13,7 +13,7 @@ import { type Clock, isClusterError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { version } from '../version.ts'
 
-export type StoreAddress = {
+type StoreAddress = {
   readonly endpoints: readonly string[]
   /** The local socket of an SSH tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
@@ -31,7 +31,7 @@ export function openStore(
   return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }
 }
 
-export type StoreClientOptions = {
+type StoreClientOptions = {
   readonly prefix: string
   readonly clock: Clock
   /** The store's address in error messages. */

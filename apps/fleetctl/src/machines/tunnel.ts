@@ -5,28 +5,25 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { FleetEndpoint } from '@cluster/fleet-api'
+import { type FleetClient, type FleetEndpoint, parseEndpoint } from '@cluster/fleet-api'
 import type { Context } from '../context.ts'
-import { SettingsError } from '../print/failure.ts'
+import { FleetctlError, settingsError } from '../print/messages.ts'
 import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
 
-export type Tunnel = AsyncDisposable & {
-  /** The local endpoint that leads to the remote fleetd. */
-  readonly endpoint: string
-}
-
 /**
- * Opens the tunnel through the host in `--tunnel`. ssh may prompt the user.
+ * Opens the tunnel through the host in `--tunnel`, and creates a client on its local socket. Disposing of the client
+ * closes the tunnel. ssh may prompt the user.
  *
- * @throws SettingsError `fleetctl/tunnel-failed`; the abort reason on Ctrl-C
+ * @throws FleetctlError `fleetctl/tunnel-failed`; the abort reason on Ctrl-C
  */
-export async function openTunnel(
+export async function connectThroughTunnel(
   context: Pick<Context, 'settings' | 'host' | 'signal'>,
-  endpoint: FleetEndpoint,
-): Promise<Tunnel> {
+  endpoint: string,
+  connect: (socketPath: string) => FleetClient & AsyncDisposable,
+): Promise<FleetClient & AsyncDisposable> {
   const { settings, signal } = context
   const { user = settings.sshUsername, address, port } = parseTunnel(settings.tunnel)
-  const place = placeOf(endpoint)
+  const place = placeOf(parseEndpoint(endpoint))
   await context.host.makeFolderFor(knownHostsFile(context))
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))
   const socket = join(folder, 'fleet.sock')
@@ -38,8 +35,8 @@ export async function openTunnel(
     ssh.kill()
     await rm(folder, { recursive: true, force: true })
   }
-  const failed = (why: string, hint: string): SettingsError =>
-    new SettingsError('fleetctl/tunnel-failed', `no tunnel through ${address}: ${why}`, { hint })
+  const failed = (why: string, hint: string): FleetctlError =>
+    new FleetctlError('fleetctl/tunnel-failed', `no tunnel through ${address}: ${why}`, { hint })
   try {
     const ended = once(ssh, 'exit', { signal }).then(
       () => 'ended' as const,
@@ -51,7 +48,8 @@ export async function openTunnel(
     const first = await Promise.race([once(ssh.stdout, 'data').then(() => 'open' as const), ended])
     if (first === 'open') {
       ended.catch(() => undefined)
-      return { endpoint: `unix://${socket}`, [Symbol.asyncDispose]: close }
+      const client = connect(socket)
+      return { ...client, [Symbol.asyncDispose]: async () => await client[Symbol.asyncDispose]().then(close) }
     }
     throw failed('ssh ended; its own words are above', `check that "ssh ${user}@${address}" works`)
   } catch (error) {
@@ -67,7 +65,8 @@ function placeOf(endpoint: FleetEndpoint): string {
     const { hostname, port } = new URL(endpoint.baseUrl)
     return `${hostname}:${port === '' ? '80' : port}`
   }
-  throw new SettingsError('fleetctl/invalid-settings', '--tunnel does not go with an https endpoint', {
-    hint: 'the tunnel is encrypted already: name the socket or the http address of fleetd on the far machine',
-  })
+  throw settingsError(
+    '--tunnel does not go with an https endpoint',
+    'the tunnel is encrypted already: name the socket or the http address of fleetd on the far machine',
+  )
 }

@@ -1,39 +1,103 @@
 /**
- * Chooses the source of a unit's log on one machine: a local supervisor, local journalctl, fleetd's API, or journalctl
- * over SSH.
+ * Prints a unit's log on one machine, from the first source that has it: a local supervisor, local journalctl, fleetd's
+ * API, or journalctl over SSH.
  */
-import type { Invocation } from '@cluster/cli'
-import type { LogLocation, LogRequest } from '@cluster/fleet-ops'
+
+import { exitCodes } from '@cluster/cli'
+import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
+import { journalFormats, type LogLocation, logHostOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import type { sshPortFlag } from '../flags.ts'
-import { printFleetLog } from './fleet-log.ts'
+import { printRefusal, printStderr } from '../print/messages.ts'
 import { runOnMachine } from './on-machine.ts'
-import { printProcessLog, processFolderOf } from './process-machine.ts'
+import { processFolderOf } from './process-machine.ts'
+
+export type LogRequest = {
+  /** The number of latest lines; absent: all lines since `sinceMs`. */
+  readonly lines?: number
+  readonly sinceMs?: number
+  readonly follow: boolean
+  /** A value of `journalctl --output`. */
+  readonly output: string
+  readonly sudo: boolean
+  readonly sshPort: number
+}
 
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
-export async function printUnitLog(
+export async function printUnitLog(context: FleetContext, place: LogLocation, request: LogRequest): Promise<number> {
+  const folder = await processFolderOf(context, place.machineId)
+  if (folder !== undefined) return await printSupervisorLog(context, place, request, folder)
+  const { lines = 'all', sinceMs, follow, output, sudo, sshPort } = request
+  const isElsewhere = !sudo && (await context.host.machineId()) !== place.machineId
+  if (isElsewhere && (await printApiLog(context, place, request))) return exitCodes.done
+  const options = ['--unit', place.unit, '--no-pager', '-n', String(lines), '--output', output]
+  if (sinceMs !== undefined) options.push('--since', `@${Math.floor(sinceMs / 1000)}`)
+  if (follow) options.push('-f')
+  const journalctl = ['journalctl', ...options] as const
+  return await runOnMachine(context, place.machineId, sudo ? ['sudo', ...journalctl] : journalctl, sshPort)
+}
+
+async function printSupervisorLog(
+  { io, host, fleet, signal }: FleetContext,
+  { unit, machineId }: LogLocation,
+  { output, sudo: _, sshPort: __, ...query }: LogRequest,
+  directory: string,
+): Promise<number> {
+  const render = journalFormats.get(output)
+  if (render === undefined) {
+    const message = `The log of ${unit} cannot be printed as "${output}": its fleetd runs units as processes`
+    return printRefusal({ io }, message, `Use --output with one of ${[...journalFormats.keys()].join(', ')}.`)
+  }
+  const machine = logHostOf(machineId, await fleet.listMachines(signal))
+  for await (const entry of host.readProcessLog({ ...query, directory, unit, signal })) {
+    io.stdout.write(`${render(entry, machine)}\n`)
+  }
+  return exitCodes.done
+}
+
+const apiLinesMax = 1000
+const pollMs = 1000
+
+/** Prints the latest lines, and with `follow` polls for more. Returns false if fleetd has no log in this format. */
+async function printApiLog(
   context: FleetContext,
   { unit, machineId }: LogLocation,
-  request: LogRequest,
-  invocation: Invocation<{ sshPort: typeof sshPortFlag }>,
-): Promise<number> {
-  const folder = await processFolderOf(context, machineId)
-  if (folder !== undefined) return await printProcessLog(context, { ...request, name: unit, machineId, folder })
-  const { lines = 'all', sinceMs, follow, form, sudo } = request
-  const isElsewhere = !sudo && (await context.host.machineId()) !== machineId
-  const printed = isElsewhere ? await printFleetLog(context, { unit, machineId }, request) : 'unsupported'
-  if (printed !== 'unsupported') return printed
-  const journalctl = [
-    'journalctl',
-    '--unit',
-    unit,
-    '--no-pager',
-    '-n',
-    String(lines),
-    '--output',
-    form,
-    ...(sinceMs === undefined ? [] : ['--since', `@${Math.floor(sinceMs / 1000)}`]),
-    ...(follow ? ['-f'] : []),
-  ] as const
-  return await runOnMachine(context, machineId, sudo ? ['sudo', ...journalctl] : journalctl, invocation)
+  { lines = apiLinesMax, sinceMs, follow, output }: LogRequest,
+): Promise<boolean> {
+  const { io, fleet, clock, signal } = context
+  const render = journalFormats.get(output)
+  const first = render && (await readApiLog(context, unit, { lines, afterMs: sinceMs, machineId }))
+  if (render === undefined || first === undefined) return false
+  const machine = logHostOf(machineId, await fleet.listMachines(signal))
+  const print = (found: readonly FleetLogLine[]): void => {
+    for (const line of found) io.stdout.write(`${render({ ...line, unit }, machine)}\n`)
+  }
+  print(first)
+  if (lines > apiLinesMax && first.length === apiLinesMax)
+    printStderr(context, `fleetd gives the latest ${apiLinesMax} lines; --sudo reads more, by SSH`)
+  // If the log is empty so far, set no lower bound from the local clock, which may be ahead of the machine's.
+  let afterMs = first.at(-1)?.timeMs ?? (lines === 0 ? clock.nowMs() : sinceMs)
+  while (follow) {
+    await clock.sleep(pollMs, signal)
+    signal.throwIfAborted()
+    // Keep following through a short outage of the machine or of fleetd.
+    const next = (await readApiLog(context, unit, { lines: apiLinesMax, afterMs, machineId })) ?? []
+    print(next)
+    afterMs = next.at(-1)?.timeMs ?? afterMs
+  }
+  return true
+}
+
+/** Requests log lines from fleetd. Any API error yields `undefined`, so that the caller falls back to SSH. */
+export async function readApiLog(
+  { io, fleet, signal }: FleetContext,
+  unit: string,
+  query: FleetLogQuery,
+): Promise<readonly FleetLogLine[] | undefined> {
+  try {
+    return (await fleet.readLog(unit, query, signal)).lines
+  } catch (error) {
+    if (!isFleetApiError(error) || error.code === 'fleet-api/aborted') throw error
+    if (error.answer?.status === 403) io.stderr.write(`fleetd gives no log of ${unit}: ${error.answer.message}\n`)
+    return undefined
+  }
 }

@@ -1,5 +1,6 @@
 /** `fleetctl status` without a unit: the health of the whole cluster on one screen. Not in the original. */
-import { exitCodes, printJson } from '@cluster/cli'
+
+import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetStore } from '@cluster/fleet-api'
 import {
   type ClusterStatus,
@@ -32,7 +33,7 @@ const reasonsMax = 3
 export async function printClusterStatus(context: FleetContext, form: 'json' | 'text'): Promise<number> {
   const status = await readClusterStatus(context)
   if (form === 'json') printJson(context.io, jsonOf(status))
-  else context.io.stdout.write([...summaryLines(status), ...problemLines(status)].map((line) => `${line}\n`).join(''))
+  else context.io.stdout.write(renderLines([...summaryLines(status), ...problemLines(status)]))
   return status.kind === 'available' && status.problems.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
@@ -43,17 +44,15 @@ function jsonOf(status: ClusterStatus): unknown {
   return { machines: machines.size, engine, store, certificates, ...counts, troubles: problems }
 }
 
-function summaryLines(status: ClusterStatus): readonly string[] {
+function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
   if (status.kind === 'no-quorum') return [storeLine(status.store), 'Units keep running where they are.']
   const { machines, engine, store, certificates } = status
   const { units, running, pulling, waiting, failed } = status.counts
   const [expiry] = certificates.map(({ notAfter }) => formatUtcMinute(notAfter)).sort()
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
-    ...(store === undefined ? [] : [storeLine(store)]),
-    ...(expiry === undefined
-      ? []
-      : [`${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`]),
+    store && storeLine(store),
+    expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
     `${pluralize(units, 'unit')}: ${running} running, ${pulling === 0 ? '' : `${pulling} pulling, `}${waiting} waiting, ${failed} failed`,
   ]
 }

@@ -1,28 +1,36 @@
 /** Formats lint findings as compiler-style text and as JSON. */
-import type { Paint } from '@cluster/cli'
-import {
-  decodeBytes,
-  type LintFile,
-  type LintFinding,
-  type LintOmission,
-  omissionText,
-  parseUnitFile,
-} from '@cluster/unit-file'
 
-/** Splits each file into lines, numbered as in findings. Keyed by path. */
-export function linesOf(files: readonly LintFile[]): ReadonlyMap<string, readonly string[]> {
-  return new Map(
-    files.map(({ path, text }) => [
-      path,
-      parseUnitFile(text).blocks.flatMap((block) => block.lines.map((line) => line.text)),
-    ]),
-  )
+import type { Paint } from '@cluster/cli'
+import { pluralize } from '@cluster/fleet-ops'
+import { type LintFile, type LintFinding, type LintOmission, omissionText, parseUnitFile } from '@cluster/unit-file'
+
+type LintReport = {
+  readonly files: readonly LintFile[]
+  readonly findings: readonly LintFinding[]
+  /** For each file, the findings that were cut off, for example by `--max-findings`. */
+  readonly omissions: readonly LintOmission[]
+  /** `findings` and `omissions`, restricted to the severities that `--severity` selects. */
+  readonly shown: readonly LintFinding[]
+  readonly shownOmissions: readonly LintOmission[]
+}
+
+/** Formats the findings, then one line for each file with omitted findings. */
+export function renderLintReport({ files, shown, shownOmissions }: LintReport, paint: Paint): string {
+  const linesOf = ({ text }: LintFile) =>
+    parseUnitFile(text).blocks.flatMap(({ lines }) => lines.map((line) => line.text))
+  const lines = new Map(files.map((file) => [file.path, linesOf(file)]))
+  const findings = shown.map((finding) => renderFinding(finding, lines.get(finding.path) ?? [], paint))
+  const omissions = shownOmissions.map((omission) => {
+    const remedy = omission.why === undefined ? ' (--max-findings 0 tells all)' : ''
+    return `${paint.bold(`${omission.path}:`)} ${omissionText(omission)}${remedy}\n`
+  })
+  return [...findings, ...omissions].join('')
 }
 
 const columnsMax = 160
 
 /** Formats one finding: location, message, the source line with a caret, and the remedy. */
-export function renderFinding(
+function renderFinding(
   { id, severity, path, range, message, remedy, fix }: LintFinding,
   lines: readonly string[],
   paint: Paint,
@@ -59,20 +67,7 @@ const printable = (text: string): string =>
   })
 
 /** Formats the totals: `2 errors, 1 warning in 3 files; --fix can repair 1`, plus the number of hidden findings. */
-export function renderSummary(
-  {
-    findings,
-    shown,
-    omissions,
-    shownOmissions,
-  }: {
-    readonly findings: readonly LintFinding[]
-    readonly shown: readonly LintFinding[]
-    readonly omissions: readonly LintOmission[]
-    readonly shownOmissions: readonly LintOmission[]
-  },
-  { files }: { readonly files: number },
-): string {
+export function renderLintSummary({ files, findings, shown, omissions, shownOmissions }: LintReport): string {
   const omitted = (some: readonly LintOmission[]): number =>
     some.reduce((sum, { counts }) => sum + counts.error + counts.warning + counts.info, 0)
   const count = (severity: LintFinding['severity']): number =>
@@ -81,17 +76,11 @@ export function renderSummary(
   const hidden = findings.length - shown.length + omitted(omissions) - omitted(shownOmissions)
   const fixable = shown.filter(({ fix }) => fix !== undefined).length
   return [
-    `${counted(count('error'), 'error')}, ${counted(count('warning'), 'warning')} in ${counted(files, 'file')}`,
+    `${pluralize(count('error'), 'error')}, ${pluralize(count('warning'), 'warning')} in ${pluralize(files.length, 'file')}`,
     ...(fixable > 0 ? [`--fix can repair ${fixable}`] : []),
     ...(hidden > 0 ? [`${hidden} of lower severity not shown (--severity info)`] : []),
   ].join('; ')
 }
-
-/** Formats one line about the findings that were omitted for a file. */
-export const renderOmission = (omission: LintOmission, paint: Paint): string =>
-  `${paint.bold(`${omission.path}:`)} ${omissionText(omission)}${remedyOf(omission)}\n`
-
-const remedyOf = ({ why }: LintOmission): string => (why === undefined ? ' (--max-findings 0 tells all)' : '')
 
 /** Represents omitted findings in the JSON list, with the keys of a finding and the ID `omitted`. */
 export const omissionJson = (omission: LintOmission): unknown => ({
@@ -107,33 +96,15 @@ export const omissionJson = (omission: LintOmission): unknown => ({
   fix: null,
 })
 
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
-
-/** A finding as JSON. The keys are a stable interface. */
-export const findingJson = ({ id, severity, path, range, message, remedy, fix }: LintFinding): unknown => ({
-  id,
-  severity,
-  path,
-  line: range.start.line,
-  column: range.start.column,
-  endLine: range.end.line,
-  endColumn: range.end.column,
-  message,
-  remedy,
-  fix:
-    fix === undefined
-      ? null
-      : {
-          title: fix.title,
-          edits: fix.edits.map(({ range: { start, end }, text }) => ({
-            line: start.line,
-            column: start.column,
-            endLine: end.line,
-            endColumn: end.column,
-            text,
-          })),
-        },
+const rangeJson = ({ start, end }: LintFinding['range']) => ({
+  line: start.line,
+  column: start.column,
+  endLine: end.line,
+  endColumn: end.column,
 })
 
-/** The file's content as a string. */
-export const textOf = ({ text }: LintFile): string => (typeof text === 'string' ? text : decodeBytes(text))
+/** A finding as JSON. The keys are a stable interface. */
+export function findingJson({ id, severity, path, range, message, remedy, fix }: LintFinding): unknown {
+  const edits = fix?.edits.map((edit) => ({ ...rangeJson(edit.range), text: edit.text }))
+  return { id, severity, path, ...rangeJson(range), message, remedy, fix: fix ? { title: fix.title, edits } : null }
+}

@@ -1,8 +1,8 @@
 /** Formats the scheduler's grouped verdicts for a terminal. */
 import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
-import { wrapText } from './wrap.ts'
+import { wrapText } from './text-style.ts'
 
-export type ReasonStyle = {
+type ReasonStyle = {
   /** Returns the label of a machine. */
   readonly cell: (machineId: string) => string
   /** Whether every machine is named, not only the first few of a group. */
@@ -34,13 +34,10 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
     texts.size > 1
       ? [...shown.map((reason) => `${cell(reason.machineId)}: ${reason.text}`), ...more]
       : [[shown.map(({ machineId }) => cell(machineId)).join(', '), ...more].join(' ')]
-  return (
-    wrapText(head, { width, indent, hanging: inner }) +
-    linesOf(reasons)
-      .map((line) => wrapText(line, { width, indent: inner, hanging: `${inner}  ` }))
-      .join('') +
-    words.map((line) => wrapText(line, { width, indent: inner, hanging: `${inner}  ` })).join('')
+  const details = [...linesOf(reasons), ...words].map((line) =>
+    wrapText(line, { width, indent: inner, hanging: `${inner}  ` }),
   )
+  return wrapText(head, { width, indent, hanging: inner }) + details.join('')
 }
 
 /** The deciding line of a group. If several files have the same line, shows the first and a count. */

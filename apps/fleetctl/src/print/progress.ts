@@ -1,4 +1,5 @@
 /** Output that all waits share: the progress line, machine labels, and the message for a wait that ends early. */
+
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {
   emptyOnError,
@@ -13,8 +14,7 @@ import {
   type WaitingEvent,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { describeFailure } from './failure.ts'
-import { printLines } from './log.ts'
+import { describeFailure, printStderr } from './messages.ts'
 
 /** The length of one attempt of `--block-attempts`. */
 export const attemptMs = 2000
@@ -65,11 +65,11 @@ function delayText(status: UnitStatus): string {
  */
 export function printAbortedWait(context: FleetContext, intent: string, error: unknown): number {
   if (isInterruption(error)) {
-    printLines(context, [`Interrupted. Your request stands: ${intent}.`])
+    printStderr(context, `Interrupted. Your request stands: ${intent}.`)
     return exitCodes.interrupted
   }
   const { message, more } = describeFailure(error)
-  printLines(context, [`Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`])
+  printStderr(context, `Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`)
   return exitCodes.failed
 }
 

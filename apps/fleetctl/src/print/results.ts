@@ -2,11 +2,11 @@
 import { exitCodes, type Io, type OutputForm, printJson } from '@cluster/cli'
 import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { printLines } from './log.ts'
+import { printStderr } from './messages.ts'
 import type { MachineLabels } from './progress.ts'
 
 /** The result for one unit. The JSON keys are a stable interface. */
-export type UnitResult = {
+type UnitResult = {
   readonly unit: string
   readonly action: 'created' | 'replaced' | 'changed' | 'unchanged' | 'restarted' | 'destroyed' | 'not-found' | 'failed'
   /** `null` for a destroyed unit. */
@@ -19,14 +19,15 @@ export type UnitResult = {
   readonly reason: string | null
 }
 
-export type Results = {
+export type Results = Disposable & {
   /** Prints a line of the original's output, unless the output is JSON. */
   readonly line: (text: string) => void
   readonly note: (unit: string, change: Partial<Omit<UnitResult, 'unit'>>) => void
-  /** Prints the JSON list, if requested. Call it once, also after a failure, so that partial results are reported. */
-  readonly end: () => void
 }
 
+const unchanged = { action: 'unchanged', targetState: null, currentState: null, machine: null, reason: null } as const
+
+/** Disposal prints the JSON list, if requested, so that partial results are also reported after a failure. */
 export function collectResults(io: Io, form: OutputForm): Results {
   const byUnit = new Map<string, UnitResult>()
   return {
@@ -34,17 +35,9 @@ export function collectResults(io: Io, form: OutputForm): Results {
       if (form !== 'json') io.stdout.write(`${text}\n`)
     },
     note: (unit, change) => {
-      const before = byUnit.get(unit) ?? {
-        unit,
-        action: 'unchanged',
-        targetState: null,
-        currentState: null,
-        machine: null,
-        reason: null,
-      }
-      byUnit.set(unit, { ...before, ...change })
+      byUnit.set(unit, { unit, ...unchanged, ...byUnit.get(unit), ...change })
     },
-    end: () => {
+    [Symbol.dispose]: () => {
       if (form === 'json') printJson(io, [...byUnit.values()])
     },
   }
@@ -61,8 +54,8 @@ export async function printNotFound(
   for (const { name } of missing) results.note(name, { action: 'not-found' })
   const names = [...missing.map(({ name }) => name), ...unmatched]
   if (names.length === 0) return exitCodes.done
-  printLines(context, [`Units not found in registry: ${names.join(' ')}`])
-  for (const unit of missing) printLines(context, [await didYouMean(context, unit)])
+  printStderr(context, `Units not found in registry: ${names.join(' ')}`)
+  for (const unit of missing) printStderr(context, await didYouMean(context, unit))
   return exitCodes.failed
 }
 

@@ -2,7 +2,7 @@
  * Prints the events of a load, start or restart. The lines on stdout are the original's, and so are the errors about
  * original agents: docs/rules/fleet.md §10.3.
  */
-import { paintFor } from '@cluster/cli'
+
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   keepsOldRun,
@@ -15,12 +15,13 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { hint, printLines } from './log.ts'
+import { printHint, printStderr } from './messages.ts'
 import { attemptMs, type MachineLabels } from './progress.ts'
 import { printReached, type Results } from './results.ts'
+import { textStyleFor } from './text-style.ts'
 import { renderWhy } from './why-report.ts'
 
-export type StartOutput = {
+type StartOutput = {
   readonly verb: 'load' | 'start'
   readonly results: Results
   readonly labels: MachineLabels
@@ -47,21 +48,23 @@ export function createStartPrinter(context: FleetContext, output: StartOutput): 
         const { unit, state } = event
         const on = await labels.on(event.machineIds)
         if (state === 'launched')
-          return printLines(context, [`${unit} is launched${on} and keeps running; to stop it: fleetctl stop ${unit}`])
-        return printLines(context, [`${unit} ${state === 'running' ? 'runs' : 'is loaded'} already${on}`])
+          return printStderr(context, `${unit} is launched${on} and keeps running; to stop it: fleetctl stop ${unit}`)
+        return printStderr(context, `${unit} ${state === 'running' ? 'runs' : 'is loaded'} already${on}`)
       }
       case 'order-refused':
-        return printLines(context, [`Unable to ${event.order} unit ${event.unit}: ${withMachineLabels(event.message)}`])
+        return printStderr(context, `Unable to ${event.order} unit ${event.unit}: ${withMachineLabels(event.message)}`)
       case 'restart-stop-timed-out':
-        return printLines(context, [
+        return printStderr(
+          context,
           `Error waiting for units: timed out waiting for unit ${event.unit} to stop`,
           `It was told to stop, and was not started again. To start it: fleetctl start ${event.unit}`,
-        ])
+        )
       case 'withdrawn':
         results.note(event.unit, { action: 'failed', reason: 'stopped or destroyed by somebody else' })
-        return printLines(context, [
+        return printStderr(
+          context,
           `${event.unit} is no longer to be ${targetStates[verb]}: somebody else has stopped or destroyed it`,
-        ])
+        )
       case 'unschedulable':
         results.note(event.unit, { reason: event.answer.lines[0] ?? null })
         return printUnschedulable(context, event)
@@ -83,13 +86,11 @@ function printUnschedulable(
   context: FleetContext,
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
-  const { io, settings } = context
-  const paint = paintFor(io.stderr, io.env, { noColor: settings.noColor })
-  const width = io.stderr.isTerminal ? (io.stderr.columns ?? 80) : undefined
-  const style = { machines: snapshot.machines, paint, full: false, all: false, width }
-  io.stderr.write(renderWhy(answer, statesOf(snapshot, unit), style))
+  context.io.stderr.write(
+    renderWhy(answer, statesOf(snapshot, unit), textStyleFor(context, 'stderr', snapshot.machines)),
+  )
   if (!isGlobal)
-    printLines(context, [`It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`])
+    printStderr(context, `It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`)
 }
 
 async function printResults(
@@ -103,18 +104,16 @@ async function printResults(
   const [failed, ended] = [statesWith('failed'), statesWith('ended')]
   if (failed[0] !== undefined) output.results.note(unit, { action: 'failed', reason: reasonOf(failed[0]).text })
   const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined
-  printLines(context, [
+  const notRunning = failed.filter((state) => !keepsOldRun(state))
+  printStderr(
+    context,
     ...reasonLines(`${unit} runs as before`, failed.filter(keepsOldRun), style),
-    ...reasonLines(
-      `${unit} failed`,
-      failed.filter((state) => !keepsOldRun(state)),
-      style,
-    ),
+    ...reasonLines(`${unit} failed`, notRunning, style),
     ...reasonLines(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
     ...ended
       .filter((state) => !hasReason(state))
       .map(({ machineId }) => `${unit} is done: it ran on ${style.cell(machineId)} and ended with success`),
-  ])
+  )
 }
 
 /** @returns the states of units that original agents have launched; those are printed as failures */
@@ -132,7 +131,7 @@ function printTimedOut(
     results.note(name, { action: 'failed', reason })
     if (state?.report !== undefined) {
       const goal = verb === 'start' ? 'up' : 'loaded'
-      printLines(context, [`${name} is not ${goal} after ${timeoutMs / 1000} s; its machine keeps trying: ${reason}`])
+      printStderr(context, `${name} is not ${goal} after ${timeoutMs / 1000} s; its machine keeps trying: ${reason}`)
     } else if (state !== undefined && status.unit?.currentState === 'launched') launched.push(state)
     else {
       firstUnreported ??= name
@@ -140,11 +139,12 @@ function printTimedOut(
     }
   }
   if (firstUnreported === undefined) return launched
-  printLines(context, [
+  printStderr(
+    context,
     ...errors.map((error) => `Error waiting for units: ${error}`),
     `Error waiting for unit states, exit status: ${errors[0]}`,
-  ])
-  hint(context, `"fleetctl why ${firstUnreported}" shows the reason; your request stands`)
+  )
+  printHint(context, `"fleetctl why ${firstUnreported}" shows the reason; your request stands`)
   return launched
 }
 
@@ -154,12 +154,13 @@ function printOriginalFailures(context: FleetContext, states: readonly FleetUnit
   const errors = states.map(
     ({ name }) => `Failed to find an active unit ${name} ${within}, err: Failed to fetch states ${within}`,
   )
-  printLines(context, [
+  printStderr(
+    context,
     ...errors.map((error) => `Error waiting for units: ${error}`),
     `Error waiting for systemd unit states, err: ${errors[0]}`,
-  ])
+  )
   for (const state of states) {
     const { name } = state
-    hint(context, `${name}: ${reasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`)
+    printHint(context, `${name}: ${reasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`)
   }
 }

@@ -1,4 +1,5 @@
 /** Prints the events of a submission, with the original's texts and on the original's streams. */
+
 import { exitCodes, isInterruption } from '@cluster/cli'
 import {
   isTemplate,
@@ -12,8 +13,7 @@ import {
   suggestArgument,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { describeFailure, printFailure } from './failure.ts'
-import { hint, log, printLines } from './log.ts'
+import { describeFailure, printFailure, printHint, printLog, printStderr } from './messages.ts'
 import { printEvents } from './progress.ts'
 import type { Results } from './results.ts'
 
@@ -57,22 +57,20 @@ async function printSubmitEvent(
       const text = noticeText(event.notice)
       if (event.notice.kind === 'same') return results.line(text)
       const isLogged = ['problem', 'unknown-key', 'cr-lf'].includes(event.notice.kind)
-      return isLogged ? log(context, 'WARN', text) : printLines(context, [text])
+      return isLogged ? printLog(context, 'WARN', text) : printStderr(context, text)
     }
     case 'rejected': {
       const { message, more, hint: remedy } = submissionErrorText(event.error)
       const meant = await suggestArgument(context, event.error, { verb, files: context.files })
-      printLines(context, [`Error creating units: ${message}`, ...more, meant])
-      return remedy === undefined ? undefined : hint(context, remedy)
+      printStderr(context, `Error creating units: ${message}`, ...more, meant)
+      return printHint(context, remedy)
     }
     case 'daemon-warning':
-      return log(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
-    case 'sent':
-      return results.note(event.unit, {
-        action: event.action,
-        targetState: event.targetState,
-        currentState: 'inactive',
-      })
+      return printLog(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
+    case 'sent': {
+      const { unit, action, targetState } = event
+      return results.note(unit, { action, targetState, currentState: 'inactive' })
+    }
     case 'kept':
       return results.note(event.unit, {
         action: event.targetState === undefined ? 'unchanged' : 'changed',
@@ -86,12 +84,12 @@ async function printSubmitEvent(
       const isOnly = done.length + remaining.length === 0
       const summary = isOnly ? undefined : `Done before that: ${list(done)}; not done: ${list(remaining)}.`
       if (isInterruption(error))
-        return printLines(context, [`Interrupted while ${unit} was sent; it may have arrived.`, summary])
+        return printStderr(context, `Interrupted while ${unit} was sent; it may have arrived.`, summary)
       const { message, more } = describeFailure(error)
       const prefix =
         event.sending === 'text' ? `Error creating units: failed creating unit ${unit}: ` : errorPrefixes[verb]
-      printLines(context, [`${prefix}${message}`, ...more, summary])
-      if (isTemplate(unit)) hint(context, `name an instance: fleetctl ${verb} ${unit.replace('@.', '@1.')}`)
+      printStderr(context, `${prefix}${message}`, ...more, summary)
+      if (isTemplate(unit)) printHint(context, `name an instance: fleetctl ${verb} ${unit.replace('@.', '@1.')}`)
     }
   }
 }

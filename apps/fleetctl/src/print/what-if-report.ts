@@ -1,10 +1,10 @@
 /** Formats the predictions of `what-if` and `drain` as text, tab-separated lines and JSON. */
 
-import { type Paint, renderTable } from '@cluster/cli'
 import {
   type Consequences,
   fileLineText,
   groupBy,
+  joinTruncated,
   type LoadSummary,
   type MachinesById,
   machineLabel,
@@ -13,36 +13,23 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { wrapText } from './wrap.ts'
+import { renderTruncatedTable, type TextStyle, wrapText } from './text-style.ts'
 
-export type ReportStyle = {
-  readonly machines: MachinesById
-  readonly paint: Paint
-  readonly full: boolean
-  /** Whether every move, unit and machine is named. */
-  readonly all: boolean
-  readonly width?: number | undefined
-  /** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
-  readonly isDrain: boolean
-}
+/** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
+export type ConsequencesStyle = TextStyle & { readonly isDrain: boolean }
 
-/** At most this many lines of a list are shown. */
-const shownMax = 20
 /** Show reasons for at most this many groups of unschedulable units. */
 const reasonedMax = 5
 const namedMax = 5
 
 /** Formats all predicted changes, unschedulable units first. */
-export function renderConsequences(consequences: Consequences, style: ReportStyle): string {
+export function renderConsequences(consequences: Consequences, style: ConsequencesStyle): string {
   const { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
+  const hasEnded = ended.length === 1 ? 'has ended, and does not run again' : 'have ended, and do not run again'
   const parts = [
     renderUnplaced(unplaced, style),
     renderMoves(moves, style),
-    namesOf(
-      ended.length === 1 ? 'has ended, and does not run again' : 'have ended, and do not run again',
-      ended,
-      style,
-    ),
+    namesOf(hasEnded, ended, style),
     ...globals.map(
       ({ unit, machines }) => `${unit} is global and would run on ${pluralize(machines.length, 'machine')}.\n`,
     ),
@@ -54,7 +41,7 @@ export function renderConsequences(consequences: Consequences, style: ReportStyl
   return parts.filter((part) => part !== '').join('\n')
 }
 
-function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ReportStyle): string {
+function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ConsequencesStyle): string {
   const { paint, all, width, isDrain } = style
   if (unplaced.length === 0) return `${paint.good('Every unit that has a machine would still have one.')}\n`
   const isOne = unplaced.length === 1
@@ -80,17 +67,16 @@ const groupUnplaced = (unplaced: readonly UnplacedUnit[]): readonly (readonly Un
     return JSON.stringify([lines, said])
   })
 
-function renderGroup(group: readonly UnplacedUnit[], style: ReportStyle): readonly string[] {
+function renderGroup(group: readonly UnplacedUnit[], style: ConsequencesStyle): readonly string[] {
   const { machines, paint, full, all, width } = style
   const [first] = group
   if (first === undefined) return []
-  const named = (all ? group : group.slice(0, namedMax)).map(({ unit }) => unit).join(', ')
-  const left = all ? 0 : group.length - namedMax
-  const head = wrapText(`${named}${left > 0 ? ` and ${left} more, which read the same` : ''}`, {
-    width,
-    indent: '  ',
-    hanging: '    ',
-  })
+  const names = joinTruncated(
+    group.map(({ unit }) => unit),
+    all ? Infinity : namedMax,
+  )
+  const same = all || group.length <= namedMax ? '' : ', which read the same'
+  const head = wrapText(`${names}${same}`, { width, indent: '  ', hanging: '    ' })
   return [
     `${paint.bold(head.trimEnd())}\n`,
     ...first.lines.map((line) =>
@@ -101,47 +87,36 @@ function renderGroup(group: readonly UnplacedUnit[], style: ReportStyle): readon
 }
 
 const cellOf =
-  ({ machines, full }: ReportStyle) =>
+  ({ machines, full }: ConsequencesStyle) =>
   (id: string): string =>
     machines.has(id) ? machineLabel(id, machines, { full }) : id
 
-const moreOf = (left: number): readonly string[] => (left > 0 ? [`  and ${left} more (--all names them)\n`] : [])
-
-function renderMoves(moves: Consequences['moves'], style: ReportStyle): string {
+function renderMoves(moves: Consequences['moves'], style: ConsequencesStyle): string {
   if (moves.length === 0) return 'No unit moves.\n'
   const cell = cellOf(style)
-  const shown = style.all ? moves : moves.slice(0, shownMax)
-  const rows = shown.map(({ unit, from, to }) => [`  ${from === undefined ? '-' : cell(from)}`, cell(to), unit])
+  const rows = moves.map(({ unit, from, to }) => [from === undefined ? '-' : cell(from), cell(to), unit])
   const arriving = moves.filter(({ from }) => from === undefined).length
   const moving = moves.length - arriving
   const head = [
     ...(moving === 0 ? [] : [`${pluralize(moving, 'unit')} ${moving === 1 ? 'moves' : 'move'}`]),
     ...(arriving === 0 ? [] : [`${pluralize(arriving, 'unit')} ${arriving === 1 ? 'gets' : 'get'} a machine`]),
   ].join(', ')
-  return [`${head}:\n`, renderTable([['  FROM', 'TO', 'UNIT'], ...rows]), ...moreOf(moves.length - shown.length)].join(
-    '',
-  )
+  return `${head}:\n${renderTruncatedTable(['FROM', 'TO', 'UNIT'], rows, style)}`
 }
 
 /** The table of loads: lost and new machines first, then by descending load. */
-function renderLoads(loads: Consequences['loads'], style: ReportStyle): string {
+function renderLoads(loads: Consequences['loads'], style: ConsequencesStyle): string {
   if (loads.length === 0) return ''
   const isThroughout = ({ before, after }: Consequences['loads'][number]): boolean => before !== null && after !== null
   const sorted = [...loads].sort(
     (one, other) => Number(isThroughout(one)) - Number(isThroughout(other)) || (other.after ?? 0) - (one.after ?? 0),
   )
-  const shown = style.all ? sorted : sorted.slice(0, shownMax)
   const cell = cellOf(style)
-  const rows = shown.map(({ machine, before, after }) => [
-    `  ${cell(machine)}`,
-    before === null ? '-' : String(before),
-    after === null ? 'gone' : String(after),
-  ])
-  const heading = ['  MACHINE', 'UNITS BEFORE', 'AFTER']
-  return [renderTable([heading, ...rows]), ...moreOf(sorted.length - shown.length)].join('')
+  const rows = sorted.map(({ machine, before, after }) => [cell(machine), `${before ?? '-'}`, `${after ?? 'gone'}`])
+  return renderTruncatedTable(['MACHINE', 'UNITS BEFORE', 'AFTER'], rows, style)
 }
 
-function renderSummary(before: LoadSummary, after: LoadSummary, style: ReportStyle): string {
+function renderSummary(before: LoadSummary, after: LoadSummary, style: ConsequencesStyle): string {
   const cell = cellOf(style)
   const words = ({ machines, units, busiest }: LoadSummary): string =>
     `${pluralize(units, 'unit')} on ${pluralize(machines, 'machine')}` +
@@ -149,11 +124,9 @@ function renderSummary(before: LoadSummary, after: LoadSummary, style: ReportSty
   return `Before: ${words(before)}\nAfter:  ${words(after)}\n`
 }
 
-function namesOf(what: string, units: readonly string[], { all, width }: ReportStyle): string {
+function namesOf(what: string, units: readonly string[], { all, width }: ConsequencesStyle): string {
   if (units.length === 0) return ''
-  const shown = all ? units : units.slice(0, reasonedMax)
-  const left = units.length - shown.length
-  const text = `${pluralize(units.length, 'unit')} ${what}: ${shown.join(', ')}${left > 0 ? ` and ${left} more` : ''}`
+  const text = `${pluralize(units.length, 'unit')} ${what}: ${joinTruncated(units, all ? Infinity : namedMax)}`
   return wrapText(text, { width, hanging: '  ' })
 }
 
@@ -177,27 +150,18 @@ export const consequencesJson = (
   unplaced: unplaced.map(({ unit, lines, reasons }) => ({
     unit,
     lines,
-    reasons: reasons.map(({ fits, rule, reasons: all }) => {
-      const [first] = all
-      return {
-        fits,
-        rule,
-        text: first?.text ?? rule,
-        place: first?.line === undefined ? null : fileLineText(first.line),
-        machines: all.map(({ machineId }) => machineId),
-      }
-    }),
+    reasons: reasons.map(({ fits, rule, reasons: all }) => ({
+      fits,
+      rule,
+      text: all[0]?.text ?? rule,
+      place: all[0]?.line === undefined ? null : fileLineText(all[0].line),
+      machines: all.map(({ machineId }) => machineId),
+    })),
   })),
   placed,
   stillUnplaced,
   globals,
   loads: loads.map(({ machine, ...load }) => ({ machine, ip: machines.get(machine)?.primaryIp || null, ...load })),
-  before: summaryJson(before),
-  after: summaryJson(after),
-})
-
-const summaryJson = ({ machines, units, busiest }: LoadSummary): unknown => ({
-  machines,
-  units,
-  busiest: busiest ?? null,
+  before: { ...before, busiest: before.busiest ?? null },
+  after: { ...after, busiest: after.busiest ?? null },
 })

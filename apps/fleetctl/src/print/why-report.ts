@@ -1,9 +1,9 @@
 /** Formats the answer of `fleetctl why` as text. */
 
-import type { Paint } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   groupReasons,
+  joinTruncated,
   type MachineReason,
   type MachinesById,
   machineLabel,
@@ -14,17 +14,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { wrapText } from './wrap.ts'
-
-export type WhyStyle = {
-  readonly machines: MachinesById
-  readonly paint: Paint
-  readonly full: boolean
-  /** Whether every machine and remedy is named. */
-  readonly all: boolean
-  /** Terminal width; absent: no wrapping. */
-  readonly width?: number | undefined
-}
+import { type TextStyle, wrapText } from './text-style.ts'
 
 /** Replaces the machine IDs in an answer's texts by labels. */
 export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
@@ -39,11 +29,8 @@ export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: b
 }
 
 /** Formats the summary, the unit's current states, the machines' verdicts and the remedies. */
-export function renderWhy(
-  answer: WhyAnswer,
-  states: readonly FleetUnitState[],
-  { machines, paint, full, all, width }: WhyStyle,
-): string {
+export function renderWhy(answer: WhyAnswer, states: readonly FleetUnitState[], style: TextStyle): string {
+  const { machines, paint, full, all, width } = style
   const { summary, reasons, machineId, remedies, source } = labelMachines(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
@@ -62,14 +49,11 @@ export function renderWhy(
     }),
     ...(elsewhere.length > 0 ? ['\n'] : []),
     renderReasons(groupReasons(elsewhere), { cell, all, width }),
-    ...(remedies === undefined ? [] : renderRemedies(remedies, { paint, all, width })),
+    ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }
 
-function renderRemedies(
-  remedies: readonly TestedRemedy[],
-  { paint, all, width }: Pick<WhyStyle, 'paint' | 'all' | 'width'>,
-): readonly string[] {
+function renderRemedies(remedies: readonly TestedRemedy[], { paint, all, width }: TextStyle): readonly string[] {
   const shown = all ? remedies : firstOfEachKind(remedies)
   const left = remedies.length - shown.length
   return [
@@ -93,14 +77,10 @@ const firstOfEachKind = (remedies: readonly TestedRemedy[]): readonly TestedReme
 function remedyText({ text, moves, unplaced }: TestedRemedy): string {
   const price = [
     ...(moves === 0 ? [] : [`${pluralize(moves, 'other unit')} ${moves === 1 ? 'moves' : 'move'}`]),
-    ...(unplaced.length === 0
-      ? []
-      : [`then without a machine: ${unplaced.slice(0, 3).join(', ')}${etc(unplaced.length - 3)}`]),
+    ...(unplaced.length === 0 ? [] : [`then without a machine: ${joinTruncated(unplaced, 3)}`]),
   ]
   return price.length === 0 ? text : `${text} (${price.join('; ')})`
 }
-
-const etc = (left: number): string => (left > 0 ? ` and ${left} more` : '')
 
 function stateText({ loadState, activeState, subState, report }: FleetUnitState): string {
   const state = `systemd says ${activeState} (${subState})`

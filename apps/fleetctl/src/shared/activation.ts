@@ -1,36 +1,39 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { booleanFlag, type Command, exitCodes, outputFlag } from '@cluster/cli'
 import { activateUnits, targetStateOf } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
-import type { activationFlags } from '../flags.ts'
+import type { Context } from '../context.ts'
+import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
+import { unitsCommand } from '../fleet-command.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults } from '../print/results.ts'
 import { createStartPrinter } from '../print/start-events.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
 
-export async function runActivation(
-  context: FleetContext,
-  { args, flags }: Invocation<typeof activationFlags>,
-  verb: 'load' | 'start',
-): Promise<number> {
-  const { io } = context
-  if (args.length === 0) {
-    io.stderr.write('No units given\n')
-    return exitCodes.done
-  }
-  const results = collectResults(io, flags.output)
-  try {
-    const units = await submitAndPrint(context, results, { verb, args, replace: flags.replace })
-    if (typeof units === 'number') return units
-    const timeoutMs = timeoutOf(flags.blockAttempts)
-    const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
-    const print = createStartPrinter(context, { verb, results, labels: createMachineLabels(context), timeoutMs })
-    const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateOf[verb]}; fleet keeps trying`
-    return await printEvents(context, activateUnits(context, units, options), print).then(
-      (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
-      (error: unknown) => printAbortedWait(context, intent, error),
-    )
-  } finally {
-    results.end()
-  }
-}
+/** Declares `load` or `start`, which differ only in their target state and their help. */
+export const activationCommand = (verb: 'load' | 'start', help: Pick<Command<Context>, 'description' | 'examples'>) =>
+  unitsCommand({
+    ...help,
+    usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
+    flags: {
+      blockAttempts: blockAttemptsFlag,
+      noBlock: noBlockFlag,
+      replace: replaceFlag,
+      sign: signFlag,
+      wait: booleanFlag({ help: 'Wait also for units that an original fleetd was told to start before', hidden: true }),
+      output: outputFlag,
+    },
+    quadlet: 'start',
+    run: async (context, { args, flags }) => {
+      using results = collectResults(context.io, flags.output)
+      const units = await submitAndPrint(context, results, { verb, args, replace: flags.replace })
+      if (typeof units === 'number') return units
+      const timeoutMs = timeoutOf(flags.blockAttempts)
+      const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
+      const print = createStartPrinter(context, { verb, results, labels: createMachineLabels(context), timeoutMs })
+      const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateOf[verb]}; fleet keeps trying`
+      return await printEvents(context, activateUnits(context, units, options), print).then(
+        (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
+        (error: unknown) => printAbortedWait(context, intent, error),
+      )
+    },
+  })

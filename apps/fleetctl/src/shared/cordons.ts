@@ -2,71 +2,45 @@
  * `fleetctl cordon` and `uncordon`. Machines are changed one at a time, and each change is reported even if a later one
  * fails.
  */
-import { exitCodes, type Invocation, type outputFlag, printJson } from '@cluster/cli'
-import { type FleetCordon, orUnsupported } from '@cluster/fleet-api'
-import { findMachines, type MachinesById, machineLabel, machinesById } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
-import { printFailure } from '../print/failure.ts'
 
-export type CordonChange = {
-  readonly verb: string
-  /** The past participle for messages: `cordoned` or `uncordoned`. */
-  readonly done: string
-  /** The resulting value of `cordon` in the JSON output. */
-  readonly cordon: 'cordoned' | null
-  readonly change: (machineId: string) => Promise<'done'>
-}
+import { exitCodes, printJson } from '@cluster/cli'
+import type { FleetCordon } from '@cluster/fleet-api'
+import { findMachines, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
+import { machineCompletions, outputFlags } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
+import { printFailure, printUsage, requireRoute, valueOrRefuse } from '../print/messages.ts'
 
-/** Applies the change to each named machine. */
-export async function changeCordons(
-  context: FleetContext,
-  { args, flags }: Invocation<{ output: typeof outputFlag }>,
-  { verb, done, cordon, change }: CordonChange,
-): Promise<number> {
-  const { io, fleet, signal } = context
-  if (args.length === 0) {
-    io.stderr.write(`Name one machine or more\nExample: fleetctl ${verb} 1a000000\n`)
-    return exitCodes.usage
-  }
-  const form = flags.output
-  const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
-  const end = (code: number): number => {
-    if (form === 'json') printJson(io, changed)
-    return code
-  }
-  try {
-    const [machines, cordons] = await Promise.all([
-      fleet.listMachines(signal),
-      orUnsupported(fleet.listCordons(signal)),
-    ])
-    if (cordons === 'unsupported') return printUnsupported(context, verb)
-    const known = withAway(machinesById(machines), cordons)
-    const found = findMachines(args, known)
-    if (!found.ok) {
-      io.stderr.write(`Nothing done: ${found.error}\n`)
-      return exitCodes.failed
-    }
-    for (const [index, { id }] of found.value.entries()) {
+/** Declares `cordon` or `uncordon`. @param remark the last line of its description */
+export const cordonCommand = (verb: 'cordon' | 'uncordon', remark: string, example: string) =>
+  fleetCommand({
+    usage: 'MACHINE...',
+    description: `A machine is known by its ID, the beginning of its ID, its address or its host name.\n${remark}`,
+    examples: [{ line: `fleetctl ${verb} m1`, about: example }],
+    flags: outputFlags,
+    completionsFrom: machineCompletions,
+    errorPrefix: 'Error reading the machines: ',
+    run: async (context, { args, flags }) => {
+      const { io, fleet, signal } = context
+      if (args.length === 0) return printUsage(context, 'Name one machine or more', `${verb} 1a000000`)
+      const [up, cordons] = await Promise.all([readMachines(context), requireRoute(verb, fleet.listCordons(signal))])
+      const known = withAway(up, cordons)
+      const ids = valueOrRefuse('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
+      const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
+      let exitCode: number = exitCodes.done
       try {
-        await change(id)
+        for (const id of ids) {
+          await (verb === 'cordon' ? fleet.cordon({ machineId: id, drain: false }, signal) : fleet.uncordon(id, signal))
+          changed.push({ machine: id, cordon: verb === 'cordon' ? 'cordoned' : null })
+          if (flags.output !== 'json') io.stdout.write(`Machine ${machineLabel(id, known)} ${verb}ed\n`)
+        }
       } catch (error) {
-        const left = found.value.slice(index).map((machine) => machineLabel(machine.id, known))
-        return end(printFailure(context, `Error, not ${done}: ${left.join(', ')}: `, error))
+        const left = ids.slice(changed.length).map((id) => machineLabel(id, known))
+        exitCode = printFailure(context, `Error, not ${verb}ed: ${left.join(', ')}: `, error)
       }
-      changed.push({ machine: id, cordon })
-      if (form !== 'json') io.stdout.write(`Machine ${machineLabel(id, known)} ${done}\n`)
-    }
-    return end(exitCodes.done)
-  } catch (error) {
-    return printFailure(context, 'Error reading the machines: ', error)
-  }
-}
-
-/** Reports that fleetd lacks the route for a command, and returns exit code 1. */
-export function printUnsupported({ io }: FleetContext, verb: string): number {
-  io.stderr.write(`Cannot ${verb}: this fleetd is the original one, or older than this fleetctl\n`)
-  return exitCodes.failed
-}
+      if (flags.output === 'json') printJson(io, changed)
+      return exitCode
+    },
+  })
 
 /** Adds cordoned machines that are down, so that they can be uncordoned. */
 const withAway = (up: MachinesById, cordons: readonly FleetCordon[]): MachinesById =>

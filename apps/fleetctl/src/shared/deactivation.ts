@@ -1,5 +1,5 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
-import { exitCodes, type Invocation } from '@cluster/cli'
+import { type Command, exitCodes, outputFlag } from '@cluster/cli'
 import {
   findStates,
   findUnits,
@@ -10,56 +10,53 @@ import {
   type StopEvent,
   stopUnits,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
-import type { deactivationFlags } from '../flags.ts'
-import { describeFailure, printFailure } from '../print/failure.ts'
-import { printLines } from '../print/log.ts'
+import type { Context, FleetContext } from '../context.ts'
+import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
+import { unitsCommand } from '../fleet-command.ts'
+import { describeFailure, printStderr } from '../print/messages.ts'
 import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
 import { collectResults, printNotFound, printReached, type Results } from '../print/results.ts'
 
 type Verb = 'stop' | 'unload'
 
-export async function runDeactivation(
-  context: FleetContext,
-  { args, flags }: Invocation<typeof deactivationFlags>,
-  verb: Verb,
-): Promise<number> {
-  const { io, fleet, signal } = context
-  if (args.length === 0) {
-    io.stderr.write('No units given\n')
-    return exitCodes.done
-  }
-  let results: Results | undefined
-  let intent: string | undefined
-  try {
-    const named = await resolveUnits(context, args)
-    const names = named.units.map(({ name }) => name)
-    const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
-    results = collectResults(io, flags.output)
-    const exitCode = await printNotFound(context, results, named, known)
-    const timeoutMs = timeoutOf(flags.blockAttempts)
-    const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
-    const print = createStopPrinter(context, results, verb, timeoutMs)
-    const units = names.flatMap((name) => known.get(name) ?? [])
-    const isDone = await printEvents(context, stopUnits(context, units, options), (event) => {
-      if (event.kind === 'stop-wait-begun')
-        intent = `${event.units.join(' ')} is to be ${event.targetState}; fleet keeps trying`
-      return print(event)
-    })
-    return isDone ? exitCode : exitCodes.failed
-  } catch (error) {
-    return intent === undefined ? printFailure(context, '', error) : printAbortedWait(context, intent, error)
-  } finally {
-    results?.end()
-  }
-}
+/** Declares `stop` or `unload`, which differ only in their target state and their help. */
+export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'description' | 'examples'>) =>
+  unitsCommand({
+    ...help,
+    usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
+    flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
+    run: async (context, { args, flags }) => {
+      const { io, fleet, signal } = context
+      const named = await resolveUnits(context, args)
+      const names = named.units.map(({ name }) => name)
+      const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
+      using results = collectResults(io, flags.output)
+      const exitCode = await printNotFound(context, results, named, known)
+      const timeoutMs = timeoutOf(flags.blockAttempts)
+      const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
+      const print = createStopPrinter(context, results, verb, timeoutMs)
+      const units = names.flatMap((name) => known.get(name) ?? [])
+      let intent: string | undefined
+      try {
+        const isDone = await printEvents(context, stopUnits(context, units, options), (event) => {
+          if (event.kind === 'stop-wait-begun')
+            intent = `${event.units.join(' ')} is to be ${event.targetState}; fleet keeps trying`
+          return print(event)
+        })
+        return isDone ? exitCode : exitCodes.failed
+      } catch (error) {
+        if (intent === undefined) throw error
+        return printAbortedWait(context, intent, error)
+      }
+    },
+  })
 
 function createStopPrinter(context: FleetContext, results: Results, verb: Verb, timeoutMs = 0) {
   const past = verb === 'stop' ? 'stopped' : 'unloaded'
   const labels = createMachineLabels(context)
   const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {
     results.note(unit, { action: 'failed', reason: reason ?? null })
-    printLines(context, lines)
+    printStderr(context, ...lines)
   }
   return async (event: StopEvent): Promise<void> => {
     switch (event.kind) {
@@ -80,7 +77,7 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
       case 'triggered':
         return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
       case 'already-stopped':
-        return printLines(context, [`${event.unit} ${verb === 'stop' ? 'does not run' : 'is on no machine'}`])
+        return printStderr(context, `${event.unit} ${verb === 'stop' ? 'does not run' : 'is on no machine'}`)
       case 'stop-refused': {
         const why = event.why === 'inactive' ? ' in state inactive' : ': fleet did not start it'
         return fail(event.unit, [`Unable to stop unit ${event.unit}${why}`])
@@ -99,18 +96,15 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
         return fail(event.unit, [`${line} It will be ${past} if the machine returns`], 'its machine is lost')
       }
       case 'has-triggers':
-        return printLines(context, [`${event.unit} can be started again by ${event.triggers.join(', ')}`])
+        return printStderr(context, `${event.unit} can be started again by ${event.triggers.join(', ')}`)
       case 'stop-wait-ended':
-        if (event.stopped.length > 0) printLines(context, [`Successfully ${past} units [${event.stopped.join(' ')}].`])
+        if (event.stopped.length > 0) printStderr(context, `Successfully ${past} units [${event.stopped.join(' ')}].`)
         for (const { name, status } of event.timedOut) {
           const state = status.states.find(isActive)
           const on = state === undefined ? '' : await labels.on([state.machineId])
           const reason = state === undefined ? 'fleet has not taken it in yet' : reasonOf(state).text
-          fail(
-            name,
-            [`${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`],
-            reason,
-          )
+          const line = `${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`
+          fail(name, [line], reason)
         }
         return
       default:

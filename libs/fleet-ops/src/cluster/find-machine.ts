@@ -7,6 +7,7 @@ import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 import { isPattern } from '../files/unit-argument.ts'
+import { joinTruncated } from '../text.ts'
 import { type MachinesById, machineLabel, machinesById } from './machine-label.ts'
 
 /** Finds the one machine that `text` names. The error is a one-line message with suggestions. */
@@ -59,10 +60,11 @@ export function hostNames({ hostName }: FleetMachine): readonly string[] {
 
 const namedMax = 5
 
-function named(some: readonly FleetMachine[], machines: MachinesById): string {
-  const shown = some.slice(0, namedMax).map(({ id }) => machineLabel(id, machines))
-  return `${shown.join(', ')}${some.length > namedMax ? ` and ${some.length - namedMax} more` : ''}`
-}
+const named = (some: readonly FleetMachine[], machines: MachinesById): string =>
+  joinTruncated(
+    some.map(({ id }) => machineLabel(id, machines)),
+    namedMax,
+  )
 
 /**
  * Selects machines by name or pattern, and by metadata (`KEY` or `KEY=VALUE`). `complaints` has a line for each name

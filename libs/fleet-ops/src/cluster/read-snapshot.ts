@@ -1,5 +1,7 @@
 /** Reads the whole cluster from the API, as input for the explanations. */
+
 import type { FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
 import { type ClusterSnapshot, createSnapshot } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
@@ -18,6 +20,10 @@ export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Pr
   ])
   return { ...createSnapshot(units, machines, states), states, machines: machinesById(machines) }
 }
+
+/** Lists the machines that are up, by ID. @throws FleetApiError */
+export const readMachines = async ({ fleet, signal }: OpsContext): Promise<MachinesById> =>
+  machinesById(await fleet.listMachines(signal))
 
 /** The states of one unit: one for each machine that has it. */
 export const statesOf = ({ states }: Pick<FleetSnapshot, 'states'>, unit: string): readonly FleetUnitState[] =>

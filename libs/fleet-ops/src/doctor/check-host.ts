@@ -1,7 +1,8 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
+
 import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
-import { pluralize } from '../explain/machine-reasons.ts'
+import { pluralize } from '../text.ts'
 import { checkNetwork } from './check-network.ts'
 import type { HostCheck, HostProbe } from './host-probe.ts'
 

@@ -1,4 +1,5 @@
 /** Groups the scheduler's verdicts for a unit, so that a thousand machines can be shown in a few lines. */
+
 import { type Explanation, verdictText } from '@cluster/scheduler'
 import { createFileLines, type FileLine, type Sources } from '../files/unit-source.ts'
 
@@ -63,6 +64,3 @@ export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => str
   }
   return [...groups.values()]
 }
-
-/** A count with its noun: `1 machine`, `3 machines`. */
-export const pluralize = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -2,8 +2,8 @@
 
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
 import { fileLineText, type UnitSource } from '../files/unit-source.ts'
+import { pluralize } from '../text.ts'
 import { reasonOf } from '../wait/unit-status.ts'
-import { pluralize } from './machine-reasons.ts'
 
 export type ReasonStyle = {
   /** Returns the label of a machine. */

@@ -1,4 +1,5 @@
 /** Translates a what-if question into changes that the scheduler can plan. */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type ClusterChange,
@@ -13,10 +14,10 @@ import { match, P } from 'ts-pattern'
 import { type ClusterSnapshot, type ListedUnit, plannedUnits } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { sourceOf, type UnitSource } from '../files/unit-source.ts'
+import { pluralize } from '../text.ts'
 import { planSubmission, type SubmissionError, type SubmissionNotice } from '../units/submission.ts'
 import { submissionErrorLines } from '../units/submission-text.ts'
 import type { Scenario } from './consequences.ts'
-import { pluralize } from './machine-reasons.ts'
 
 export type WhatIfQuestion =
   /** `machines` holds full IDs. */

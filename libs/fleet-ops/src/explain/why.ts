@@ -21,7 +21,8 @@ import {
   stateForOriginalFleet,
 } from '../cluster/cluster-snapshot.ts'
 import { createFileLines, sourcesIn, type UnitSource } from '../files/unit-source.ts'
-import { type MachineReason, pluralize, reasonsOf } from './machine-reasons.ts'
+import { pluralize } from '../text.ts'
+import { type MachineReason, reasonsOf } from './machine-reasons.ts'
 
 /** A change that makes the unit schedulable, as verified by simulation. */
 export type TestedRemedy = {

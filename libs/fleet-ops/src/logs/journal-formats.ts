@@ -2,18 +2,6 @@
 import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
 import { visibleControls } from '@cluster/prelude'
 
-export type LogLocation = { readonly unit: string; readonly machineId: string }
-
-export type LogRequest = {
-  /** The number of latest lines; absent: all lines since `sinceMs`. */
-  readonly lines?: number
-  readonly sinceMs?: number
-  readonly follow: boolean
-  /** A value of `journalctl --output`. */
-  readonly form: string
-  readonly sudo: boolean
-}
-
 /** A log line with its unit's name. */
 export type UnitLogLine = FleetLogLine & { readonly unit: string }
 

@@ -1,9 +1,11 @@
 /** Tracks where units run, so that a reader can follow their logs across machines. */
+
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import type { OpsContext } from '../context.ts'
 import { findUnits, machinesOf } from '../units/lookup.ts'
-import type { LogLocation } from './journal-formats.ts'
+
+export type LogLocation = { readonly unit: string; readonly machineId: string }
 
 export type LogLocations = {
   readonly places: readonly LogLocation[]

@@ -1,0 +1,102 @@
+/** Errors and other messages on stderr, with the original fleetctl's wording where scripts may depend on it. */
+
+import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
+import { isFleetApiError, orUnsupported } from '@cluster/fleet-api'
+import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import type { Context } from '../context.ts'
+
+export class FleetctlError extends ClusterError<
+  'fleetctl/invalid-settings' | 'fleetctl/tunnel-failed' | 'fleetctl/refused'
+> {
+  override readonly name = 'FleetctlError'
+}
+
+/** An invalid flag or configuration. */
+export const settingsError = (message: string, hint?: string): FleetctlError =>
+  new FleetctlError('fleetctl/invalid-settings', message, { hint })
+
+/** The value of a lookup. @throws FleetctlError `fleetctl/refused`, with `prefix` and the lookup's error */
+export function valueOrRefuse<Value>(prefix: string, result: Result<Value, string>): Value {
+  if (result.ok) return result.value
+  throw new FleetctlError('fleetctl/refused', `${prefix}${result.error}`)
+}
+
+/** The reply of a route that the original fleetd lacks. @throws FleetctlError `fleetctl/refused`: `Cannot VERB: …` */
+export async function requireRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
+  const reply = await orUnsupported(request)
+  const reason = 'this fleetd is the original one, or older than this fleetctl'
+  return valueOrRefuse(`Cannot ${verb}: `, reply === 'unsupported' ? err(reason) : ok(reply))
+}
+
+type Failure = {
+  /** One line; the original's text where it has one. */
+  readonly message: string
+  /** Further lines: the cause and the remedy. */
+  readonly more: readonly string[]
+}
+
+/**
+ * Formats an error. A 4xx response reads as in the original (`googleapi: Error …`); a 5xx response shows fleetd's own
+ * reason.
+ *
+ * @throws the error itself if it is an interruption
+ */
+export function describeFailure(error: unknown): Failure {
+  if (isInterruption(error)) throw error
+  if (isFleetApiError(error) && error.answer !== undefined) {
+    const { status, message, reasons = [] } = error.answer
+    if (status >= 500) {
+      const [first = message] = reasons
+      const said = `fleetd cannot do it now (HTTP ${status})${first === '' ? '' : `: ${first}`}`
+      return { message: said, more: reasons.length > 0 || error.hint === undefined ? reasons.slice(1) : [error.hint] }
+    }
+    const said =
+      message === '' ? `no fleetd gives such an answer (HTTP ${status})` : `googleapi: Error ${status}: ${message}`
+    return { message: said, more: error.hint === undefined ? [] : [error.hint] }
+  }
+  const [message = 'unknown error', ...more] = describeError(error)
+  return { message, more: more.filter((line, index) => !isSaid(line, more[index - 1])) }
+}
+
+/** Whether a raw system error (`connect ENOENT …`) only repeats the explanation on the previous line. */
+const isSaid = (line: string, before: string | undefined): boolean =>
+  /^(connect|read|write) E[A-Z]+\b/.test(line) && before?.endsWith(' failed') === false
+
+type Output = Pick<Context, 'io'>
+
+/** Writes lines to stderr in one call, leaving out the `undefined` ones. */
+export const printStderr = ({ io }: Output, ...lines: readonly (string | undefined)[]): void =>
+  io.stderr.write(renderLines(lines))
+
+/** Prints why a command cannot go on, and returns exit code 1. */
+export function printRefusal(context: Output, ...lines: readonly (string | undefined)[]): number {
+  printStderr(context, ...lines)
+  return exitCodes.failed
+}
+
+/** Prints the error after `prefix`, then its cause and remedy. A refusal has its own prefix. Returns exit code 1. */
+export function printFailure(context: Output, prefix: string, error: unknown): number {
+  if (isClusterError(error, 'fleetctl/refused')) return printRefusal(context, error.message)
+  const { message, more } = describeFailure(error)
+  return printRefusal(context, `${prefix}${message}`, ...more)
+}
+
+/** Prints a usage error and returns exit code 2. @param example valid arguments, without the program's name */
+export function printUsage(context: Output, message: string, example?: string): number {
+  printStderr(context, message, example && `Example: fleetctl ${example}`)
+  return exitCodes.usage
+}
+
+/** Adds a remedy after one of the original's errors, but only on a terminal, because scripts compare stderr. */
+export function printHint({ io }: Output, text: string | undefined): void {
+  if (io.stderr.isTerminal && text !== undefined) io.stderr.write(`${text}\n`)
+}
+
+/** Writes a line in the original's log format, in local time: `2006/01/02 15:04:05 LEVEL source: text`. */
+export function printLog({ io, clock }: Pick<Context, 'io' | 'clock'>, level: 'INFO' | 'WARN', text: string): void {
+  const now = new Date(clock.nowMs())
+  const two = (value: number): string => String(value).padStart(2, '0')
+  const date = [now.getFullYear(), two(now.getMonth() + 1), two(now.getDate())].join('/')
+  const time = [now.getHours(), now.getMinutes(), now.getSeconds()].map(two).join(':')
+  io.stderr.write(`${date} ${time} ${level} fleetctl: ${text}\n`)
+}

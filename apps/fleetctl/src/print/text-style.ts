@@ -1,0 +1,63 @@
+/** How reports are laid out on one stream: colours, machine labels, truncation and word wrapping. */
+
+import { type Paint, paintFor, renderTable } from '@cluster/cli'
+import type { MachinesById } from '@cluster/fleet-ops'
+import type { Context } from '../context.ts'
+
+export type TextStyle = {
+  readonly machines: MachinesById
+  readonly paint: Paint
+  /** Show whole machine IDs. */
+  readonly full: boolean
+  /** Show every item of a list, not only the first few. */
+  readonly all: boolean
+  /** Terminal width; absent: no wrapping. */
+  readonly width: number | undefined
+}
+
+/** The style for stdout or stderr, from the stream's terminal and the flags `--full`, `--all` and `--no-color`. */
+export function textStyleFor(
+  { io, settings }: Pick<Context, 'io' | 'settings'>,
+  stream: 'stdout' | 'stderr',
+  machines: MachinesById = new Map(),
+  { full = false, all = false } = {},
+): TextStyle {
+  const sink = io[stream]
+  const paint = paintFor(sink, io.env, { noColor: settings.noColor })
+  return { machines, paint, full, all, width: sink.isTerminal ? (sink.columns ?? 80) : undefined }
+}
+
+/** At most this many rows of a table are shown without `--all`. */
+const rowsMax = 20
+
+/** Renders an indented table, and counts the rows that it leaves out. */
+export function renderTruncatedTable(heading: string[], rows: readonly string[][], { all }: TextStyle): string {
+  const shown = all ? rows : rows.slice(0, rowsMax)
+  const more = rows.length > shown.length ? `  and ${rows.length - shown.length} more (--all names them)\n` : ''
+  return renderTable([heading, ...shown].map(([first, ...others]) => [`  ${first}`, ...others])) + more
+}
+
+/**
+ * Wraps the text at spaces and appends a newline. A word longer than the line is not split.
+ *
+ * @param width terminal width; if absent, nothing is wrapped, so that piped output can be searched by line
+ */
+export function wrapText(
+  text: string,
+  { width, indent = '', hanging = indent }: { width?: number | undefined; indent?: string; hanging?: string },
+): string {
+  if (width === undefined || indent.length + text.length <= width) return `${indent}${text}\n`
+  const lines: string[] = []
+  let line = indent
+  let isEmpty = true
+  for (const word of text.split(' ')) {
+    if (!isEmpty && line.length + 1 + word.length > width) {
+      lines.push(line)
+      line = hanging
+      isEmpty = true
+    }
+    line += isEmpty ? word : ` ${word}`
+    isEmpty = false
+  }
+  return [...lines, line].map((each) => `${each}\n`).join('')
+}

@@ -1,0 +1,119 @@
+/** The frame of the `list-…` commands: `--fields`, `--watch`, and the filters of units. Source: docs/rules/fleet.md §10.3. */
+import {
+  type Command,
+  type CommandDeclaration,
+  exitCodes,
+  type Flag,
+  type Flags,
+  type Invocation,
+  listFlag,
+  outputFlag,
+  printUsageError,
+  stringFlag,
+} from '@cluster/cli'
+import {
+  findMachines,
+  isPattern,
+  type MachinesById,
+  nearestNames,
+  parseUnitArguments,
+  unitMatcher,
+} from '@cluster/fleet-ops'
+import { nearestWords } from '@cluster/prelude'
+import type { Context, FleetContext } from '../context.ts'
+import { fullFlag, noLegendFlag, watchFlag } from '../flags.ts'
+import { fleetCommand } from '../fleet-command.ts'
+import { printFailure, printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
+
+/** The cells of a row, by the name of their column in `--fields`. */
+export type Columns<Row> = Readonly<Record<string, (row: Row) => string>>
+
+/** Builds the heading and the cells of a table. Duplicate fields are kept. */
+export const tableOf = <Row>(columns: Columns<Row>, fields: readonly string[], rows: readonly Row[]) => ({
+  heading: fields.map((field) => field.toUpperCase()),
+  rows: rows.map((row) => fields.map((field) => columns[field]?.(row) ?? '')),
+})
+
+/** Declares a command that prints a list, and prints it again after each change if `--watch` is given. */
+export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Flag<boolean> }>({
+  columns,
+  printError = (context, error) => printFailure(context, 'Error retrieving list of units from repository: ', error),
+  run,
+  ...declaration
+}: CommandDeclaration<FleetContext, F> & {
+  readonly columns: Columns<never>
+  readonly printError?: (context: FleetContext, error: unknown) => number
+}): Command<Context> =>
+  fleetCommand<F>({
+    ...declaration,
+    isEndless: ({ watch }) => watch,
+    run: async (context, invocation) => {
+      const { fields, watch } = invocation.flags
+      const unknown = fields.split(',').find((field) => !Object.hasOwn(columns, field))
+      if (unknown !== undefined) {
+        const message = fields === '' ? 'Must define output format' : `Invalid key in output format: "${unknown}"`
+        // The original, which has no `--watch`, exits with 1.
+        return (watch ? printUsage : printRefusal)(context, message)
+      }
+      const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))
+      return await (watch ? (await import('../watched-list.ts')).watchList(list, context) : list(context))
+    },
+  })
+
+/** The flags of a list of units, from its default columns and the help of `--fields` and `--state`. */
+export const unitListFlags = (defaultFields: string, fieldsHelp: string, stateHelp: string) => ({
+  fields: stringFlag({ placeholder: 'LIST', default: defaultFields, help: fieldsHelp }),
+  full: fullFlag,
+  machine: listFlag({ placeholder: 'MACHINE', help: 'Show only units on this machine' }),
+  noLegend: noLegendFlag,
+  output: outputFlag,
+  state: listFlag({ placeholder: 'STATE', help: stateHelp }),
+  watch: watchFlag,
+})
+
+type UnitFilter<Row> = {
+  /** Name of the command, for the `--help` hint in usage errors. */
+  readonly command: string
+  readonly machines: MachinesById
+  /** Valid values of `--state`, in addition to those that occur in the rows. */
+  readonly knownStates: readonly string[]
+  /** The row's states; `--state` matches any of them. */
+  readonly statesOf: (row: Row) => readonly string[]
+  /** Returns the message for a named unit that has no row. */
+  readonly missing: (unit: string) => string
+}
+
+/**
+ * Filters rows by name, state and machine: `list-units web-1 'db-*' --state failed --machine m2`. The exit code is 1 if
+ * a named unit is missing. After a usage error, which this function prints, there are no rows.
+ */
+export function filterUnitRows<Row extends { readonly name: string; readonly machineId?: string | undefined }>(
+  { io }: Pick<Context, 'io'>,
+  { args, flags }: Invocation<ReturnType<typeof unitListFlags>>,
+  all: readonly Row[],
+  { command, machines, knownStates, statesOf, missing }: UnitFilter<Row>,
+): { readonly rows?: readonly Row[]; readonly exitCode: number } {
+  const seen = new Set([...all.flatMap(statesOf), ...knownStates])
+  const unknown = flags.state.find((state) => !seen.has(state))
+  if (unknown !== undefined) {
+    const [message, suggestions] = [`--state is "${unknown}": no unit is ever in it`, nearestWords(unknown, seen)]
+    return { exitCode: printUsageError(io, { message, suggestions }, `fleetctl ${command} --help`) }
+  }
+  const ids = new Set(valueOrRefuse('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))
+  const named = parseUnitArguments(args.filter((arg) => !isPattern(arg)))
+  const names = new Set(named.map(({ name }) => name))
+  const patterns = args.filter(isPattern).map(unitMatcher)
+  const rows = all.filter(
+    (row) =>
+      (args.length === 0 || names.has(row.name) || patterns.some((matches) => matches(row.name))) &&
+      (ids.size === 0 || ids.has(row.machineId ?? '')) &&
+      (flags.state.length === 0 || flags.state.some((state) => statesOf(row).includes(state))),
+  )
+  const units = new Set(all.map(({ name }) => name))
+  const absent = named.filter(({ name }) => !units.has(name))
+  for (const unit of absent) {
+    const [near] = nearestNames(unit, [...units])
+    io.stderr.write(`${missing(unit.name)}${near === undefined ? '' : `; did you mean ${near}?`}\n`)
+  }
+  return { rows, exitCode: absent.length > 0 ? exitCodes.failed : exitCodes.done }
+}
