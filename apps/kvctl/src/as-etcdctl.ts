@@ -15,7 +15,7 @@ import {
   parseFlags,
 } from '@cluster/cli'
 import { type Context, exitCode, type Ports } from './command.ts'
-import { commands as allCommands } from './commands.ts'
+import { etcdctlCommands } from './commands.ts'
 import { globalFlags } from './flags.ts'
 import { renderCommandHelp, renderProgramHelp } from './help.ts'
 import { etcdctlVersion } from './version.ts'
@@ -27,14 +27,13 @@ const programFlags = { ...globalFlags, help, version: { ...builtInFlags.version,
 
 /** Runs the command that `argv` names and returns the exit code. */
 export async function runAsEtcdctl(argv: readonly string[], surroundings: Ports): Promise<number> {
-  const commands = allCommands.filter(({ kvctlOnly = false }) => !kvctlOnly)
-  const page = renderProgramHelp(commands, programFlags)
+  const page = renderProgramHelp(etcdctlCommands, programFlags)
   const parsed = parseFlags(programFlags, argv, etcdctlDialect)
   if (!parsed.ok) return incorrectUsage(surroundings, parsed.error, page)
   const { values: globals, args } = parsed.value
   if (globals.help) return show(surroundings, page)
   if (globals.version) return show(surroundings, `etcdctl version ${etcdctlVersion}\n`)
-  return await dispatch({ ...surroundings, globals }, { commands, page, path: 'etcdctl' }, args)
+  return await dispatch({ ...surroundings, globals }, { commands: etcdctlCommands, page, path: 'etcdctl' }, args)
 }
 
 /** The commands of the program, or those of one group. */

@@ -4,141 +4,75 @@ import { type Context, exitCode } from './command.ts'
 import { globalFlags } from './flags.ts'
 import { version } from './version.ts'
 
-/** In the order of the help page. A `kvctlOnly` command does not exist under the name `etcdctl`. */
-export const commands: readonly (CommandEntry<Context> & { readonly kvctlOnly?: boolean })[] = [
-  {
-    name: 'backup',
-    summary: 'Copy a data directory',
-    suggestFor: ['snapshot', 'save'],
-    load: async () => (await import('./commands/backup.ts')).backup,
-  },
-  {
-    name: 'cluster-health',
-    summary: 'Show which members are healthy',
-    suggestFor: ['health', 'status', 'endpoint'],
-    load: async () => (await import('./commands/cluster-health.ts')).clusterHealth,
-  },
-  {
-    name: 'mk',
-    summary: 'Create a key; fail if it exists',
-    suggestFor: ['create', 'add'],
-    load: async () => (await import('./commands/write.ts')).mk,
-  },
-  { name: 'mkdir', summary: 'Create a directory', load: async () => (await import('./commands/write.ts')).mkdir },
-  {
-    name: 'rm',
-    summary: 'Remove a key or a directory',
-    suggestFor: ['del', 'delete', 'remove'],
-    load: async () => (await import('./commands/remove.ts')).rm,
-  },
-  {
-    name: 'rmdir',
-    summary: 'Remove an empty directory',
-    load: async () => (await import('./commands/remove.ts')).rmdir,
-  },
-  {
-    name: 'get',
-    summary: 'Print the value of a key',
-    suggestFor: ['cat', 'read'],
-    load: async () => (await import('./commands/read.ts')).get,
-  },
-  {
-    name: 'ls',
-    summary: 'List the keys in a directory',
-    suggestFor: ['list', 'keys'],
-    load: async () => (await import('./commands/read.ts')).ls,
-  },
-  {
-    name: 'set',
-    summary: 'Set the value of a key',
-    suggestFor: ['put'],
-    load: async () => (await import('./commands/write.ts')).set,
-  },
-  {
-    name: 'setdir',
-    summary: 'Create a directory, or change its TTL',
-    load: async () => (await import('./commands/write.ts')).setdir,
-  },
-  {
-    name: 'update',
-    summary: 'Set the value of an existing key',
-    load: async () => (await import('./commands/write.ts')).update,
-  },
-  {
-    name: 'updatedir',
-    summary: 'Change the TTL of a directory',
-    load: async () => (await import('./commands/write.ts')).updatedir,
-  },
-  {
-    name: 'watch',
-    summary: 'Print the next change of a key',
-    suggestFor: ['follow'],
-    load: async () => (await import('./commands/watch.ts')).watch,
-  },
-  {
-    name: 'exec-watch',
-    summary: 'Run a program at each change of a key',
-    load: async () => (await import('./commands/exec-watch.ts')).execWatch,
-  },
-  {
-    name: 'member',
-    summary: 'List, add, change and remove members',
-    suggestFor: ['members'],
-    load: async () => (await import('./commands/member.ts')).member,
-  },
-  {
-    name: 'import',
-    summary: 'Copy the keys of an etcd into this store',
-    suggestFor: ['restore'],
-    load: async () => (await import('./commands/import.ts')).importKeys,
-  },
-  {
-    name: 'migrate',
-    summary: 'Move a cluster to another store while its units run',
-    suggestFor: ['mirror', 'make-mirror'],
-    kvctlOnly: true,
-    load: async () => (await import('./commands/migrate.ts')).migrate,
-  },
-  {
-    name: 'user',
-    summary: 'Manage users, their passwords and roles',
-    load: async () => (await import('./commands/user.ts')).user,
-  },
-  {
-    name: 'role',
-    summary: 'Manage roles and their rights',
-    load: async () => (await import('./commands/role.ts')).role,
-  },
-  {
-    name: 'auth',
-    summary: 'Turn users and rights on or off',
-    load: async () => (await import('./commands/auth.ts')).auth,
-  },
-  {
-    name: 'reset-clock',
-    summary: 'Correct a wrong time of the cluster',
-    kvctlOnly: true,
-    load: async () => (await import('./commands/reset-clock.ts')).resetClock,
-  },
-  {
-    name: 'completion',
-    summary: 'Print a script that completes commands in your shell',
-    kvctlOnly: true,
-    load: async () => (await import('./commands/completion.ts')).completionOf(kvctl),
-  },
-  {
-    name: 'dump',
-    summary: 'Print the content of a data directory',
-    kvctlOnly: true,
-    load: async () => (await import('./commands/dump.ts')).dump,
-  },
-  {
-    name: 'check',
-    summary: 'Look for damage in a data directory',
-    kvctlOnly: true,
-    load: async () => (await import('./commands/check.ts')).check,
-  },
+/** In the order of the help page. */
+const rows: readonly (readonly [name: string, summary: string, load: CommandEntry<Context>['load']])[] = [
+  ['backup', 'Copy a data directory', async () => (await import('./commands/backup.ts')).backup],
+  [
+    'cluster-health',
+    'Show which members are healthy',
+    async () => (await import('./commands/cluster-health.ts')).clusterHealth,
+  ],
+  ['mk', 'Create a key; fail if it exists', async () => (await import('./commands/write.ts')).mk],
+  ['mkdir', 'Create a directory', async () => (await import('./commands/write.ts')).mkdir],
+  ['rm', 'Remove a key or a directory', async () => (await import('./commands/remove.ts')).rm],
+  ['rmdir', 'Remove an empty directory', async () => (await import('./commands/remove.ts')).rmdir],
+  ['get', 'Print the value of a key', async () => (await import('./commands/read.ts')).get],
+  ['ls', 'List the keys in a directory', async () => (await import('./commands/read.ts')).ls],
+  ['set', 'Set the value of a key', async () => (await import('./commands/write.ts')).set],
+  ['setdir', 'Create a directory, or change its TTL', async () => (await import('./commands/write.ts')).setdir],
+  ['update', 'Set the value of an existing key', async () => (await import('./commands/write.ts')).update],
+  ['updatedir', 'Change the TTL of a directory', async () => (await import('./commands/write.ts')).updatedir],
+  ['watch', 'Print the next change of a key', async () => (await import('./commands/watch.ts')).watch],
+  [
+    'exec-watch',
+    'Run a program at each change of a key',
+    async () => (await import('./commands/exec-watch.ts')).execWatch,
+  ],
+  ['member', 'List, add, change and remove members', async () => (await import('./commands/member.ts')).member],
+  ['import', 'Copy the keys of an etcd into this store', async () => (await import('./commands/import.ts')).importKeys],
+  [
+    'migrate',
+    'Move a cluster to another store while its units run',
+    async () => (await import('./commands/migrate.ts')).migrate,
+  ],
+  ['user', 'Manage users, their passwords and roles', async () => (await import('./commands/user.ts')).user],
+  ['role', 'Manage roles and their rights', async () => (await import('./commands/role.ts')).role],
+  ['auth', 'Turn users and rights on or off', async () => (await import('./commands/auth.ts')).auth],
+  [
+    'reset-clock',
+    'Correct a wrong time of the cluster',
+    async () => (await import('./commands/reset-clock.ts')).resetClock,
+  ],
+  [
+    'completion',
+    'Print a script that completes commands in your shell',
+    async () => (await import('./commands/completion.ts')).completionOf(kvctl),
+  ],
+  ['dump', 'Print the content of a data directory', async () => (await import('./commands/dump.ts')).dump],
+  ['check', 'Look for damage in a data directory', async () => (await import('./commands/check.ts')).check],
 ]
+
+/** The names that etcdctl v3 and other programs have for a command. The usage error suggests ours. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  backup: ['snapshot', 'save'],
+  'cluster-health': ['health', 'status', 'endpoint'],
+  mk: ['create', 'add'],
+  rm: ['del', 'delete', 'remove'],
+  get: ['cat', 'read'],
+  ls: ['list', 'keys'],
+  set: ['put'],
+  watch: ['follow'],
+  member: ['members'],
+  import: ['restore'],
+  migrate: ['mirror', 'make-mirror'],
+}
+
+const commands = rows.map(([name, summary, load]) => ({ name, summary, load, suggestFor: synonyms[name] }))
+
+const kvctlOnly = ['migrate', 'reset-clock', 'completion', 'dump', 'check']
+
+/** The commands that exist under the name `etcdctl`. */
+export const etcdctlCommands = commands.filter(({ name }) => !kvctlOnly.includes(name))
 
 const { short, placeholder, help } = globalFlags.output
 

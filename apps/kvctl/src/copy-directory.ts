@@ -3,6 +3,7 @@
  * entry after it. The copy has every write that was acknowledged before it began, because such a write is flushed, and
  * all flushed entries are copied whether or not their commit was recorded.
  */
+
 import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'

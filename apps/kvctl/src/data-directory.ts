@@ -103,4 +103,4 @@ export async function checkDirectory(directory: string, inspection: LogInspectio
   return { findings, store: { index: store.index, nodeCount: store.nodeCount } }
 }
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -5,12 +5,14 @@
  * `member/snap/TERM-INDEX.snap` is a protobuf message with a checksum and the tree as JSON.
  * `member/wal/SEQUENCE-INDEX.wal` holds length-prefixed records (docs/rules/etcd-v2.md §5.6).
  */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { crc32c } from './crc32c.ts'
 import { commandsOf, type EtcdEntry } from './etcd-entry.ts'
+import { parseEtcdNode, parseEtcdStore } from './etcd-node.ts'
 import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 import { bytesIn, numberIn, readMessage } from './protobuf.ts'
@@ -50,10 +52,8 @@ function filesIn(folder: string, ending: string): readonly string[] {
       .sort()
       .map((name) => join(folder, name))
   } catch (error) {
-    throw failed(
-      fileFailure('open', folder, error),
-      'name the data directory of an etcd: the one that contains member/wal',
-    )
+    const hint = 'name the data directory of an etcd: the one that contains member/wal'
+    throw failed(fileFailure('open', folder, error), hint)
   }
 }
 
@@ -71,38 +71,23 @@ function newestSnapshot(folder: string): EtcdStore {
   return { store: createStore(), index: 0, term: 0 }
 }
 
-type WrittenNode = {
-  readonly Path: string
-  readonly CreatedIndex: number
-  readonly ModifiedIndex: number
-  readonly ExpireTime: string
-  readonly Value: string
-  readonly Children: Readonly<Record<string, WrittenNode>> | null
-}
-
 function treeOf(path: string, json: Uint8Array): Store {
-  let written: { readonly Root: WrittenNode; readonly CurrentIndex: number }
-  try {
-    written = JSON.parse(Buffer.from(json.buffer, json.byteOffset, json.length).toString())
-  } catch {
-    throw damaged(path, 'its content is not JSON')
-  }
-  return createStoreFromNodes(written.CurrentIndex, nodesOf(written.Root))
+  const written = parseEtcdStore(Buffer.from(json.buffer, json.byteOffset, json.length).toString())
+  if (written === undefined) throw damaged(path, 'its content is not JSON')
+  return createStoreFromNodes(written.CurrentIndex, nodesOf(path, written.Root))
 }
 
 /** Yields each directory before its children. Iterative, because etcd's clients controlled the depth of the tree. */
-function* nodesOf(root: WrittenNode): Generator<ImportedNode> {
-  const open = Object.values(root.Children ?? {}).reverse()
-  for (let node = open.pop(); node !== undefined; node = open.pop()) {
-    yield {
-      path: byteStringOf(node.Path),
-      value: node.Children === null ? byteStringOf(node.Value) : undefined,
-      createdIndex: node.CreatedIndex,
-      modifiedIndex: node.ModifiedIndex,
-      deadlineMs: node.ExpireTime.startsWith('0001-') ? undefined : Date.parse(node.ExpireTime),
-    }
+function* nodesOf(path: string, root: unknown): Generator<ImportedNode> {
+  for (const open = [root]; open.length > 0; ) {
+    const json = open.pop()
+    const node = parseEtcdNode(json)
+    if (node === undefined) throw damaged(path, 'its content is not a tree of etcd')
+    const { CreatedIndex: createdIndex, ModifiedIndex: modifiedIndex, expiresMs: deadlineMs, Children } = node
+    const value = Children ? undefined : byteStringOf(node.Value)
+    if (json !== root) yield { path: byteStringOf(node.Path), value, createdIndex, modifiedIndex, deadlineMs }
     // Pushed in reverse, so that the children are popped in name order.
-    if (node.Children !== null) open.push(...Object.values(node.Children).reverse())
+    for (const child of Object.values(Children ?? {}).reverse()) open.push(child)
   }
 }
 

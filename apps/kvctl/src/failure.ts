@@ -4,14 +4,15 @@
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
+
 import { statusText } from '@cluster/http'
 import { isV2ApiError, type V2ApiError, type V2Attempt } from '@cluster/kv-client'
-import { ClusterError, describeError, isClusterError } from '@cluster/prelude'
+import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
 import { match, P } from 'ts-pattern'
 import { exitCode, type Ports } from './command.ts'
 import { errnoTexts } from './file-failure.ts'
 
-export type KvctlErrorCode =
+type KvctlErrorCode =
   /** A command's arguments are unusable, or it cannot read a file. */
   | 'kvctl/failed'
   /** A mistake that etcdctl prints with the prefix `Error:`. */
@@ -22,11 +23,7 @@ export class KvctlError extends ClusterError<KvctlErrorCode> {
   override readonly name = 'KvctlError'
   readonly exit: number
 
-  constructor(
-    code: KvctlErrorCode,
-    message: string,
-    { exit = 1, hint }: { exit?: number; hint?: string | undefined } = {},
-  ) {
+  constructor(code: KvctlErrorCode, message: string, { exit = 1, hint }: ClusterErrorOptions & { exit?: number } = {}) {
     super(code, message, { hint })
     this.exit = exit
   }
@@ -37,6 +34,10 @@ export const badArgument = (message: string): KvctlError => new KvctlError('kvct
 
 /** A failure whose message is printed unchanged, with exit code 1. */
 export const failed = (message: string, hint?: string): KvctlError => new KvctlError('kvctl/failed', message, { hint })
+
+/** The server's refusal of a request; `undefined` for any other error. */
+export const refusalOf = (error: unknown) =>
+  isV2ApiError(error) && error.failure.kind === 'refused' ? error.failure.refusal : undefined
 
 type Told = Pick<Ports, 'io' | 'program'>
 
@@ -53,7 +54,7 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
     return exitCode.badArgument
   }
   io.stderr.write(`Error:  ${describeFailure(error)}\n`)
-  if (error.failure.kind === 'unavailable' && !isAlone(error)) {
+  if (error.failure.kind === 'unavailable' && error.failure.attempts.length > 0) {
     const lines = error.failure.attempts.map((attempt, turn) => `error #${turn}: ${describeAttempt(attempt)}\n`)
     io.stderr.write(lines.join('') + (told.program === 'kvctl' ? '' : '\n'))
   }
@@ -125,9 +126,6 @@ export const describeFailure = ({ code, failure, message }: V2ApiError): string 
     .with({ code: P.union('kv-client/invalid-endpoint', 'kv-client/refused') }, () => message)
     .exhaustive()
 
-const isAlone = (error: V2ApiError): boolean =>
-  error.failure.kind === 'unavailable' && error.failure.attempts.length === 0
-
 /**
  * Whether no endpoint accepted a connection or answered in time. etcdctl exits with 2 if that happens while it syncs
  * the members.
@@ -135,8 +133,7 @@ const isAlone = (error: V2ApiError): boolean =>
 export const isConnectionFailure = (error: V2ApiError): boolean =>
   error.failure.kind === 'unavailable' &&
   error.failure.attempts.every(
-    ({ kind, ...attempt }) =>
-      kind === 'unreachable' && 'error' in attempt && connectionCodes.has(codeOf(attempt.error)),
+    (attempt) => attempt.kind === 'unreachable' && connectionCodes.has(codeOf(attempt.error)),
   )
 
 const connectionCodes: ReadonlySet<string> = new Set([
@@ -151,7 +148,7 @@ const connectionCodes: ReadonlySet<string> = new Set([
 const codeOf = (error: unknown): string => (isClusterError(error) ? error.code : '')
 
 /** Describes in one line why an endpoint did not answer. */
-export const describeAttempt = (attempt: V2Attempt): string =>
+const describeAttempt = (attempt: V2Attempt): string =>
   match(attempt)
     .with(
       { kind: 'server-error', status: P.union(500, 503) },

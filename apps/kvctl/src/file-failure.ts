@@ -1,11 +1,12 @@
 /** Error messages for file operations, with the C library's errno texts. */
 
 /** Describes a failed file operation as Go does: `open /x: no such file or directory`. */
-export function fileFailure(verb: string, path: string, error: unknown): string {
-  const errno = error instanceof Error && 'code' in error ? String(error.code) : ''
-  const said = errnoTexts[errno] ?? (error instanceof Error ? error.message : String(error))
-  return `${verb} ${path}: ${said}`
-}
+export const fileFailure = (verb: string, path: string, error: unknown): string =>
+  `${verb} ${path}: ${errnoText(error)}`
+
+/** The C library's text for a system error, or else the error's message. */
+export const errnoText = (error: unknown): string =>
+  error instanceof Error ? (errnoTexts['code' in error ? String(error.code) : ''] ?? error.message) : String(error)
 
 /** The C library's text for each errno name. */
 export const errnoTexts: Readonly<Record<string, string>> = {

@@ -3,6 +3,7 @@
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
+
 import {
   booleanFlag,
   choiceFlag,
@@ -66,12 +67,8 @@ export const globalFlags = {
     placeholder: 'NAME[:PASSWORD]',
     help: 'Log in; asks for the password if it is missing',
   }),
-  timeout: goDurationFlag({ placeholder: 'TIME', default: 1000, help: 'Wait at most this long for one endpoint' }),
-  totalTimeout: goDurationFlag({
-    placeholder: 'TIME',
-    default: 5000,
-    help: 'Wait at most this long for the whole command',
-  }),
+  timeout: goDurationFlag({ default: 1000, help: 'Wait at most this long for one endpoint' }),
+  totalTimeout: goDurationFlag({ default: 5000, help: 'Wait at most this long for the whole command' }),
 }
 
 export type GlobalFlags = FlagValues<typeof globalFlags>

@@ -1,5 +1,13 @@
 /** Help pages of `etcdctl`, laid out as 2.3.8 lays out its own. Pure. */
-import { builtInFlags, type CommandSummary, type Flag, type Flags, flagName, type LoadedCommand } from '@cluster/cli'
+import {
+  alignColumns,
+  builtInFlags,
+  type CommandSummary,
+  type Flag,
+  type Flags,
+  flagName,
+  type LoadedCommand,
+} from '@cluster/cli'
 import { etcdctlVersion } from './version.ts'
 
 /** Renders the page of the whole program. */
@@ -39,16 +47,11 @@ const page = (sections: readonly Section[]): string =>
     .map(([heading, lines]) => `${heading}:\n${lines.map((line) => (line === '' ? '\n' : `   ${line}\n`)).join('')}`)
     .join('\n')
 
-function renderCommands(commands: readonly CommandSummary[]): readonly string[] {
-  const rows = [
-    ...commands.map(({ name, summary }) => [name, summary] as const),
-    ['help, h', 'Print this page'] as const,
-  ]
-  return aligned(rows)
-}
+const renderCommands = (commands: readonly CommandSummary[]): readonly string[] =>
+  alignColumns([...commands.map(({ name, summary }) => [name, summary] as const), ['help, h', 'Print this page']])
 
 const renderFlags = (flags: Flags): readonly string[] =>
-  aligned(
+  alignColumns(
     Object.entries(flags).map(([key, flag]) => [spelling(key, flag), `${flag.help}${shownDefault(flag)}`] as const),
   )
 
@@ -59,8 +62,3 @@ const spelling = (key: string, { short, isSwitch }: Flag): string =>
 
 const shownDefault = ({ isSwitch, defaultText }: Flag): string =>
   isSwitch || defaultText === '' ? '' : ` (default: ${defaultText})`
-
-function aligned(rows: readonly (readonly [string, string])[]): readonly string[] {
-  const width = Math.max(...rows.map(([left]) => left.length)) + 2
-  return rows.map(([left, right]) => `${left.padEnd(width)}${right}`)
-}

@@ -1,4 +1,5 @@
 /** The keys that `import` writes, in one form for all sources. */
+
 import type { V2Node } from '@cluster/kv-client'
 import type { Store, StorePath } from '@cluster/kv-store/v2'
 import { textOf } from '@cluster/prelude'
@@ -23,11 +24,8 @@ export function* keysOfStore(store: Store, directory: StorePath = '/1'): Generat
     const value = store.valueOf(path)
     const expiresMs = store.deadlineOf(path)
     if (path !== directory && (names === undefined || names.length === 0 || expiresMs !== undefined)) {
-      yield {
-        key: textOf(path.slice(directory.length)),
-        value: value === undefined ? undefined : Buffer.from(value, 'latin1'),
-        expiresMs,
-      }
+      const key = textOf(path.slice(directory.length))
+      yield { key, value: value === undefined ? undefined : Buffer.from(value, 'latin1'), expiresMs }
     }
     for (const name of names ?? []) open.push(`${path}/${name}`)
   }

@@ -1,20 +1,52 @@
-/** Reads the KEY and VALUE operands that many commands share. */
+/** The frame of the commands that send one request about one key. */
+import type { CommandDeclaration, Flags, FlagValues } from '@cluster/cli'
+import type { V2Api, V2Event } from '@cluster/kv-client'
 import type { Context } from './command.ts'
+import { command } from './define-command.ts'
 import { badArgument } from './failure.ts'
+import { totalDeadline, withApi } from './open-api.ts'
+import { printEvent } from './print-event.ts'
+
+type KeyRequest<F extends Flags> = {
+  readonly key: string
+  /** Empty if the command takes no value. */
+  readonly value: string | Uint8Array
+  readonly flags: FlagValues<F>
+  readonly signal: AbortSignal
+}
+
+type KeyDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
+  /** Returns the event to print, if any. */
+  readonly send: (keys: V2Api['keys'], request: KeyRequest<F>) => Promise<V2Event | undefined>
+}
 
 /** Returns the first operand, a key. @throws KvctlError `kvctl/bad-argument` */
-export function keyOf(args: readonly string[]): string {
-  const [key] = args
+export function requireKey([key]: readonly string[]): string {
   if (key === undefined) throw badArgument('key required')
   return key
 }
 
-/**
- * Returns the second operand, or else all bytes of stdin. @throws KvctlError `kvctl/bad-argument` if both are missing
- */
-export async function valueFrom({ io }: Context, args: readonly string[]): Promise<string | Uint8Array> {
-  const value = args[1]
-  if (value !== undefined) return value
+/** Declares a command that takes `KEY`. With `argsMax: 2`, it also takes a value: the second operand, or else stdin. */
+export const keyCommand = <F extends Flags = Record<never, never>>({
+  send,
+  argsMax = 1,
+  ...declaration
+}: KeyDeclaration<F>) =>
+  command<F>({
+    usage: 'KEY',
+    argsMax,
+    ...declaration,
+    run: async (context, { flags, args }) => {
+      const key = requireKey(args)
+      const value = argsMax === 1 ? '' : (args[1] ?? (await readStdin(context)))
+      return await withApi(context, async ({ keys }) => {
+        const event = await send(keys, { key, value, flags, signal: totalDeadline(context) })
+        if (event !== undefined) printEvent(context, event)
+      })
+    },
+  })
+
+async function readStdin({ io }: Context): Promise<Uint8Array> {
   const parts: Uint8Array[] = []
   for await (const part of io.stdin) parts.push(typeof part === 'string' ? Buffer.from(part) : part)
   const bytes = Buffer.concat(parts)

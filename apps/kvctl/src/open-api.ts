@@ -1,4 +1,5 @@
 /** Creates the API client from the global flags: endpoints, TLS, credentials and the member sync. */
+
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
 import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
@@ -13,34 +14,31 @@ import { fileFailure } from './file-failure.ts'
 export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
   AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.totalTimeout)))])
 
-/** Runs `use` with a client whose endpoints are synced to the members' advertised URLs, unless `--no-sync` is given. */
-export async function withApi(context: Context, use: (api: V2Api) => Promise<number>): Promise<number> {
-  return await withUnsyncedApi(context, async (api) => {
-    if (!context.globals.noSync) {
-      const exit = await sync(context, api)
-      if (exit !== undefined) return exit
-    }
-    debug(context, `Cluster-Endpoints: ${api.endpoints().join(', ')}`)
-    return await use(api)
-  })
-}
-
-/** Runs `use` with a client that keeps the configured endpoints. */
-export async function withUnsyncedApi(context: Context, use: (api: V2Api) => Promise<number>): Promise<number> {
+/**
+ * Runs `use` with a client whose endpoints are synced to the members' advertised URLs, unless `--no-sync` is given.
+ *
+ * @returns the exit code, which is 0 unless the sync fails
+ */
+export async function withApi(context: Context, use: (api: V2Api) => Promise<unknown>): Promise<number> {
   await using api = await openApi(context)
-  return await use(api)
+  const exit = context.globals.noSync ? undefined : await sync(context, api)
+  if (exit !== undefined) return exit
+  debug(context, `Cluster-Endpoints: ${api.endpoints().join(', ')}`)
+  await use(api)
+  return exitCode.done
 }
 
-async function openApi(context: Context): Promise<V2Api> {
+/** `--timeout` in whole milliseconds, at least 1. */
+export const requestTimeoutOf = ({ globals }: Context): number => Math.max(1, Math.ceil(globals.timeout))
+
+/** Creates a client that keeps the configured endpoints. */
+export async function openApi(context: Context): Promise<V2Api> {
   const { globals, random } = context
-  const endpoints = await endpointsOf(context)
-  const tls = await tlsOf(context)
-  const credentials = await credentialsOf(context)
   return createV2Api({
-    endpoints,
-    tls,
-    ...credentials,
-    requestTimeoutMs: Math.max(1, Math.ceil(globals.timeout)),
+    endpoints: await endpointsOf(context),
+    tls: await tlsOf(context),
+    ...(await credentialsOf(context)),
+    requestTimeoutMs: requestTimeoutOf(context),
     random,
     // Only with `--debug`, because quoting a value of several megabytes is expensive.
     ...(globals.debug ? { onRequest: (request) => debug(context, `cURL Command: ${curlLine(request)}`) } : {}),
@@ -67,16 +65,9 @@ async function endpointsOf(context: Context): Promise<readonly string[]> {
 }
 
 async function discover({ resolveService }: Context, domain: string): Promise<readonly string[]> {
-  const services = [
-    ['https', `_etcd-client-ssl._tcp.${domain}`],
-    ['http', `_etcd-client._tcp.${domain}`],
-  ] as const
-  const found = await Promise.all(
-    services.map(async ([scheme, name]) =>
-      (await resolveService(name)).map(({ host, port }) => `${scheme}://${host}:${port}`),
-    ),
-  )
-  return found.flat()
+  const find = async (scheme: string, service: string) =>
+    (await resolveService(`${service}._tcp.${domain}`)).map(({ host, port }) => `${scheme}://${host}:${port}`)
+  return (await Promise.all([find('https', '_etcd-client-ssl'), find('http', '_etcd-client')])).flat()
 }
 
 /** Reads the TLS files that the flags or variables name. */
@@ -112,10 +103,7 @@ export async function credentialsOf({ globals, io, readPassword }: Context): Pro
 }
 
 /** Splits `NAME:PASSWORD` at its first colon. Without a colon, prompts for the password. */
-export async function splitCredentials(
-  word: string,
-  ask: () => Promise<string>,
-): Promise<{ readonly username: string; readonly password: string }> {
+export async function splitCredentials(word: string, ask: () => Promise<string>): Promise<Required<Credentials>> {
   const colon = word.indexOf(':')
   if (colon === -1) return { username: word, password: await ask() }
   return { username: word.slice(0, colon), password: word.slice(colon + 1) }

@@ -3,7 +3,9 @@
  *
  * @see docs/rules/etcd-v2.md §7.3
  */
-import { renderGoJson } from '@cluster/go-text'
+
+import { renderLines } from '@cluster/cli'
+import { type JsonValue, renderGoJson } from '@cluster/go-text'
 import type { V2Event, V2Node } from '@cluster/kv-client'
 import type { Context } from './command.ts'
 
@@ -22,35 +24,30 @@ const forms: Readonly<Record<string, (event: V2Event) => string>> = {
   simple: ({ action, node, prevNode }) =>
     action === 'delete' ? `PrevNode.Value: ${prevNode?.value ?? ''}\n` : `${node.value ?? ''}\n`,
   extended: ({ action, node, prevNode, index }) =>
-    [
+    renderLines([
       `Key: ${node.key}`,
       `Created-Index: ${node.createdIndex}`,
       `Modified-Index: ${node.modifiedIndex}`,
-      ...(prevNode === undefined ? [] : [`PrevNode.Value: ${prevNode.value ?? ''}`]),
+      prevNode && `PrevNode.Value: ${prevNode.value ?? ''}`,
       `TTL: ${node.ttlSeconds ?? 0}`,
       `Index: ${index}`,
       ...(action === 'delete' ? [] : ['', node.value ?? '']),
-    ]
-      .map((line) => `${line}\n`)
-      .join(''),
+    ]),
   json: ({ action, node, prevNode }) =>
-    `{"action":${renderGoJson(action)},"node":${renderNode(node)},"prevNode":${prevNode === undefined ? 'null' : renderNode(prevNode)}}\n`,
+    `${renderGoJson({ action, node: nodeJson(node), prevNode: prevNode === undefined ? null : nodeJson(prevNode) })}\n`,
 }
 
 /**
  * etcdctl prints its client's JSON shape, which differs from the server's:
  * tools/vectors/sets/etcdctl-v2/output-forms.json.
  */
-function renderNode({ key, isDirectory, value, nodes, createdIndex, modifiedIndex, ...times }: V2Node): string {
-  const members = [
-    `"key":${renderGoJson(key)}`,
-    ...(isDirectory ? ['"dir":true'] : []),
-    `"value":${renderGoJson(value ?? '')}`,
-    `"nodes":${nodes.length === 0 ? 'null' : `[${nodes.map(renderNode).join(',')}]`}`,
-    `"createdIndex":${createdIndex}`,
-    `"modifiedIndex":${modifiedIndex}`,
-    ...(times.expiration === undefined ? [] : [`"expiration":${renderGoJson(times.expiration)}`]),
-    ...(times.ttlSeconds === undefined ? [] : [`"ttl":${times.ttlSeconds}`]),
-  ]
-  return `{${members.join(',')}}`
-}
+const nodeJson = (node: V2Node): JsonValue => ({
+  key: node.key,
+  dir: node.isDirectory || undefined,
+  value: node.value ?? '',
+  nodes: node.nodes.length === 0 ? null : node.nodes.map(nodeJson),
+  createdIndex: node.createdIndex,
+  modifiedIndex: node.modifiedIndex,
+  expiration: node.expiration,
+  ttl: node.ttlSeconds,
+})

@@ -1,53 +1,45 @@
 /** Adapters that only some commands need, and that load on demand: child processes and DNS. */
+
 import { spawn } from 'node:child_process'
 import { resolveSrv } from 'node:dns/promises'
+import { once } from 'node:events'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { err, ok, type Result } from '@cluster/prelude'
 import type { SpawnResult } from './command.ts'
-import { errnoTexts } from './file-failure.ts'
+import { errnoText, errnoTexts } from './file-failure.ts'
 
 /**
  * Spawns a program with our environment plus `added`. It inherits stdout and stderr and may outlive this process.
  *
  * @returns on failure, etcdctl's message: tools/vectors/sets/etcdctl-v2/exec-watch.json
  */
-export function startProgram(argv: readonly string[], added: Readonly<Record<string, string>>): Promise<SpawnResult> {
+export async function startProgram(argv: readonly string[], added: Record<string, string>): Promise<SpawnResult> {
   const [name = '', ...args] = argv
-  const found = lookUp(name)
-  if (found.kind === 'missing')
-    return Promise.resolve({ kind: 'failed', reason: `exec: ${JSON.stringify(name)}: ${found.why}` })
-  const cannot = (why: string): SpawnResult => ({ kind: 'failed', reason: `fork/exec ${found.file}: ${why}` })
-  if ([...args, ...Object.values(added)].some((text) => text.includes('\0'))) {
-    return Promise.resolve(cannot('invalid argument'))
+  const file = lookUp(name)
+  if (!file.ok) return { kind: 'failed', reason: `exec: ${JSON.stringify(name)}: ${file.error}` }
+  const cannot = (why: string): SpawnResult => ({ kind: 'failed', reason: `fork/exec ${file.value}: ${why}` })
+  if ([...args, ...Object.values(added)].some((text) => text.includes('\0'))) return cannot('invalid argument')
+  const env = { ...process.env, ...added }
+  const child = spawn(file.value, args, { argv0: name, stdio: ['ignore', 'inherit', 'inherit'], env })
+  try {
+    await once(child, 'spawn')
+    child.unref()
+    return { kind: 'started' }
+  } catch (error) {
+    return cannot(errnoText(error))
   }
-  return new Promise((resolve) => {
-    const child = spawn(found.file, args, {
-      argv0: name,
-      stdio: ['ignore', 'inherit', 'inherit'],
-      env: { ...process.env, ...added },
-    })
-    child.on('error', (error) => {
-      const errno = 'code' in error ? String(error.code) : ''
-      resolve(cannot(errnoTexts[errno] ?? error.message))
-    })
-    child.on('spawn', () => {
-      child.unref()
-      resolve({ kind: 'started' })
-    })
-  })
 }
 
-type Found = { readonly kind: 'found'; readonly file: string } | { readonly kind: 'missing'; readonly why: string }
-
-function lookUp(name: string): Found {
+/** Go's exec.LookPath. */
+function lookUp(name: string): Result<string, string> {
   if (name.includes('/')) {
     const why = whyNotRunnable(name)
-    return why === undefined ? { kind: 'found', file: name } : { kind: 'missing', why }
+    return why === undefined ? ok(name) : err(why)
   }
   const folders = (process.env['PATH'] ?? '').split(delimiter)
   const file = folders.map((folder) => join(folder, name)).find((path) => whyNotRunnable(path) === undefined)
-  if (file === undefined || name === '') return { kind: 'missing', why: 'executable file not found in $PATH' }
-  return { kind: 'found', file }
+  return file === undefined || name === '' ? err('executable file not found in $PATH') : ok(file)
 }
 
 function whyNotRunnable(path: string): string | undefined {

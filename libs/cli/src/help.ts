@@ -26,7 +26,7 @@ const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: Hel
     `${summary}\n`,
     ...(examples.length === 0 ? [] : [section('Examples', exampleLines(examples))]),
     ...paragraphs.map((paragraph) => `${paragraph}\n`),
-    ...lists.filter(([, rows]) => rows.length > 0).map(([title, rows]) => section(title, aligned(rows))),
+    ...lists.filter(([, rows]) => rows.length > 0).map(([title, rows]) => section(title, alignColumns(rows))),
     `${last}\n`,
   ].join('\n')
 
@@ -70,7 +70,8 @@ export function renderCommandHelp<Context>(program: string, command: LoadedComma
 const section = (title: string, lines: readonly string[]): string =>
   `${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`
 
-function aligned(rows: readonly (readonly [string, string])[]): readonly string[] {
+/** Lays out a two-column list of a help page. */
+export function alignColumns(rows: readonly (readonly [string, string])[]): readonly string[] {
   const width = Math.max(...rows.map(([word]) => word.length))
   return rows.map(([word, meaning]) => `${word.padEnd(width)}  ${meaning}`)
 }

@@ -49,7 +49,7 @@ export {
   variableName,
   withDefaults,
 } from './flags.ts'
-export { flagRows } from './help.ts'
+export { alignColumns, flagRows } from './help.ts'
 export { untilReaderGone } from './io.ts'
 export { describeFlagError, type FlagDialect, type FlagError, parseFlags } from './parse-flags.ts'
 export { gnuSyntax, goSyntax, scanArguments } from './scan.ts'

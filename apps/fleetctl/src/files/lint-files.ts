@@ -1,7 +1,7 @@
 /** The file system adapter of `fleetctl lint`: finds and reads unit files, and writes fixes atomically. */
 
 import { accessSync, constants, statSync } from 'node:fs'
-import { chown, readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops'
 import { encodeText, type LintContext, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'

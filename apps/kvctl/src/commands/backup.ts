@@ -10,6 +10,12 @@ import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
 import { fileFailure } from '../file-failure.ts'
 
+const walDirFlag = stringFlag({
+  placeholder: 'DIR',
+  help: 'Refused: a store keeps its log in the data directory',
+  hidden: true,
+})
+
 /**
  * Exits with 1 on any failure. A missing directory is reported as etcdctl logs it:
  * tools/vectors/sets/etcdctl-v2/backup.json.
@@ -25,17 +31,9 @@ export const backup = command({
   ],
   flags: {
     dataDir: stringFlag({ placeholder: 'DIR', help: 'Copy this data directory' }),
-    walDir: stringFlag({
-      placeholder: 'DIR',
-      help: 'Refused: a store keeps its log in the data directory',
-      hidden: true,
-    }),
+    walDir: walDirFlag,
     backupDir: stringFlag({ placeholder: 'DIR', help: 'Write the copy to this new directory' }),
-    backupWalDir: stringFlag({
-      placeholder: 'DIR',
-      help: 'Refused: a store keeps its log in the data directory',
-      hidden: true,
-    }),
+    backupWalDir: walDirFlag,
   },
   argsMax: 0,
   run: async (context, { flags }) => {

@@ -1,4 +1,6 @@
 /** `check`: reads a whole data directory and reports any damage. */
+
+import { renderLines } from '@cluster/cli'
 import { exitCode } from '../command.ts'
 import { checkDirectory, inspectDirectory } from '../data-directory.ts'
 import { command } from '../define-command.ts'
@@ -13,17 +15,12 @@ export const check = command({
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
     const directory = directoryOf(args)
-    const json = flags.output === 'json'
     const inspection = inspectDirectory(directory)
     const { findings, store } = await checkDirectory(directory, inspection)
     const isDamaged = findings.some(({ severity }) => severity === 'error')
     const { firstIndex, lastIndex, snapshots } = inspection
     const snapshot = snapshots.find(({ isWhole }) => isWhole)?.index
-    if (json) {
-      const answer = { directory, isDamaged, firstIndex, lastIndex, snapshot, store, findings }
-      context.io.stdout.write(`${JSON.stringify(answer)}\n`)
-      return isDamaged ? exitCode.badArgument : exitCode.done
-    }
+    const answer = { directory, isDamaged, firstIndex, lastIndex, snapshot, store, findings }
     const lines = [
       `entries: ${firstIndex > lastIndex ? 'none' : `${firstIndex} to ${lastIndex}`}`,
       `snapshot: ${snapshot === undefined ? 'none' : `up to entry ${snapshot}`}`,
@@ -31,7 +28,7 @@ export const check = command({
       ...findings.map(({ severity, path, offset, what }) => `${severity}: ${path} at byte ${offset}: ${what}`),
       isDamaged ? 'damaged' : 'whole',
     ]
-    context.io.stdout.write(lines.map((line) => `${line}\n`).join(''))
+    context.io.stdout.write(renderLines(flags.output === 'json' ? [JSON.stringify(answer)] : lines))
     return isDamaged ? exitCode.badArgument : exitCode.done
   },
 })

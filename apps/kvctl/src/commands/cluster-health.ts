@@ -3,12 +3,13 @@
  *
  * @see docs/rules/etcd-v2.md §7.5
  */
+
 import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { describeUnreachable } from '../failure.ts'
-import { totalDeadline, withUnsyncedApi } from '../open-api.ts'
+import { openApi, totalDeadline } from '../open-api.ts'
 
 const pauseMs = 10_000
 
@@ -26,30 +27,22 @@ export const clusterHealth = command({
 })
 
 async function look(context: Context, { isForever }: { readonly isForever: boolean }): Promise<number> {
-  return await withUnsyncedApi(context, async (api) => {
-    const members = await api.members.list({ signal: totalDeadline(context) }).catch((error: unknown) => {
-      context.io.stdout.write('cluster may be unhealthy: failed to list members\n')
-      throw error
-    })
-    for (;;) {
-      const isHealthy = await checkAll(context, api, members)
-      if (context.signal.aborted) return isForever ? exitCode.done : exitCode.interrupted
-      context.io.stdout.write(`cluster is ${isHealthy ? 'healthy' : 'unhealthy'}\n`)
-      if (!isForever) return isHealthy ? exitCode.done : exitCode.unhealthy
-      context.io.stdout.write('\nnext check after 10 second...\n\n')
-      await context.clock.sleep(pauseMs, context.signal)
-      if (context.signal.aborted) return exitCode.done
-    }
+  await using api = await openApi(context)
+  const members = await api.members.list({ signal: totalDeadline(context) }).catch((error: unknown) => {
+    context.io.stdout.write('cluster may be unhealthy: failed to list members\n')
+    throw error
   })
-}
-
-async function checkAll(context: Context, api: V2Api, members: readonly V2Member[]): Promise<boolean> {
-  let isOneHealthy = false
-  for (const member of members) {
-    if (context.signal.aborted) break
-    if (await checkMember(context, api, member)) isOneHealthy = true
+  for (;;) {
+    let isHealthy = false
+    for (const member of members)
+      if (!context.signal.aborted && (await checkMember(context, api, member))) isHealthy = true
+    if (context.signal.aborted) return isForever ? exitCode.done : exitCode.interrupted
+    context.io.stdout.write(`cluster is ${isHealthy ? 'healthy' : 'unhealthy'}\n`)
+    if (!isForever) return isHealthy ? exitCode.done : exitCode.unhealthy
+    context.io.stdout.write('\nnext check after 10 second...\n\n')
+    await context.clock.sleep(pauseMs, context.signal)
+    if (context.signal.aborted) return exitCode.done
   }
-  return isOneHealthy
 }
 
 async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {

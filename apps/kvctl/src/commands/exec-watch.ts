@@ -1,4 +1,5 @@
 /** `exec-watch`: spawns a program on each change of a key, without waiting for the previous one. */
+
 import { type Invocation, untilReaderGone } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
@@ -29,47 +30,35 @@ export const execWatch = command({
 
 async function follow(context: Context, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
   const { key, program } = splitKeyAndProgram(args)
-  const afterIndex = flags.afterIndex
-  return await withApi(context, async ({ keys }) => {
+  // etcdctl increments the index twice, so it skips one more change than `watch` does: docs/rules/etcd-v2.md §7.4.
+  const afterIndex = flags.afterIndex === 0n ? 0n : flags.afterIndex + 1n
+  const { io, signal } = context
+  let failure: number | undefined
+  const exit = await withApi(context, async ({ keys }) => {
     try {
-      const options = {
-        isRecursive: flags.recursive,
-        // etcdctl increments the index twice, so it skips one more change than `watch` does: docs/rules/etcd-v2.md
-        // §7.4.
-        afterIndex: afterIndex === 0n ? 0n : afterIndex + 1n,
-        signal: context.signal,
-      }
-      for await (const event of keys.watch(key, options)) {
+      for await (const event of keys.watch(key, { isRecursive: flags.recursive, afterIndex, signal })) {
         if (event.node.isDirectory) {
-          context.io.stderr.write(`Ignored dir ${event.node.key} change`)
+          io.stderr.write(`Ignored dir ${event.node.key} change`)
           continue
         }
         const started = await context.start(program, environmentOf(event))
         if (started.kind === 'started') continue
-        context.io.stderr.write(started.reason)
-        return exitCode.badArgument
+        io.stderr.write(started.reason)
+        failure = exitCode.badArgument
+        break
       }
     } catch (error) {
-      if (!context.signal.aborted) throw error
+      if (!signal.aborted) throw error
     }
-    return exitCode.done
   })
+  return failure ?? exit
 }
 
 /** Splits the operands into key and program: `KEY -- PROGRAM...`, or `PROGRAM... KEY` without `--`. */
-export function splitKeyAndProgram(args: readonly string[]): {
-  readonly key: string
-  readonly program: readonly string[]
-} {
-  const [first] = args
-  const last = args.at(-1)
-  if (first === undefined || last === undefined || args.length < 2) {
-    throw badArgument('key and command to exec required')
-  }
-  const words =
-    args.indexOf('--', 1) === -1 ? { key: last, program: args.slice(0, -1) } : { key: first, program: args.slice(2) }
-  if (words.program.length === 0) throw badArgument('key and command to exec required')
-  return words
+export function splitKeyAndProgram(args: readonly string[]): { key: string; program: readonly string[] } {
+  const [key, program] = args.includes('--', 1) ? [args[0], args.slice(2)] : [args.at(-1), args.slice(0, -1)]
+  if (key === undefined || program.length === 0) throw badArgument('key and command to exec required')
+  return { key, program }
 }
 
 const environmentOf = ({ action, node }: V2Event): Readonly<Record<string, string>> => ({

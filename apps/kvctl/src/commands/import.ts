@@ -4,16 +4,16 @@
  */
 
 import { readFile } from 'node:fs/promises'
-import { type Invocation, repeatedFlag, stringFlag } from '@cluster/cli'
-import { createV2Api, isV2ApiError, type V2Api, type V2Node } from '@cluster/kv-client'
+import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
+import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { keysOfSnapshot } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
-import { failed } from '../failure.ts'
+import { failed, refusalOf } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
 import { type ImportedKey, keysOfNode, keysOfStore } from '../imported-keys.ts'
-import { totalDeadline, withApi } from '../open-api.ts'
+import { requestTimeoutOf, totalDeadline, withApi } from '../open-api.ts'
 import { writeDataDirectory } from '../write-data-directory.ts'
 
 const importFlags = {
@@ -27,6 +27,8 @@ const importFlags = {
   }),
   c: goIntegerFlag({ default: 10n, help: 'Number of keys to write at the same time' }),
 }
+
+type ImportFlags = FlagValues<typeof importFlags>
 
 /**
  * As in etcdctl, errors about a snapshot file go to stdout, with exit code 1:
@@ -44,15 +46,14 @@ export const importKeys = command({
   ],
   flags: importFlags,
   argsMax: 0,
-  run: async (context, invocation) => {
-    const { flags } = invocation
+  run: async (context, { flags }) => {
     const [directory, url, to] = [flags.dataDir, flags.from, flags.to]
     const given = [directory, url, flags.snap].filter((text) => text !== '')
     if (given.length > 1) throw failed('--data-dir, --from and --snap cannot be used together', 'use only one of them')
     if (to !== '' && directory === '') throw failed('--to needs --data-dir', 'name the data directory of the etcd')
     if (directory !== '' && to !== '') return await takeOver(context, directory, to)
-    if (directory !== '') return await importDirectory(context, invocation, directory)
-    return url === '' ? await importSnapshot(context, invocation) : await importFrom(context, invocation, url)
+    if (directory !== '') return await importDirectory(context, flags, directory)
+    return url === '' ? await importSnapshot(context, flags) : await importFrom(context, flags, url)
   },
 })
 
@@ -68,13 +69,9 @@ async function takeOver({ io, clock }: Context, directory: string, to: string): 
 const noKeys =
   'it has no keys of the v2 API; keys of the v3 API (written by etcdctl with ETCDCTL_API=3) are not copied\n'
 
-async function importDirectory(
-  context: Context,
-  invocation: Invocation<typeof importFlags>,
-  directory: string,
-): Promise<number> {
+async function importDirectory(context: Context, flags: ImportFlags, directory: string): Promise<number> {
   const { store } = readEtcdDirectory(directory)
-  const exit = await write(context, invocation, directory, [...keysOfStore(store)])
+  const exit = await write(context, flags, directory, [...keysOfStore(store)])
   const users = store.childrenOf('/2/users') ?? []
   if (users.length > 0) {
     const hint = 'a running store does not accept their password hashes; copy them with --to NEW-DIRECTORY'
@@ -86,43 +83,41 @@ async function importDirectory(
 /** fleet's keys must be requested by name, because a server does not list keys that start with `_`. */
 const hiddenByFleet = '/_coreos.com'
 
-async function importFrom(context: Context, invocation: Invocation<typeof importFlags>, url: string): Promise<number> {
-  const { globals, random } = context
-  const requestTimeoutMs = Math.max(1, Math.ceil(globals.timeout))
-  await using source = createV2Api({ endpoints: [url], requestTimeoutMs, random })
-  const hidden = invocation.flags.hidden
+async function importFrom(context: Context, flags: ImportFlags, url: string): Promise<number> {
+  const { hidden } = flags
+  await using source = createV2Api({
+    endpoints: [url],
+    requestTimeoutMs: requestTimeoutOf(context),
+    random: context.random,
+  })
   const roots: V2Node[] = []
   for (const key of ['/', ...(hidden.length === 0 ? [hiddenByFleet] : hidden)]) {
     const options = { isRecursive: true, isQuorum: true, signal: totalDeadline(context) }
     const found = await source.keys.get(key, options).catch((error: unknown) => {
-      if (key === hiddenByFleet && isNotThere(error)) return undefined
+      if (key === hiddenByFleet && hasErrorCode(error, keyNotFound)) return undefined
       throw error
     })
     if (found !== undefined) roots.push(found.node)
   }
-  return await write(
-    context,
-    invocation,
-    url,
-    roots.flatMap((root) => [...keysOfNode(root)]),
-  )
+  const keys = roots.flatMap((root) => [...keysOfNode(root)])
+  return await write(context, flags, url, keys)
 }
 
-const isNotThere = (error: unknown): boolean =>
-  isV2ApiError(error) &&
-  error.failure.kind === 'refused' &&
-  error.failure.refusal.kind === 'keys' &&
-  error.failure.refusal.errorCode === 100
+const [keyNotFound, notAFile] = [100, 102]
 
-async function importSnapshot(context: Context, invocation: Invocation<typeof importFlags>): Promise<number> {
-  const { flags } = invocation
+function hasErrorCode(error: unknown, errorCode: number): boolean {
+  const refusal = refusalOf(error)
+  return refusal?.kind === 'keys' && refusal.errorCode === errorCode
+}
+
+async function importSnapshot(context: Context, flags: ImportFlags): Promise<number> {
   const file = flags.snap
   if (file === '') return refuse(context, 'no snapshot file provided (use --snap)')
   const text = await readFile(file, 'utf8').catch(() => undefined)
   if (text === undefined) return refuse(context, `cannot read snapshot file ${file}`)
   const keys = keysOfSnapshot(text, flags.hidden)
   if (!keys.ok) return refuse(context, `cannot recover the snapshot file: ${keys.error}`)
-  return await write(context, invocation, `snapshot ${file}`, keys.value)
+  return await write(context, flags, `snapshot ${file}`, keys.value)
 }
 
 function refuse({ io }: Context, message: string): number {
@@ -132,7 +127,7 @@ function refuse({ io }: Context, message: string): number {
 
 async function write(
   context: Context,
-  { flags }: Invocation<typeof importFlags>,
+  flags: ImportFlags,
   source: string,
   imported: readonly ImportedKey[],
 ): Promise<number> {
@@ -146,7 +141,6 @@ async function write(
     const queue = imported.filter(({ value }) => value !== undefined)[Symbol.iterator]()
     const counts = await Promise.all(Array.from({ length: workers }, () => copy(context, api, queue)))
     io.stdout.write(`finished importing ${counts.reduce((sum, count) => sum + count, 0)} keys\n`)
-    return exitCode.done
   })
 }
 
@@ -156,18 +150,12 @@ async function copy(context: Context, { keys }: V2Api, queue: Iterable<ImportedK
     const ttlSeconds = expiresMs === undefined ? 0 : Math.ceil((expiresMs - context.clock.nowMs()) / 1000)
     if (expiresMs !== undefined && ttlSeconds <= 0) continue
     const options = { ttlSeconds, signal: totalDeadline(context) }
-    if (value === undefined) await makeThere(keys.set(key, '', { ...options, isDirectory: true }))
-    else await keys.set(key, value, options)
+    const isDirectory = value === undefined
+    await keys.set(key, value ?? '', { ...options, isDirectory }).catch((error: unknown) => {
+      // For a directory, this error means that it exists already.
+      if (!isDirectory || !hasErrorCode(error, notAFile)) throw error
+    })
     count++
   }
   return count
-}
-
-/** Ignores etcd error 102, which here means that the directory already exists. */
-async function makeThere(made: Promise<unknown>): Promise<void> {
-  await made.catch((error: unknown) => {
-    const failure = isV2ApiError(error) ? error.failure : undefined
-    const isThere = failure?.kind === 'refused' && failure.refusal.kind === 'keys' && failure.refusal.errorCode === 102
-    if (!isThere) throw error
-  })
 }

@@ -4,27 +4,32 @@
  * @see docs/rules/etcd-v2.md §7.5
  */
 
-import type { CommandGroup } from '@cluster/cli'
-import { isV2ApiError, type V2Api, type V2Member } from '@cluster/kv-client'
-import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
-import { describeFailure, failed, printPlainFailure } from '../failure.ts'
-import { totalDeadline, withApi } from '../open-api.ts'
+import type { CommandGroup, Flags } from '@cluster/cli'
+import { isV2ApiError, type V2Member } from '@cluster/kv-client'
+import { type AdminDeclaration, adminCommand } from '../admin-command.ts'
+import type { Context } from '../command.ts'
+import { describeFailure, failed, refusalOf } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
-/** One line for each member. */
-const memberList = command({
-  run: async (context, { args }) => {
-    if (args.length !== 0) throw failed('No arguments accepted')
-    return await withMembers(context, async ({ members }) => {
-      const signal = totalDeadline(context)
-      const all = await members.list({ signal })
-      const leader = await members.leader({ signal }).catch((error: unknown) => {
-        throw isV2ApiError(error) ? failed(`Failed to get leader:  ${describeFailure(error)}`) : error
-      })
-      context.io.stdout.write(all.map((member) => `${describeMember(member, leader)}\n`).join(''))
-      return exitCode.done
+/** As in etcdctl, 404, 409, 410 and 5xx show the server's message, and any other status only its number. */
+const memberCommand = <F extends Flags>(name: string, summary: string, { run, ...declaration }: AdminDeclaration<F>) =>
+  adminCommand<F>(name, summary, {
+    ...declaration,
+    run: (...given) =>
+      run(...given).catch((error: unknown) => {
+        const { status = 500 } = refusalOf(error) ?? {}
+        throw [404, 409, 410].includes(status) || status >= 500 ? error : failed(`unexpected status code ${status}`)
+      }),
+  })
+
+const list = memberCommand('list', 'List the members', {
+  run: async ({ members, deadline }) => {
+    const options = deadline()
+    const all = await members.list(options)
+    const leader = await members.leader(options).catch((error: unknown) => {
+      throw isV2ApiError(error) ? failed(`Failed to get leader:  ${describeFailure(error)}`) : error
     })
+    return all.map((member) => describeMember(member, leader))
   },
 })
 
@@ -35,52 +40,37 @@ function describeMember({ id, name, peerUrls, clientUrls }: V2Member, leader: V2
 }
 
 /** Adds a member and prints the environment variables with which to start it. */
-const memberAdd = command({
+const add = memberCommand('add', 'Add a member', {
   usage: 'NAME PEER-URL',
-  run: async (context, { args }) => {
-    const [name, url, ...others] = args
-    if (name === undefined || url === undefined || others.length > 0) {
-      throw failed('Provide a name and a single member peerURL')
-    }
+  operandsMessage: 'Provide a name and a single member peerURL',
+  run: async ({ members, deadline, context }, [name = '', url = '']) => {
     const wrong = checkPeerUrl(url)
-    return await withMembers(context, async ({ members }) => {
-      if (wrong !== undefined) throw failed(wrong)
-      const signal = totalDeadline(context)
-      const added = await members.add([url], { signal })
-      context.io.stdout.write(`Added member named ${name} with ID ${added.id} to cluster\n\n`)
-      const all = await members.list({ signal })
-      const cluster = all.flatMap((member) =>
-        member.peerUrls.map((peerUrl) => `${member.id === added.id ? name : member.name}=${peerUrl}`),
-      )
-      context.io.stdout.write(`ETCD_NAME="${name}"\n`)
-      context.io.stdout.write(`ETCD_INITIAL_CLUSTER="${cluster.join(',')}"\n`)
-      context.io.stdout.write('ETCD_INITIAL_CLUSTER_STATE="existing"\n')
-      return exitCode.done
-    })
+    if (wrong !== undefined) throw failed(wrong)
+    const options = deadline()
+    const added = await members.add([url], options)
+    context.io.stdout.write(`Added member named ${name} with ID ${added.id} to cluster\n\n`)
+    const cluster = (await members.list(options)).flatMap((member) =>
+      member.peerUrls.map((peerUrl) => `${member.id === added.id ? name : member.name}=${peerUrl}`),
+    )
+    return [`ETCD_NAME="${name}"`, `ETCD_INITIAL_CLUSTER="${cluster.join()}"`, 'ETCD_INITIAL_CLUSTER_STATE="existing"']
   },
 })
 
 /** Removes a member by its ID. A name is not accepted. */
-const memberRemove = command({
+const remove = memberCommand('remove', 'Remove a member', {
   usage: 'ID',
-  run: async (context, { args }) => {
-    const [id, ...others] = args
-    if (id === undefined || others.length > 0) throw failed('Provide a single member ID')
-    return await withMembers(context, async ({ members }) => {
-      const signal = totalDeadline(context)
-      const all = await members.list({ signal })
-      for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
-      if (!all.some((member) => member.id === id)) {
-        throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
-      }
-      await members.remove(id, { signal }).catch((error: unknown) => {
-        throw isV2ApiError(error)
-          ? failed(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
-          : error
-      })
-      context.io.stdout.write(`Removed member ${id} from cluster\n`)
-      return exitCode.done
+  operandsMessage: 'Provide a single member ID',
+  run: async ({ members, deadline, context }, [id = '']) => {
+    const options = deadline()
+    const all = await members.list(options)
+    for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
+    if (!all.some((member) => member.id === id))
+      throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
+    await members.remove(id, options).catch((error: unknown) => {
+      if (!isV2ApiError(error)) throw error
+      throw failed(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
     })
+    return [`Removed member ${id} from cluster`]
   },
 })
 
@@ -90,46 +80,14 @@ const nameHint = ({ name, id }: V2Member): string =>
   'For more details, read the documentation at ' +
   'https://github.com/coreos/etcd/blob/master/Documentation/runtime-configuration.md#remove-a-member\n\n'
 
-const memberUpdate = command({
+const update = memberCommand('update', 'Change the peer URLs of a member', {
   usage: 'ID PEER-URL[,PEER-URL]',
-  run: async (context, { args }) => {
-    const [id, urls, ...others] = args
-    if (id === undefined || urls === undefined || others.length > 0) {
-      throw failed(
-        'Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)',
-      )
-    }
-    return await withMembers(context, async ({ members }) => {
-      await members.update(id, urls.split(','), { signal: totalDeadline(context) })
-      context.io.stdout.write(`Updated member with ID ${id} in cluster\n`)
-      return exitCode.done
-    })
+  operandsMessage:
+    'Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)',
+  run: async ({ members, deadline }, [id = '', urls = '']) => {
+    await members.update(id, urls.split(','), deadline())
+    return [`Updated member with ID ${id} in cluster`]
   },
 })
 
-const withMembers = (context: Context, use: (api: V2Api) => Promise<number>): Promise<number> =>
-  withApi(context, async (api) => {
-    try {
-      return await use(api)
-    } catch (error) {
-      if (context.signal.aborted) throw error
-      return printPlainFailure(context, saidByServer(error))
-    }
-  })
-
-/** As in etcdctl, 404, 409, 410 and 5xx show the server's message, and any other status only its number. */
-function saidByServer(error: unknown): unknown {
-  if (!isV2ApiError(error) || error.failure.kind !== 'refused') return error
-  const { status } = error.failure.refusal
-  return [404, 409, 410].includes(status) || status >= 500 ? error : failed(`unexpected status code ${status}`)
-}
-
-export const member: CommandGroup<Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'list', summary: 'List the members', ...memberList },
-    { name: 'add', summary: 'Add a member', ...memberAdd },
-    { name: 'remove', summary: 'Remove a member', ...memberRemove },
-    { name: 'update', summary: 'Change the peer URLs of a member', ...memberUpdate },
-  ],
-}
+export const member: CommandGroup<Context> = { defaultSubcommand: 'help', subcommands: [list, add, remove, update] }

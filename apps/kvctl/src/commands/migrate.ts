@@ -1,15 +1,7 @@
 /** `migrate`: moves a cluster's state to another store, over the v2 or v3 API on either side. */
 
-import { booleanFlag, type FlagValues, repeatedFlag, stringFlag, variableName } from '@cluster/cli'
-import {
-  type CopyResult,
-  copyState,
-  createKeyspace,
-  defaultPrefix,
-  finishMigration,
-  type Migration,
-  switchStore,
-} from '@cluster/fleet'
+import { booleanFlag, type FlagValues, renderLines, repeatedFlag, stringFlag, variableName } from '@cluster/cli'
+import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
@@ -18,7 +10,7 @@ import { type Context, exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { parseLenientEndpoint } from '../endpoints.ts'
 import { badArgument, failed } from '../failure.ts'
-import { type Credentials, credentialsOf, tlsOf } from '../open-api.ts'
+import { type Credentials, credentialsOf, requestTimeoutOf, tlsOf } from '../open-api.ts'
 
 const migrateFlags = {
   switch: booleanFlag({ help: 'Copy for the last time, and hold all units where they are' }),
@@ -82,25 +74,18 @@ export const migrate = command({
     ].join('')
     const stores = `${same}${from} ${to}`
     if (flags.finish) return await finish(context, migration, flags.withoutMissing, stores)
-    const isLast = flags.switch
-    const copied = await (isLast ? switchStore : copyState)(migration, signal)
-    io.stdout.write(
-      `${sayCopied(copied)}\n${isLast ? saySwitch(from, to, same) : `next: kvctl migrate --switch ${stores}`}\n`,
-    )
+    const { entries, written, removed } = await (flags.switch ? switchStore : copyState)(migration, signal)
+    const afterSwitch = [
+      `daemons may be switched now, in any order: point fleetd and flanneld to ${to} and restart them`,
+      'until all are switched units keep running where they are, and none is placed or moved',
+      `next: kvctl migrate --finish ${stores}`,
+      `to go back instead: point them to ${from} again, then kvctl migrate --finish ${same}${to} ${from}`,
+    ]
+    io.stdout.write(`the same in both stores: ${entries} keys (${written} written now, ${removed} removed)\n`)
+    io.stdout.write(renderLines(flags.switch ? afterSwitch : [`next: kvctl migrate --switch ${stores}`]))
     return exitCode.done
   },
 })
-
-const sayCopied = ({ entries, written, removed }: CopyResult): string =>
-  `the same in both stores: ${entries} keys (${written} written now, ${removed} removed)`
-
-const saySwitch = (from: string, to: string, same: string): string =>
-  [
-    `daemons may be switched now, in any order: point fleetd and flanneld to ${to} and restart them`,
-    'until all are switched units keep running where they are, and none is placed or moved',
-    `next: kvctl migrate --finish ${same}${from} ${to}`,
-    `to go back instead: point them to ${from} again, then kvctl migrate --finish ${same}${to} ${from}`,
-  ].join('\n')
 
 async function finish(
   { io, signal }: Context,
@@ -143,7 +128,7 @@ function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags
 
 type Access = Credentials & { readonly tls: ClientTls }
 
-function connect({ globals, random, clock }: Context, words: string, access: Access): EtcdStore {
+function connect(context: Context, words: string, access: Access): EtcdStore {
   const [, api, list = ''] = /^(?:(v[23])\+)?(.*)$/s.exec(words) ?? []
   const endpoints = list.split(',').map((word) => {
     // Refuse credentials in a URL, because the URL is printed as part of the next command.
@@ -153,6 +138,6 @@ function connect({ globals, random, clock }: Context, words: string, access: Acc
     return endpoint.value
   })
   const open = api === 'v3' ? connectEtcd3 : api === 'v2' ? connectEtcd2 : connectEtcd
-  const requestTimeoutMs = Math.max(1, Math.ceil(globals.timeout))
-  return open({ endpoints, ...access, requestTimeoutMs, random, clock })
+  const { random, clock } = context
+  return open({ endpoints, ...access, requestTimeoutMs: requestTimeoutOf(context), random, clock })
 }

@@ -2,34 +2,22 @@
 
 import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'
-import { keyOf } from '../arguments.ts'
-import { exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { failed } from '../failure.ts'
+import { keyCommand } from '../key-command.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
-import { printEvent } from '../print-event.ts'
 
 const sortFlag = booleanFlag({ help: 'Sort by name' })
 const quorumFlag = booleanFlag({ short: 'q', help: 'Ask a majority of the members' })
 
 /** Prints a key's value. Fails for a directory. */
-export const get = command({
-  usage: 'KEY',
+export const get = keyCommand({
   examples: [{ line: 'kvctl get /greeting', about: 'One value' }],
   flags: { sort: sortFlag, quorum: quorumFlag },
-  argsMax: 1,
-  run: async (context, { flags, args }) => {
-    const key = keyOf(args)
-    return await withApi(context, async ({ keys }) => {
-      const event = await keys.get(key, {
-        isSorted: flags.sort,
-        isQuorum: flags.quorum,
-        signal: totalDeadline(context),
-      })
-      if (event.node.isDirectory) throw failed(`${event.node.key}: is a directory`)
-      printEvent(context, event)
-      return exitCode.done
-    })
+  send: async (keys, { key, flags, signal }) => {
+    const event = await keys.get(key, { isSorted: flags.sort, isQuorum: flags.quorum, signal })
+    if (event.node.isDirectory) throw failed(`${event.node.key}: is a directory`)
+    return event
   },
 })
 
@@ -46,16 +34,11 @@ export const ls = command({
   argsMax: 1,
   run: async (context, { flags, args }) =>
     await withApi(context, async ({ keys }) => {
-      const { node } = await keys.get(args[0] ?? '/', {
-        isSorted: flags.sort,
-        isRecursive: flags.recursive,
-        isQuorum: flags.quorum,
-        signal: totalDeadline(context),
-      })
+      const options = { isSorted: flags.sort, isRecursive: flags.recursive, isQuorum: flags.quorum }
+      const { node } = await keys.get(args[0] ?? '/', { ...options, signal: totalDeadline(context) })
       const mark = flags.p ? '/' : ''
       const listed = node.isDirectory ? depthFirst(node.nodes) : [node]
       context.io.stdout.write(listed.map(({ key, isDirectory }) => `${key}${isDirectory ? mark : ''}\n`).join(''))
-      return exitCode.done
     }),
 })
 

@@ -1,10 +1,11 @@
 /** `watch`: prints the next change of a key, or with `--forever` all changes until an interrupt or a closed pipe. */
+
 import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
-import { keyOf } from '../arguments.ts'
 import { exitCode } from '../command.ts'
 import { command } from '../define-command.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
+import { requireKey } from '../key-command.ts'
 import { withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
@@ -19,7 +20,7 @@ export const watch = command({
   },
   argsMax: 1,
   run: async (context, { flags, args }) => {
-    const key = keyOf(args)
+    const key = requireKey(args)
     const isRecursive = flags.recursive
     const follow = async (signal: AbortSignal, { keys }: V2Api): Promise<number> => {
       try {

@@ -1,20 +1,20 @@
 /** set, mk, update and their directory forms. */
 
-import { booleanFlag, type Invocation, stringFlag } from '@cluster/cli'
-import { keyOf, valueFrom } from '../arguments.ts'
-import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { booleanFlag, stringFlag } from '@cluster/cli'
 import { goIntegerFlag } from '../flags.ts'
-import { totalDeadline, withApi } from '../open-api.ts'
-import { printEvent } from '../print-event.ts'
+import { keyCommand } from '../key-command.ts'
 
 const ttlFlag = goIntegerFlag({ placeholder: 'SECONDS', help: 'Remove the key after this time (0 = never)' })
 
-/** Sets a value. `--swap-with-value` and `--swap-with-index` make it a compare-and-swap. */
-export const set = command({
+const takesValue = (name: string) => ({
   usage: 'KEY [VALUE]',
-  description:
-    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: set -- KEY --VALUE',
+  description: `Without VALUE, reads it from stdin.\nPut -- before a value that looks like a flag: ${name} -- KEY --VALUE`,
+  argsMax: 2,
+})
+
+/** Sets a value. `--swap-with-value` and `--swap-with-index` make it a compare-and-swap. */
+export const set = keyCommand({
+  ...takesValue('set'),
   examples: [
     { line: 'kvctl set /greeting hello', about: 'One value' },
     { line: 'kvctl set --ttl 60 /lock me', about: 'For one minute' },
@@ -25,96 +25,41 @@ export const set = command({
     swapWithValue: stringFlag({ placeholder: 'VALUE', help: 'Only if the key has this value now' }),
     swapWithIndex: goIntegerFlag({ help: 'Only if the key was last changed at this index' }),
   },
-  argsMax: 2,
-  run: async (context, { flags, args }) => {
-    const key = keyOf(args)
-    const value = await valueFrom(context, args)
-    return await withApi(context, async ({ keys }) => {
-      const event = await keys.set(key, value, {
-        ttlSeconds: flags.ttl,
-        prevValue: flags.swapWithValue,
-        prevIndex: flags.swapWithIndex,
-        signal: totalDeadline(context),
-      })
-      printEvent(context, event)
-      return exitCode.done
-    })
-  },
+  send: (keys, { key, value, flags: { ttl, swapWithValue, swapWithIndex }, signal }) =>
+    keys.set(key, value, { ttlSeconds: ttl, prevValue: swapWithValue, prevIndex: swapWithIndex, signal }),
 })
 
 /** Creates a key that must not exist yet, or with `--in-order` the next key of a queue. */
-export const mk = command({
-  usage: 'KEY [VALUE]',
-  description:
-    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: mk -- KEY --VALUE',
+export const mk = keyCommand({
+  ...takesValue('mk'),
   examples: [{ line: 'kvctl mk --ttl 60 /lock me', about: 'Take a lock that only one can have' }],
   flags: { inOrder: booleanFlag({ help: 'Create a key with an ascending name in the directory KEY' }), ttl: ttlFlag },
-  argsMax: 2,
-  run: async (context, { flags, args }) => {
-    const key = keyOf(args)
-    const value = await valueFrom(context, args)
-    return await withApi(context, async ({ keys }) => {
-      const options = { ttlSeconds: flags.ttl, signal: totalDeadline(context) }
-      const event = flags.inOrder
-        ? await keys.createInOrder(key, value, options)
-        : await keys.set(key, value, { ...options, prevExist: false })
-      printEvent(context, event)
-      return exitCode.done
-    })
-  },
+  send: (keys, { key, value, flags, signal }) =>
+    flags.inOrder
+      ? keys.createInOrder(key, value, { ttlSeconds: flags.ttl, signal })
+      : keys.set(key, value, { ttlSeconds: flags.ttl, prevExist: false, signal }),
 })
 
 /** Sets a key that must already exist. */
-export const update = command({
-  usage: 'KEY [VALUE]',
-  description:
-    'Without VALUE, reads it from stdin.\n' + 'Put -- before a value that looks like a flag: update -- KEY --VALUE',
+export const update = keyCommand({
+  ...takesValue('update'),
   flags: { ttl: ttlFlag },
-  argsMax: 2,
-  run: async (context, { flags, args }) => {
-    const key = keyOf(args)
-    const value = await valueFrom(context, args)
-    return await withApi(context, async ({ keys }) => {
-      const options = { ttlSeconds: flags.ttl, signal: totalDeadline(context) }
-      printEvent(context, await keys.set(key, value, { ...options, prevExist: true }))
-      return exitCode.done
-    })
-  },
+  send: (keys, { key, value, flags, signal }) =>
+    keys.set(key, value, { ttlSeconds: flags.ttl, prevExist: true, signal }),
 })
+
+const directoryCommand = (existence: { readonly prevExist?: boolean }) =>
+  keyCommand({
+    flags: { ttl: ttlFlag },
+    send: async (keys, { key, flags, signal }) =>
+      void (await keys.set(key, '', { ...existence, ttlSeconds: flags.ttl, isDirectory: true, signal })),
+  })
 
 /** Creates a directory that must not exist yet. */
-export const mkdir = command({
-  usage: 'KEY',
-  flags: { ttl: ttlFlag },
-  argsMax: 1,
-  run: (context, invocation) => writeDirectory(context, invocation, { prevExist: false }),
-})
+export const mkdir = directoryCommand({ prevExist: false })
 
 /** Creates a directory, or changes its TTL. */
-export const setdir = command({
-  usage: 'KEY',
-  flags: { ttl: ttlFlag },
-  argsMax: 1,
-  run: (context, invocation) => writeDirectory(context, invocation, {}),
-})
+export const setdir = directoryCommand({})
 
 /** Changes the TTL of an existing directory. */
-export const updatedir = command({
-  usage: 'KEY',
-  flags: { ttl: ttlFlag },
-  argsMax: 1,
-  run: (context, invocation) => writeDirectory(context, invocation, { prevExist: true }),
-})
-
-async function writeDirectory(
-  context: Context,
-  { flags, args }: Invocation<{ ttl: typeof ttlFlag }>,
-  existence: { readonly prevExist?: boolean },
-): Promise<number> {
-  const key = keyOf(args)
-  return await withApi(context, async ({ keys }) => {
-    const options = { ...existence, ttlSeconds: flags.ttl, signal: totalDeadline(context) }
-    await keys.set(key, '', { ...options, isDirectory: true })
-    return exitCode.done
-  })
-}
+export const updatedir = directoryCommand({ prevExist: true })

@@ -1,0 +1,66 @@
+/**
+ * The frame of the subcommands of `member`, `user`, `role` and `auth`. As in etcdctl, they print a failure as the
+ * server's bare message and exit with 1.
+ */
+
+import { type CommandDeclaration, type Flags, type FlagValues, renderLines } from '@cluster/cli'
+import type { V2Api } from '@cluster/kv-client'
+import type { Context } from './command.ts'
+import { command } from './define-command.ts'
+import { failed, printPlainFailure, refusalOf } from './failure.ts'
+import { totalDeadline, withApi } from './open-api.ts'
+
+/** A client, with the command's context. Each call of `deadline` starts `--total-timeout` anew. */
+type Session = V2Api & { readonly context: Context; readonly deadline: () => { readonly signal: AbortSignal } }
+
+export type AdminDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
+  /** Checks the flags before the operands are checked. @throws KvctlError */
+  readonly validate?: (flags: FlagValues<F>) => unknown
+  /** The message if the number of operands is not that of the words in `usage`. */
+  readonly operandsMessage?: string
+  /** Returns the lines to print. */
+  readonly run: (session: Session, args: readonly string[], flags: FlagValues<F>) => Promise<readonly string[]>
+}
+
+/** Declares a subcommand that checks its arguments before it connects. */
+export const adminCommand = <F extends Flags = Record<never, never>>(
+  name: string,
+  summary: string,
+  { validate, operandsMessage = 'No arguments accepted', run, ...declaration }: AdminDeclaration<F>,
+) => ({
+  name,
+  summary,
+  ...command<F>({
+    ...declaration,
+    run: async (context, { args, flags }) => {
+      validate?.(flags)
+      if (args.length !== (declaration.usage?.split(' ').length ?? 0)) throw failed(operandsMessage)
+      return await withPlainFailures(context, (session) => run(session, args, flags))
+    },
+  }),
+})
+
+/** Like `withApi`, but prints the lines that `use` returns, or its failure. */
+export async function withPlainFailures(
+  context: Context,
+  use: (session: Session) => Promise<readonly string[]>,
+): Promise<number> {
+  let failure: number | undefined
+  const exit = await withApi(context, async (api) => {
+    try {
+      const lines = await use({ ...api, context, deadline: () => ({ signal: totalDeadline(context) }) })
+      context.io.stdout.write(renderLines(lines))
+    } catch (error) {
+      if (context.signal.aborted) throw error
+      failure = printPlainFailure(context, error)
+    }
+  })
+  return failure ?? exit
+}
+
+/** Whether a lookup succeeds. Any refusal counts as "no": the request that follows will report it. */
+export const resourceExists = (lookup: Promise<unknown>): Promise<boolean> =>
+  lookup.then(
+    () => true,
+    (error: unknown) => (refusalOf(error) === undefined ? Promise.reject(error) : false),
+  )
