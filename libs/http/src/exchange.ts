@@ -51,6 +51,8 @@ export interface Exchange {
    * may still respond, and otherwise the connection is closed. Without a callback, the handler responds as usual.
    */
   onGone(callback: () => void): void
+  /** Whether the client has disconnected or half-closed. Unlike `onGone`, reading it leaves the connection open. */
+  readonly isGone: boolean
 }
 
 export interface ResponseStream {

@@ -733,6 +733,10 @@ class FastExchange implements Exchange, ResponseStream {
     if (this.#state === 'streaming') this.#connection.destroy()
   }
 
+  get isGone(): boolean {
+    return this.#state === 'gone' || this.#connection.isHalfClosed
+  }
+
   onGone(callback: () => void): void {
     if (this.#state === 'done') return
     if (this.#state === 'gone') {

@@ -32,6 +32,8 @@ class BenchExchange implements Exchange {
     throw new Error('no stream is expected here')
   }
 
+  readonly isGone = false
+
   onGone(): void {}
 }
 

@@ -226,20 +226,21 @@ function createKeyAccess(replica: EmbeddedKvOptions['replica']) {
   /** Proposes a command. `found` is read in the same turn in which the command is applied. */
   const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
     new Promise((resolve, reject) => {
-      const onAbort = (): void => reject(aborted())
-      signal?.addEventListener('abort', onAbort, { once: true })
-      replica.propose(command, (settled) => {
-        signal?.removeEventListener('abort', onAbort)
-        if (settled.kind === 'failed') return reject(failedWith(settled.failure))
-        const { outcome } = settled
-        if (outcome.kind === 'changed') return resolve(outcome)
-        try {
-          assert(outcome.kind === 'refused', 'a write changes something or is refused')
-          resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
-        } catch (error) {
-          reject(error)
-        }
-      })
+      replica.propose(
+        command,
+        (settled) => {
+          if (settled.kind === 'failed') return reject(failedWith(settled.failure))
+          const { outcome } = settled
+          if (outcome.kind === 'changed') return resolve(outcome)
+          try {
+            assert(outcome.kind === 'refused', 'a write changes something or is refused')
+            resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
+          } catch (error) {
+            reject(error)
+          }
+        },
+        signal,
+      )
     })
 
   return { find, readEntry, propose }
@@ -453,6 +454,8 @@ function failedWith(failure: ProposalFailure): KvError {
     case 'timeout-leader-lost':
     case 'timeout-connection-lost':
       return new KvError('kv/timeout', 'the log did not take the write in time; it may still do so')
+    case 'aborted':
+      return aborted()
     case 'stopped':
       return new KvError('kv/timeout', 'the store ended before the write was answered; it may have been written')
     case 'no-space':

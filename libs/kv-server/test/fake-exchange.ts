@@ -39,6 +39,7 @@ export class FakeExchange implements Exchange {
   readonly sentBytes: Uint8Array[] = []
   isEnded = false
   isAborted = false
+  isGone = false
   /** The client reads nothing: each write says so. */
   isStalled = false
 
@@ -100,6 +101,7 @@ export class FakeExchange implements Exchange {
 
   /** The client goes away. */
   leave(): void {
+    this.isGone = true
     for (const callback of this.#goneCallbacks.splice(0)) callback()
   }
 

@@ -2,6 +2,7 @@
 import type { Command } from '@cluster/kv-store/v2'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
+  type Caller,
   createLocalPipeline,
   fullSnapshotLimits,
   type Peers,
@@ -125,8 +126,8 @@ export function openLocalReplica({
   })
 }
 
-export const propose = (replica: RunningReplica, command: Command): Promise<Settled> =>
-  new Promise((resolve) => replica.propose(command, resolve))
+export const propose = (replica: RunningReplica, command: Command, caller?: Caller): Promise<Settled> =>
+  new Promise((resolve) => replica.propose(command, resolve, caller))
 
 export const set = (key: string, value: string, deadlineMs?: number): Command => ({
   kind: 'set',

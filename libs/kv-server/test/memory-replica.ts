@@ -72,12 +72,14 @@ export function createMemoryReplica({
     nowMs: () => clock.nowMs,
     clockOffsetMs: () => 0,
     majorityClockOffsetMs: () => 0,
-    propose: (command, settle) => {
+    propose: (command, settle, caller) => {
       if (keepsProposed) proposed.push(command)
       const { failure, held } = replica
       if (failure !== undefined) return settle({ kind: 'failed', failure })
       if (held !== undefined) {
         held.push(() => settle(apply(command)))
+        if (caller instanceof AbortSignal)
+          caller.addEventListener('abort', () => settle({ kind: 'failed', failure: 'aborted' }))
         return
       }
       settle(apply(command))

@@ -44,6 +44,7 @@ const hints: Readonly<Record<ProposalFailure, string>> = {
   timeout: mayBeApplied,
   'timeout-leader-lost': mayBeApplied,
   'timeout-connection-lost': mayBeApplied,
+  aborted: 'it is not sent again, but may still be applied if a leader had it already',
   stopped: 'this member has ended; ask another one whether it was applied',
   'no-space': 'nothing was written: make room on the disk',
   'too-many': 'nothing was written: wait for earlier commands, then try again',

@@ -67,8 +67,11 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
 
 /** A running member. A call that times out or is refused rejects with `NotCommitted`. */
 export interface Replica<Command, Outcome> extends AsyncDisposable {
-  /** Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. */
-  readonly propose: (command: Command) => Promise<Outcome>
+  /**
+   * Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. When `signal`
+   * fires, the call rejects with the failure `aborted`, and the command is no longer sent to a leader.
+   */
+  readonly propose: (command: Command, options?: { readonly signal?: AbortSignal | undefined }) => Promise<Outcome>
   /**
    * Resolves when this member has applied everything that any member had acknowledged before the call. Call it before a
    * linearizable read. It uses Raft's ReadIndex and writes nothing.
@@ -118,8 +121,8 @@ export async function openReplica<Command, Outcome>(
     throw error
   }
   return {
-    propose: async (command) => {
-      const result = await commit(running, envelopeOf(command, codec))
+    propose: async (command, { signal } = {}) => {
+      const result = await commit(running, envelopeOf(command, codec), signal)
       assert(result !== undefined, 'a command has an outcome')
       return result.outcome
     },
@@ -213,10 +216,18 @@ function envelopeOf<Command>(command: Command, codec: Codec<Command>): Envelope 
   }
 }
 
-const commit = <Outcome>(running: RunningReplica<Envelope, Outcome>, envelope: Envelope): Promise<Outcome> =>
+const commit = <Outcome>(
+  running: RunningReplica<Envelope, Outcome>,
+  envelope: Envelope,
+  signal?: AbortSignal,
+): Promise<Outcome> =>
   new Promise((resolve, reject) => {
-    running.propose(envelope, (settled) => {
-      if (settled.kind === 'applied') resolve(settled.outcome)
-      else reject(new NotCommitted('a command', settled.failure))
-    })
+    running.propose(
+      envelope,
+      (settled) => {
+        if (settled.kind === 'applied') resolve(settled.outcome)
+        else reject(new NotCommitted('a command', settled.failure))
+      },
+      signal,
+    )
   })

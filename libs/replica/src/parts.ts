@@ -15,6 +15,7 @@ export { encodeFounders, type Founder } from './founding.ts'
 export { newLogIncarnation } from './incarnation.ts'
 export type { LoggedChange, MembershipChange, MembershipStore } from './member-changes.ts'
 export type {
+  Caller,
   ProposalFailure,
   ReplicaPort,
   ReplicaStatus,

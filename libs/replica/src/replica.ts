@@ -3,7 +3,7 @@
 import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
 
-/** The result of a proposal. One that timed out or was stopped may still be applied, if it had reached a leader. */
+/** The result of a proposal. One that timed out, was stopped or was aborted may still be applied, if it had reached a leader. */
 export type Settled<Outcome> =
   | { readonly kind: 'applied'; readonly outcome: Outcome; readonly index: number; readonly term: number }
   | { readonly kind: 'failed'; readonly failure: ProposalFailure }
@@ -14,6 +14,8 @@ export type ProposalFailure =
   | 'timeout-leader-lost'
   | 'timeout-connection-lost'
   | 'stopped'
+  /** The caller has gone: see `Caller`. */
+  | 'aborted'
   /** The disk has no room left: nothing was written. */
   | 'no-space'
   /** Too many proposals are pending already. */
@@ -45,6 +47,12 @@ export type ReplicaStatus = {
 /** Gets undefined if the read may proceed. */
 export type ReadCallback = (failure: ProposalFailure | undefined) => void
 
+/**
+ * Tells whether the caller of a proposal still waits. Once it has gone, the proposal is no longer sent to a leader. A signal
+ * takes effect at once. `isGone` is polled ten times a second, so it costs nothing for a proposal that commits quickly.
+ */
+export type Caller = AbortSignal | { readonly isGone: boolean }
+
 export type ChangeOptions = {
   /** Removes a member even if the remaining members that answer are no majority. */
   readonly isForced?: boolean | undefined
@@ -67,7 +75,7 @@ export interface ReplicaPort<Command, Outcome> {
   /** The `clockOffsetMs` that matches the wall clocks of a majority. Undefined if too few voters answer, or agree. */
   majorityClockOffsetMs(): number | undefined
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void): void
+  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void
   /**
    * Calls back exactly once, when this member has applied every command that was committed before the call. A read of the
    * state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.

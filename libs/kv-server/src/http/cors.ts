@@ -65,6 +65,10 @@ class CorsExchange implements Exchange {
     return this.#exchange.stream(status, this.#head + head)
   }
 
+  get isGone(): boolean {
+    return this.#exchange.isGone
+  }
+
   onGone(callback: () => void): void {
     this.#exchange.onGone(callback)
   }

@@ -1,11 +1,12 @@
 /** Runs a client's command linearizably: a write through the log, a quorum read by Raft's ReadIndex. */
 import type { Command } from '@cluster/kv-store/v2'
+import type { Caller } from '@cluster/replica/parts'
 import type { Replica, Settled } from './replica.ts'
 
 /** Calls back exactly once, in the same turn in which the outcome was computed. */
-export function submit(replica: Replica, command: Command, settle: (settled: Settled) => void): void {
+export function submit(replica: Replica, command: Command, settle: (settled: Settled) => void, caller?: Caller): void {
   if (command.kind !== 'get') {
-    replica.propose(command, settle)
+    replica.propose(command, settle, caller)
     return
   }
   replica.readIndex((failure) => {

@@ -56,6 +56,8 @@ export function causeOfFailure(failure: ProposalFailure): string {
       return 'etcdserver: request timed out, possibly due to previous leader failure'
     case 'timeout-connection-lost':
       return 'etcdserver: request timed out, possibly due to connection lost'
+    case 'aborted':
+      return 'etcdserver: request cancelled'
     case 'stopped':
       return 'etcdserver: server stopped'
     // The texts below are from etcd 3, because 2.3 has no such limits. The code stays 300, which clients retry or

@@ -112,7 +112,7 @@ export function createKeys({ replica, authorizer, gate, timers, events }: KeysOp
   ): void => {
     if (request.kind === 'read') read(exchange, path, request)
     else if (request.kind === 'watch') watch(exchange, key, path, request)
-    else submit(replica, request.command, (settled) => settle(exchange, settled, path, request))
+    else submit(replica, request.command, (settled) => settle(exchange, settled, path, request), exchange)
   }
 
   return (exchange, key, query) => {

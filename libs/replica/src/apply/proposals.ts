@@ -1,26 +1,28 @@
 /**
  * Encodes commands into the ring to the consensus thread, in order, and routes each result to its caller. Commands
- * queue here while the ring is full, and fail when they time out.
+ * queue here while the ring is full, and are withdrawn when they time out or their caller has gone.
  */
 import { assert, describeError, type Logger } from '@cluster/prelude'
 import { entryDataHeadBytes, writeEntryDataHead } from '../entry.ts'
-import type { ProposalFailure, Settled } from '../replica.ts'
+import type { Caller, ProposalFailure, Settled } from '../replica.ts'
 import type { InPlaceCodec } from '../state-machine.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import { recordKind } from '../threads/records.ts'
+import { withdrawnFlagCount } from '../threads/withdrawn-proposals.ts'
 import type { Timers } from '../timers.ts'
+import { StallDetector } from './stall-detector.ts'
 import { type Waiter, Waiters } from './waiters.ts'
 
 /** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
 export type WaitingLimits = {
-  /** A power of two. */
+  /** A power of two, at most 65,536. */
   readonly waitingWritesMax: number
   readonly waitingBytesMax: number
 }
 
 export type ProposalsOptions<Command> = {
   readonly limits: WaitingLimits
-  readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin' | 'withdrawBefore'>
+  readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin' | 'withdrawBefore' | 'withdrawn'>
   readonly codec: InPlaceCodec<Command>
   readonly timers: Timers
   readonly log: Logger
@@ -30,14 +32,16 @@ export type ProposalsOptions<Command> = {
   readonly entryBytesMax: number
   /** How long a proposal waits for its commit before it fails. */
   readonly timeoutMs: number
-  /** Called twice a second while a proposal has waited for more than `slowSeconds`. */
+  /** Called repeatedly while a proposal has waited for more than `slowSeconds`. */
   readonly onSlow: () => void
   /** Called for each proposal that is refused before it reaches the log. */
   readonly onFailed: (failure: ProposalFailure) => void
 }
 
 export const slowSeconds = 1
-const sweepMs = 500
+const sweepMs = 100
+/** After a stall, proposals wait this long, so that the sockets can report which clients have hung up meanwhile. */
+const holdMs = 20
 
 export class Proposals<Command, Outcome> {
   readonly #options: ProposalsOptions<Command>
@@ -45,9 +49,12 @@ export class Proposals<Command, Outcome> {
   /** The number of the first proposal that is not in the ring yet. */
   #unwritten = 0
   #writtenBytes = 0
+  readonly #stalls = new StallDetector()
+  #isHolding = false
   #cancelSweep: (() => void) | undefined
 
   constructor(options: ProposalsOptions<Command>) {
+    assert(options.limits.waitingWritesMax <= withdrawnFlagCount, 'each pending proposal has its own flag')
     this.#options = options
     this.#waiters = new Waiters(options.limits.waitingWritesMax, options.limits.waitingBytesMax, (error) =>
       options.log.error('a caller failed on the result of its write', {
@@ -62,16 +69,22 @@ export class Proposals<Command, Outcome> {
   }
 
   /** Queues a command. The caller must call `publish` in this event loop turn or the next. */
-  add(command: Command, settle: (settled: Settled<Outcome>) => void): void {
-    if (this.#waiters.isFull) {
-      this.refuse(settle, 'too-many')
+  add(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
+    const isSignal = caller !== undefined && 'aborted' in caller
+    if (this.#waiters.isFull || (isSignal && caller.aborted)) {
+      this.refuse(settle, this.#waiters.isFull ? 'too-many' : 'aborted')
       return
     }
     const number = this.#waiters.nextNumber
-    const { codec, nowMs } = this.#options
-    this.#waiters.add({ command, timeMs: nowMs(), valueBytes: codec.heldBytesOf(command), settle })
+    const { codec, nowMs, pipeline } = this.#options
+    const polled = isSignal ? undefined : caller
+    const waiter = { command, timeMs: nowMs(), valueBytes: codec.heldBytesOf(command), caller: polled, settle }
+    this.#waiters.add(waiter)
+    pipeline.withdrawn.clear(number)
+    if (isSignal) this.#withdrawOnAbort(number, waiter, caller)
+    if (polled !== undefined && !this.#isHolding && this.#stalls.hasJustStalled(waiter.timeMs)) this.#hold()
     // To keep the order, a proposal is not written while an older one waits for space in the ring.
-    if (this.#unwritten === number) this.#writeNext()
+    if (this.#unwritten === number && !this.#isHolding) this.#writeNext()
     if (this.#cancelSweep === undefined) this.#sweepLater()
   }
 
@@ -84,7 +97,7 @@ export class Proposals<Command, Outcome> {
   /** Writes the proposals that did not fit into the ring earlier. */
   writeWaiting(): void {
     const { sender } = this.#options.pipeline
-    if (sender.isBusy && !sender.resume()) return
+    if ((sender.isBusy && !sender.resume()) || this.#isHolding) return
     while (this.#unwritten !== this.#waiters.nextNumber && this.#writeNext()) {
       // The loop condition does the writing.
     }
@@ -107,6 +120,16 @@ export class Proposals<Command, Outcome> {
     this.#waiters.tell(this.#waiters.take(number), { kind: 'failed', failure: 'timeout-leader-lost' })
   }
 
+  /** Fails a withdrawn proposal, which the consensus thread has dropped. */
+  dropWithdrawn(number: number): void {
+    this.#waiters.withdraw(number, 'aborted')
+  }
+
+  /** Call it once a second. */
+  tick(): void {
+    this.#stalls.tick(this.#options.nowMs())
+  }
+
   /** Answers a waiter, unless it has been answered already. */
   tell(waiter: Waiter<Command, Outcome>, settled: Settled<Outcome>): void {
     this.#waiters.tell(waiter, settled)
@@ -123,7 +146,40 @@ export class Proposals<Command, Outcome> {
   end(): void {
     this.#cancelSweep?.()
     this.#options.pipeline.withdrawBefore(this.#waiters.nextNumber)
+    this.#unwritten = this.#waiters.nextNumber
     this.#waiters.failAll('stopped')
+  }
+
+  /** Withdraws the proposal when the signal fires, and only then tells the caller. */
+  #withdrawOnAbort(number: number, waiter: Waiter<Command, Outcome>, signal: AbortSignal): void {
+    const { settle } = waiter
+    const onAbort = (): void => {
+      this.#options.pipeline.withdrawn.add(number)
+      this.tell(waiter, { kind: 'failed', failure: 'aborted' })
+    }
+    signal.addEventListener('abort', onAbort, { once: true })
+    waiter.settle = (settled) => {
+      signal.removeEventListener('abort', onAbort)
+      settle?.(settled)
+    }
+  }
+
+  /** The caller is not told yet: a client that has only half-closed gets its answer if the leader has the proposal. */
+  #withdrawGone(madeUntilMs: number): void {
+    this.#waiters.forEachGone(madeUntilMs, (number) => this.#options.pipeline.withdrawn.add(number))
+  }
+
+  /** A request that waited in a socket during a stall looks new, and its client's FIN is read one turn later. */
+  #hold(): void {
+    const { timers } = this.#options
+    const release = (): void => {
+      this.#isHolding = false
+      this.#withdrawGone(Number.POSITIVE_INFINITY)
+      this.writeWaiting()
+      this.publish()
+    }
+    this.#isHolding = true
+    timers.after(holdMs, () => timers.nextTurn(() => timers.nextTurn(release)))
   }
 
   /** Writes the next proposal into the ring, or fails it if it cannot be encoded. Returns false if the ring is full. */
@@ -179,6 +235,8 @@ export class Proposals<Command, Outcome> {
       // In this order: once a caller knows of the timeout, its proposal must not be forwarded.
       pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
       this.#waiters.expire(cutoffMs)
+      // A proposal that is only a moment old is spared, or clients that half-close would fail in a healthy cluster.
+      this.#withdrawGone(nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return
       if (nowMs() - oldestTimeMs > slowSeconds * 1000) onSlow()

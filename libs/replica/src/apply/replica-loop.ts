@@ -7,7 +7,7 @@ import type { MemberId, Role } from '@cluster/raft'
 import { exclusionError } from '../errors.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockFindings } from '../problems.ts'
-import type { ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
+import type { Caller, ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
 import type { ConsensusToApply, LogPosition, Opened, RecoveryRequest } from '../threads/messages.ts'
 import { recordKind } from '../threads/records.ts'
 import { type Components, createComponents } from './components.ts'
@@ -153,12 +153,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#parts.skews.majorityMs
   }
 
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void): void {
+  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
     const { proposals, health } = this.#parts
     if (this.#state !== 'serving') proposals.refuse(settle, 'stopped')
     else if (!health.hasRoom() && this.#options.machine.takesRoom?.(command) !== false)
       proposals.refuse(settle, 'no-space')
-    else this.#submit(command, settle)
+    else this.#submit(command, settle, caller)
   }
 
   readIndex(settle: ReadCallback): void {
@@ -199,12 +199,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     await pipeline.end()
   }
 
-  #submit(command: Command, settle: (settled: Settled<Outcome>) => void): void {
+  #submit(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
     if (this.#state === 'failed') {
       this.#parts.proposals.refuse(settle, 'stopped')
       return
     }
-    this.#parts.proposals.add(command, settle)
+    this.#parts.proposals.add(command, settle, caller)
     this.#scheduleTurn()
   }
 
@@ -327,6 +327,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       case 'abandoned':
         proposals.giveUp(message.number)
         return
+      case 'withdrawn':
+        proposals.dropWithdrawn(message.number)
+        return
       case 'install':
         this.#restore(message.snapshot)
         return
@@ -445,6 +448,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     })
     if (this.#state === 'serving') {
       membership.publish()
+      proposals.tick()
       timeExchange.ask()
       this.#shareTime()
       health.problems.note(clockFindings(skews, this.clockOffsetMs(), clockReset?.hint))

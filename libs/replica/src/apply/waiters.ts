@@ -10,6 +10,8 @@ export type Waiter<Command, Outcome> = {
   readonly timeMs: number
   /** The memory that the command holds. */
   readonly valueBytes: number
+  /** Set if the caller is polled: see `Caller`. */
+  readonly caller?: { readonly isGone: boolean } | undefined
   /** Undefined once the caller has been answered. After a timeout the command may still be applied. */
   settle: ((settled: Settled<Outcome>) => void) | undefined
 }
@@ -68,7 +70,7 @@ export class Waiters<Command, Outcome> {
     return waiter
   }
 
-  /** Fails a proposal that never reached the log, at any position in the queue. */
+  /** Fails a proposal that is no longer tracked, at any position in the queue. */
   withdraw(number: number, failure: ProposalFailure): void {
     const waiter = this.#clear(number)
     this.#passGaps()
@@ -125,6 +127,13 @@ export class Waiters<Command, Outcome> {
     const end = this.firstAfter(timeMs)
     for (let number = this.#oldest; number !== end; number = (number + 1) >>> 0)
       this.tell(this.at(number), { kind: 'failed', failure: 'timeout' })
+  }
+
+  /** Calls back with the number of each proposal that was made up to `timeMs`, and whose polled caller has gone. */
+  forEachGone(timeMs: number, each: (number: number) => void): void {
+    const end = this.firstAfter(timeMs)
+    for (let number = this.#oldest; number !== end; number = (number + 1) >>> 0)
+      if (this.at(number)?.caller?.isGone) each(number)
   }
 
   /** Fails and removes all pending proposals. */

@@ -13,6 +13,7 @@ import { controlWord, type PipelineMemory } from '../threads/pipeline-memory.ts'
 import { MessageReceiver } from '../threads/records.ts'
 import { RingReader, RingWriter } from '../threads/ring.ts'
 import type { Wake } from '../threads/wake.ts'
+import { WithdrawnProposals } from '../threads/withdrawn-proposals.ts'
 import type { Peers } from '../transport/peers.ts'
 import { LogWriter } from './log-writer.ts'
 import { RaftDriver } from './raft-driver.ts'
@@ -74,6 +75,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       toApply,
       log,
       peers,
+      withdrawn: new WithdrawnProposals(memory.withdrawn),
       failedBefore: () => Atomics.load(control, controlWord.failedBefore),
     }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })

@@ -11,10 +11,11 @@ function proposal(number: number, timeMs = 0): Uint8Array {
 
 function open({ isTermSettled = true } = {}) {
   const { leader, follower, term } = createTestCluster()
-  const callers = { failedBefore: 0 }
+  const callers = { failedBefore: 0, withdrawn: new Set<number>() }
   const options = {
     origin: 7,
     failedBefore: () => callers.failedBefore,
+    withdrawn: callers.withdrawn,
     appliedTerm: isTermSettled ? term : term - 1,
     isAlone: () => false,
   }
@@ -74,6 +75,35 @@ it('never forwards a proposal again after its caller was told of a timeout, and 
   deliver()
   expect(follower.sent).toMatchObject([{ oldest: 1, first: 1, data: [proposal(1)] }])
   expect([follower.notified, appended()]).toEqual([[{ type: 'abandoned', number: 0 }], 1])
+})
+
+it('skips a withdrawn proposal that was never sent, and sends the others at once', () => {
+  const { callers, follower, atFollower, deliver, appended } = open()
+  for (const number of [0, 1, 2]) atFollower.add(proposal(number))
+  callers.withdrawn.add(1)
+  atFollower.flush()
+  deliver()
+  expect(follower.sent).toMatchObject([{ first: 0, data: [proposal(0), proposal(2)] }])
+  expect([follower.notified, appended()]).toEqual([[{ type: 'withdrawn', number: 1 }], 2])
+})
+
+it.each([
+  ['was lost', 2],
+  ['reached the leader', 3],
+])('never repeats a withdrawn proposal whose first copy %s, and appends the others once', (_, count) => {
+  const { callers, follower, atFollower, deliver, appended } = open()
+  for (const number of [0, 1, 2]) atFollower.add(proposal(number))
+  atFollower.flush()
+  if (count === 3) deliver()
+  follower.sent.length = 0
+  callers.withdrawn.add(1)
+  follower.tick(atFollower, 20)
+  atFollower.flush()
+  atFollower.settle(proposal(0))
+  atFollower.flush()
+  deliver()
+  expect(follower.sent).toMatchObject([{ data: [proposal(0)] }, { oldest: 2, first: 2, data: [proposal(2)] }])
+  expect(appended()).toBe(count)
 })
 
 it.each([

@@ -5,6 +5,7 @@
  */
 import type { MemberId } from '@cluster/raft'
 import { proposalNumberOf, proposalTimeOf } from '../entry.ts'
+import type { WithdrawnProposals } from '../threads/withdrawn-proposals.ts'
 import { Blocks } from './blocks.ts'
 import type { ConsensusContext } from './context.ts'
 import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
@@ -17,6 +18,7 @@ export type ForwardingOptions = {
   readonly isAlone: () => boolean
   /** The callers of local proposals before this number (modulo 2^32) no longer wait. */
   readonly failedBefore: () => number
+  readonly withdrawn: Pick<WithdrawnProposals, 'has'>
 }
 
 /** A follower forwards its pending proposals again if none was committed for this many ticks. */
@@ -106,7 +108,7 @@ export class Forwarding {
   noteCommittedTerm(term: number): void {
     if (term <= this.#settledTerm) return
     this.#settledTerm = term
-    this.#pending.rewind()
+    this.#pending.startTerm()
   }
 
   /** Returns true if this committed command is the oldest pending proposal, which is then removed. */
@@ -141,10 +143,21 @@ export class Forwarding {
     return this.#context.monotonicMs() + this.#expiry.offsetMs - ageMsMax
   }
 
+  /** The next proposal to send. Withdrawn ones are dropped; one that cannot be dropped yet holds back those behind it. */
+  #next(): Uint8Array | undefined {
+    for (let data = this.#pending.next; data !== undefined; data = this.#pending.next) {
+      const number = proposalNumberOf(data)
+      if (!this.#options.withdrawn.has(number)) return data
+      if (!this.#pending.dropNext()) break
+      this.#context.notify({ type: 'withdrawn', number })
+    }
+    return undefined
+  }
+
   #append(): void {
     const pending = this.#pending
     const isAlone = this.#options.isAlone()
-    for (let data = pending.next; data !== undefined; data = pending.next) {
+    for (let data = this.#next(); data !== undefined; data = this.#next()) {
       if (!isAlone && this.#appendedBytes - this.#flushedBytes >= unflushedBytesMax) return
       if (this.#context.raft.propose(data).kind !== 'appended') return
       this.#appendedBytes += data.length
@@ -157,7 +170,7 @@ export class Forwarding {
     const { origin } = this.#options
     const ageMsMax = this.#expiry?.ageMsMax
     const pending = this.#pending
-    const sendable = (): Uint8Array | undefined => (pending.inflightBytes < inflightBytesMax ? pending.next : undefined)
+    const sendable = (): Uint8Array | undefined => (pending.inflightBytes < inflightBytesMax ? this.#next() : undefined)
     while (sendable() !== undefined) {
       const { oldest, firstUnsent: first } = pending
       const data: Uint8Array[] = []
@@ -165,7 +178,8 @@ export class Forwarding {
         data.push(next)
         pending.markSent()
       }
-      send({ type: 'proposals', from: raft.id, to: leader, term, origin, oldest, first, ageMsMax, data })
+      if (data.length > 0)
+        send({ type: 'proposals', from: raft.id, to: leader, term, origin, oldest, first, ageMsMax, data })
     }
   }
 }

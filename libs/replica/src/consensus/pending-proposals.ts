@@ -29,6 +29,8 @@ export class PendingProposals {
   #unsentAt = 0
   /** The sequence number of `#waiting[0]`. */
   #start = 0
+  /** No leader can have a proposal with this sequence number or a later one. */
+  #neverSent = 0
   #inflightBytes = 0
 
   /** The size of the proposals that were sent in this term and are not committed yet. */
@@ -64,6 +66,26 @@ export class PendingProposals {
   markSent(): void {
     this.#inflightBytes += this.next?.length ?? 0
     this.#unsentAt += 1
+    this.#neverSent = Math.max(this.#neverSent, this.firstUnsent)
+  }
+
+  /**
+   * Removes `next` without sending it. Returns false if it must stay until it is the oldest proposal: the leader may know
+   * its sequence number, so the ones behind it cannot be renumbered.
+   */
+  dropNext(): boolean {
+    const { next } = this
+    if (next === undefined) return false
+    if (this.#unsentAt === this.#oldestAt) this.#removeOldest(next)
+    else if (this.firstUnsent >= this.#neverSent) this.#waiting.splice(this.#unsentAt, 1)
+    else return false
+    return true
+  }
+
+  /** Marks all proposals as never sent. Call it when a new term has decided the fate of those that were sent before. */
+  startTerm(): void {
+    this.rewind()
+    this.#neverSent = this.oldest
   }
 
   /** Marks all proposals as unsent, because they may have been lost. */

@@ -9,7 +9,7 @@ import { CommitBatching } from './commit-batching.ts'
 import { CommitFeed } from './commit-feed.ts'
 import type { ConsensusContext } from './context.ts'
 import { ExclusionClaims, unverifiedRemoval } from './exclusion-claims.ts'
-import { Forwarding } from './forwarding.ts'
+import { Forwarding, type ForwardingOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { Membership } from './membership.ts'
@@ -31,6 +31,7 @@ export type RaftDriverOptions = {
   readonly origin: number
   /** As in `ForwardingOptions`. */
   readonly failedBefore: () => number
+  readonly withdrawn: ForwardingOptions['withdrawn']
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
@@ -78,6 +79,7 @@ export class RaftDriver {
     const forwarding = new Forwarding(context, {
       origin,
       failedBefore,
+      withdrawn: options.withdrawn,
       appliedTerm: applied.term,
       isAlone: () => membership.isAlone,
     })

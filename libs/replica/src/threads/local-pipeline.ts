@@ -22,6 +22,7 @@ import {
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { Wake } from './wake.ts'
+import { WithdrawnProposals } from './withdrawn-proposals.ts'
 
 /** Runs a callback in a later turn, and returns a function that cancels it. */
 export type Schedule = (callback: () => void, afterMs: number) => () => void
@@ -135,6 +136,7 @@ export function createLocalPipeline({
       return Atomics.load(control, controlWord.hasRoom) === 1
     },
     withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
+    withdrawn: new WithdrawnProposals(memory.withdrawn),
     takeFlushes: createFlushReader(memory),
     expectEnd: () => undefined,
     whenWork: (callback) => {

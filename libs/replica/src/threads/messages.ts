@@ -64,6 +64,8 @@ export type ConsensusToApply =
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   /** Local proposals up to this number are no longer tracked. Any that still commit arrive as ordinary entries. */
   | { readonly type: 'abandoned'; readonly number: number }
+  /** The same for one proposal, whose caller has gone. */
+  | { readonly type: 'withdrawn'; readonly number: number }
   /** The leader's snapshot replaces the state. */
   | { readonly type: 'install'; readonly snapshot: LogPosition }
 

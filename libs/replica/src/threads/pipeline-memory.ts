@@ -3,6 +3,7 @@
  */
 import { createRingMemory, type RingMemory } from './ring.ts'
 import { createWakeMemory } from './wake.ts'
+import { withdrawnFlagCount } from './withdrawn-proposals.ts'
 
 /** The ring sizes, each a power of two. Proposals that do not fit wait in the apply thread. */
 export type PipelineSizes = {
@@ -36,6 +37,8 @@ export type PipelineMemory = {
   /** See `controlWord`. */
   readonly control: SharedArrayBuffer
   readonly flushes: SharedArrayBuffer
+  /** See `WithdrawnProposals`. */
+  readonly withdrawn: SharedArrayBuffer
 }
 
 /** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
@@ -67,6 +70,7 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
     logWord: createWakeMemory(),
     control: new SharedArrayBuffer(512),
     flushes: new SharedArrayBuffer(flushesKept * 8),
+    withdrawn: new SharedArrayBuffer(withdrawnFlagCount),
   }
 }
 

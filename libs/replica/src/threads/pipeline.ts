@@ -4,6 +4,7 @@ import type { ApplyToConsensus, ConsensusToApply } from './messages.ts'
 import type { Flush } from './pipeline-memory.ts'
 import type { MessageReceiver, MessageSender } from './records.ts'
 import type { RingWriter } from './ring.ts'
+import type { WithdrawnProposals } from './withdrawn-proposals.ts'
 
 export interface Pipeline {
   /** Identifies the proposals of this process; an unsigned 32-bit number. */
@@ -18,6 +19,8 @@ export interface Pipeline {
   readonly hasRoom: boolean
   /** Takes effect at once, unlike a message: proposals before this number are no longer sent to a leader. */
   readonly withdrawBefore: (number: number) => void
+  /** The same for single proposals. */
+  readonly withdrawn: WithdrawnProposals
   /** Reports each flush since the last call. */
   readonly takeFlushes: (each: (flush: Flush) => void) => void
   /** Calls back once, in a later turn, when a record has arrived or the full proposal ring has space again. */

@@ -18,6 +18,7 @@ import {
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import { createWake, sleepAsync } from './wake.ts'
+import { WithdrawnProposals } from './withdrawn-proposals.ts'
 
 export type WorkerPipelineOptions = {
   /** The built file of `src/worker.ts`. */
@@ -94,6 +95,7 @@ export function startWorkerPipeline({
       return Atomics.load(control, controlWord.hasRoom) === 1
     },
     withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
+    withdrawn: new WithdrawnProposals(memory.withdrawn),
     takeFlushes: createFlushReader(memory),
     expectEnd: () => {
       isClosing = true

@@ -1,0 +1,28 @@
+/**
+ * One flag per pending proposal, in shared memory. The apply thread sets it when the caller has gone, and the consensus
+ * thread reads it before each send. Unlike a message, a flag takes effect at once.
+ */
+
+/** The limit for pending proposals, and a power of two. Proposal numbers wrap around it. */
+export const withdrawnFlagCount = 65_536
+
+export class WithdrawnProposals {
+  readonly #flags: Uint8Array
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#flags = new Uint8Array(memory)
+  }
+
+  /** Call it for each new proposal. The ring that carries the proposal also publishes this write. */
+  clear(number: number): void {
+    this.#flags[number & (withdrawnFlagCount - 1)] = 0
+  }
+
+  add(number: number): void {
+    Atomics.store(this.#flags, number & (withdrawnFlagCount - 1), 1)
+  }
+
+  has(number: number): boolean {
+    return Atomics.load(this.#flags, number & (withdrawnFlagCount - 1)) === 1
+  }
+}
