@@ -13,8 +13,12 @@ export type Clients = {
   readonly stop: () => Promise<void>
 }
 
+type WriteOptions = { readonly expected?: string | undefined; readonly timeoutMs: number | undefined }
+
 const keys = Array.from({ length: 16 }, (_, number) => `/v2/keys/chaos/k${number}`)
 const clientsPerMember = 4
+/** One client of each member hangs up on a write after this long. The others wait for the member's own timeout. */
+const hangUpAfterMs = 1500
 const unknown: Outcome = { kind: 'unknown' }
 
 /** @param restMs the average pause between two requests of a client */
@@ -38,22 +42,22 @@ export function startClients(members: readonly Member[], random: Random, restMs:
   }
   const read = (member: Member, key: string): Promise<Outcome> =>
     note(member, { key }, () => member.ask('GET', `${key}?quorum=true`).then(outcomeOfRead))
-  const write = async (member: Member, key: string, expected?: string): Promise<void> => {
+  const write = async (member: Member, key: string, { expected, timeoutMs }: WriteOptions): Promise<void> => {
     written += 1
     const value = `v${written}`
     const form = `value=${value}${expected === undefined ? '' : `&prevValue=${expected}`}`
     const { kind } = await note(member, { key, value, expected }, () =>
-      member.ask('PUT', key, form).then(outcomeOfWrite),
+      member.ask('PUT', key, form, timeoutMs).then(outcomeOfWrite),
     )
     if (kind === 'written') heard.set(key, value)
   }
 
-  const work = async (member: Member): Promise<void> => {
+  const work = async (member: Member, timeoutMs: number | undefined): Promise<void> => {
     while (isOn) {
       const key = keys[Math.floor(random.next() * keys.length)] ?? ''
       const choice = random.next()
-      if (choice < 0.4) await write(member, key)
-      else if (choice < 0.6) await write(member, key, heard.get(key))
+      if (choice < 0.4) await write(member, key, { timeoutMs })
+      else if (choice < 0.6) await write(member, key, { expected: heard.get(key), timeoutMs })
       else if (choice < 0.9) await read(member, key)
       // These are not in the history. They count when the members compare their hashes.
       else if (choice < 0.99)
@@ -82,7 +86,9 @@ export function startClients(members: readonly Member[], random: Random, restMs:
   }
 
   const running = Promise.all([
-    ...members.flatMap((member) => Array.from({ length: clientsPerMember }, () => work(member))),
+    ...members.flatMap((member) =>
+      Array.from({ length: clientsPerMember }, (_, at) => work(member, at === 0 ? hangUpAfterMs : undefined)),
+    ),
     ...keys.slice(0, 2).map(watch),
   ])
   const readSurely = (member: Member, key: string): Promise<Outcome> =>
@@ -107,5 +113,5 @@ const outcomeOfRead = ({ status, index, body }: Answer): Outcome =>
 function outcomeOfWrite({ status, index, body }: Answer): Outcome {
   if (status === 200 || status === 201) return { kind: 'written', index, saw: versionOf(JSON.parse(body).prevNode) }
   if (status === 412 || status === 404) return { kind: 'refused', index, found: / != (\w+)/.exec(body)?.[1] ?? '' }
-  return unknown
+  return { kind: 'unknown', isTimeout: body.includes('request timed out"') }
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { checkHistory, longestPauseMs, type Operation, type Outcome, type Version } from './history.ts'
+import { checkHistory, findLateWrites, longestPauseMs, type Operation, type Outcome, type Version } from './history.ts'
 
 const [a, b] = [
   { value: 'a', index: 1 },
@@ -38,6 +38,21 @@ it.each([
   ['a wrong swap', [{ ...second, expected: 'x' }], 'comparison'],
   ['a gap in a watch', [second, at(20, { kind: 'watched', from: 1, saw: b })], 'next change'],
 ])('%s is found', (_, rest, words) => expect(checkHistory([first, ...rest])[0]).toContain(words))
+
+it.each([
+  ['timed out', 2900, 0],
+  ['timed out', 3100, 1],
+  ['was hung up on', 11_900, 0],
+  ['was hung up on', 12_100, 1],
+])('a write that %s and overwrites one that began %i ms later counts as %i late writes', (how, delayMs, count) => {
+  const failed = at(10, { kind: 'unknown', isTimeout: how === 'timed out' }, { value: 'c' })
+  const newer = { ...second, startMs: delayMs, endMs: delayMs + 5 }
+  const history = [first, failed, newer, read(20_000, 3, { value: 'c', index: 3 })]
+  expect([checkHistory(history), findLateWrites(history).length]).toEqual([[], count])
+})
+
+it('a failed write is not late if no newer write precedes it, however late a client sees it', () =>
+  expect(findLateWrites([first, unanswered, read(50_000, 1, a), read(60_000, 2, b)])).toEqual([]))
 
 it('only an acknowledged write ends a pause', () => {
   expect(longestPauseMs([first, read(3, 1, a), second], 0, 16)).toBe(10)

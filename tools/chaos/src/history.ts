@@ -15,8 +15,8 @@ export type Outcome =
   | { readonly kind: 'refused'; readonly index: number; readonly found: string }
   /** The first change from an index on. */
   | { readonly kind: 'watched'; readonly from: number; readonly saw: Version }
-  /** No answer, or a timeout: a write may happen at any later time, or never. */
-  | { readonly kind: 'unknown' }
+  /** No answer, or an error: a write may or may not happen. `isTimeout`: the member answered `request timed out`. */
+  | { readonly kind: 'unknown'; readonly isTimeout?: boolean }
 
 export type Operation = {
   readonly key: string
@@ -52,6 +52,31 @@ export function checkHistory(history: readonly Operation[]): readonly string[] {
   checkTimes(order, complain)
   checkValues(order, complain)
   return wrong
+}
+
+/** The bounds of "Writes that fail" in docs/operating.md, from the moment at which the client saw the failure. */
+export const lateAfterMs = { timeout: 3000, hangUp: 12_000 } as const
+
+/**
+ * Returns one line per failed write that was applied after a write that began more than `lateAfterMs` after the failure.
+ * Such a history is still linearizable.
+ */
+export function findLateWrites(history: readonly Operation[]): readonly string[] {
+  const writes = placeWrites(history, () => undefined)
+    // The others are placed only by an upper bound.
+    .filter(({ place }) => Number.isInteger(place))
+    .sort((one, other) => one.place - other.place)
+  const late: string[] = []
+  let lastBegun: Operation | undefined
+  for (const { operation } of writes) {
+    const { outcome, startMs, endMs } = operation
+    if (lastBegun === undefined || startMs > lastBegun.startMs) lastBegun = operation
+    if (outcome.kind !== 'unknown') continue
+    const delayMs = lastBegun.startMs - endMs
+    if (delayMs > (outcome.isTimeout ? lateAfterMs.timeout : lateAfterMs.hangUp))
+      late.push(`applied at least ${Math.round(delayMs)} ms after it failed: ${JSON.stringify(operation)}`)
+  }
+  return late.slice(0, complaintsMax)
 }
 
 /** Orders the acknowledged writes, and the unanswered writes whose value a client has seen. */

@@ -1,6 +1,6 @@
 /**
  * The structure of every run: start a new cluster under load, inject faults, then check that the history is
- * linearizable.
+ * linearizable and has no late write.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { until } from '@cluster/lab/overlay'
 import { type Random, seededRandom } from '@cluster/prelude'
 import { type Clients, startClients } from './clients.ts'
 import { type Cluster, openCluster } from './cluster.ts'
-import { checkHistory } from './history.ts'
+import { checkHistory, findLateWrites } from './history.ts'
 
 export type Scene = {
   readonly cluster: Cluster
@@ -42,6 +42,8 @@ export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (
     await clients.readAll()
     const wrong = checkHistory(clients.history)
     if (wrong.length > 0) throw new Error(`the history is not linearizable:\n${wrong.join('\n')}`)
+    const late = findLateWrites(clients.history)
+    if (late.length > 0) throw new Error(`there are late writes:\n${late.join('\n')}`)
     await until(() => Promise.all(cluster.members.map((member) => member.status())), {
       what: 'equal hashes on all members',
       is: (all) => all.every(({ comparedIndex }) => comparedIndex > 0),
@@ -54,6 +56,6 @@ export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (
   const counts = { written: 0, read: 0, refused: 0, watched: 0, unknown: 0 }
   for (const { outcome } of clients.history) counts[outcome.kind] += 1
   const told = Object.entries(counts).map(([kind, count]) => `${count} ${kind}`)
-  say(`linearizable, nothing lost, equal hashes: ${told.join(', ')}`)
+  say(`linearizable, nothing lost, no late write, equal hashes: ${told.join(', ')}`)
   return counts
 }

@@ -1,7 +1,7 @@
 /** One leader after the other is killed, paused or cut off, while one disk is slow. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Cluster } from './cluster.ts'
-import { longestPauseMs } from './history.ts'
+import { lateAfterMs, longestPauseMs } from './history.ts'
 import { electionMs, type Member } from './member.ts'
 import type { Scene } from './run.ts'
 
@@ -9,18 +9,24 @@ type Blow = {
   readonly name: string
   readonly begin: (leader: Member, others: readonly Member[], cluster: Cluster) => unknown
   readonly end: (leader: Member, cluster: Cluster) => unknown
+  /** The fault lasts this much longer, so that a write that failed at its start would be late at its end. */
+  readonly extraMs?: number
 }
 
 const mend: Blow['end'] = (_, cluster) => cluster.mend()
 
+const paused: Omit<Blow, 'name'> = {
+  begin: ({ program }) => program.signal('SIGSTOP'),
+  end: ({ program }) => program.signal('SIGCONT'),
+}
+/** The clients still reach the member, through its unix socket. */
+const cutOff: Omit<Blow, 'name'> = { begin: (leader, others, { cut }) => cut([leader], others), end: mend }
+const longMs = lateAfterMs.hangUp + 3000
+
 const blows: readonly Blow[] = [
   { name: 'is killed', begin: (leader) => leader.kill(), end: (leader) => leader.start() },
-  {
-    name: 'is paused',
-    begin: ({ program }) => program.signal('SIGSTOP'),
-    end: ({ program }) => program.signal('SIGCONT'),
-  },
-  { name: 'is cut off', begin: (leader, others, { cut }) => cut([leader], others), end: mend },
+  { name: 'is paused', ...paused },
+  { name: 'is cut off', ...cutOff },
   { name: 'cannot send', begin: (leader, others, { cutOneWay }) => cutOneWay([leader], others), end: mend },
   { name: 'cannot receive', begin: (leader, others, { cutOneWay }) => cutOneWay(others, [leader]), end: mend },
   {
@@ -28,6 +34,8 @@ const blows: readonly Blow[] = [
     begin: (leader) => leader.setFaults({ flushMs: 1e9 }),
     end: (leader) => leader.setFaults({}),
   },
+  { name: 'is cut off for long', ...cutOff, extraMs: longMs },
+  { name: 'is paused for long', ...paused, extraMs: longMs },
 ]
 
 const slowFlushMs = 30
@@ -41,7 +49,7 @@ export async function storm({ cluster, clients, random, say }: Scene, minutes: n
   const endMs = performance.now() + minutes * 60_000
   const pausesMs: number[] = []
   do {
-    for (const { name, begin, end } of blows) {
+    for (const { name, begin, end, extraMs = 0 } of blows) {
       const slow = cluster.members[Math.floor(random.next() * cluster.members.length)]
       slow?.setFaults({ flushMs: slowFlushMs })
       await delay(random.next() * electionMs)
@@ -49,7 +57,7 @@ export async function storm({ cluster, clients, random, say }: Scene, minutes: n
       const fromMs = performance.now()
       await begin(leader, others, cluster)
       for (const other of others) await other.takesWrites()
-      await delay((0.5 + random.next()) * electionMs)
+      await delay(extraMs + (0.5 + random.next()) * electionMs)
       await end(leader, cluster)
       await cluster.whole()
       slow?.setFaults({})
