@@ -87,7 +87,7 @@ describe.each(['workers', 'one thread'])('with %s', (threads) => {
   it('a new member gets the snapshot and what came behind it, and ends when it is removed', async () => {
     const [a, b] = [await freeUrl(), await freeUrl()]
     const before = await open('a', { a })
-    await Promise.all([1, 2, 3].map(before.propose))
+    await Promise.all([1, 2, 3].map((amount) => before.propose(amount)))
     await Promise.all([before.snapshot(), before.propose(4)])
     await before.close()
     const first = await open('a', { a })
