@@ -283,6 +283,10 @@ class NodeExchange implements Exchange, ResponseStream {
     if (this.#state === 'streaming') this.#context.outgoing.destroy()
   }
 
+  get isGone(): boolean {
+    return this.#state === 'gone'
+  }
+
   onGone(callback: () => void): void {
     if (this.#state === 'gone') queueMicrotask(() => this.#call(callback))
     else if (this.#state !== 'done') this.#onGone.push(callback)
