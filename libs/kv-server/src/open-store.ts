@@ -2,6 +2,7 @@
 import type { HttpListener, ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { byteStringOf, isClusterError, textOf } from '@cluster/prelude'
+import type { ChangeOptions } from '@cluster/replica/parts'
 import { WalError } from '@cluster/wal'
 import type { ListedMember } from './member-states.ts'
 import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
@@ -25,8 +26,8 @@ export type EmbeddedMembers = {
    * Adds a member, which can then be started. Resolves when the change is applied. @throws KvServerError, ReplicaError
    */
   readonly add: (peerUrls: readonly string[]) => Promise<void>
-  /** Removes a member permanently, unless that would cost the majority. @throws KvServerError, ReplicaError */
-  readonly remove: (id: string) => Promise<void>
+  /** Removes a member permanently, unless that would cost the majority and is not forced. @throws KvServerError, ReplicaError */
+  readonly remove: (id: string, options?: ChangeOptions) => Promise<void>
 }
 
 /** An open store. Disposing of it calls `close` with a grace period of one second. */
@@ -106,7 +107,7 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
     const id = idAt(Math.floor(replica.nowMs() / 1000))
     await replica.changeMembers({ kind: 'add', id, peerUrls })
   },
-  remove: (id) => replica.changeMembers({ kind: 'remove', id }),
+  remove: (id, options) => replica.changeMembers({ kind: 'remove', id }, options),
 })
 
 async function openHere(options: ServerOptions): Promise<Server> {

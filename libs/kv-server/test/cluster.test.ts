@@ -4,6 +4,7 @@ import { type MemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
+import { readMembers } from '../src/membership.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { submit } from '../src/replica/submit.ts'
 import { createStats } from '../src/v2/stats.ts'
@@ -115,6 +116,41 @@ describe('three members', () => {
     )
     expect((await settle(Promise.all(additions))).sort()).toEqual(['added', 'replica/invalid-member'])
     expect(members.map((member) => member.members.length)).toEqual([4, 4, 4])
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('give a peer URL to one member when an update and an addition ask for it at once', async () => {
+    const { pass, settle, start } = createCluster()
+    const members = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    const peerUrls = ['http://new:2380']
+    const results = await settle(
+      Promise.allSettled([
+        members[0].changeMembers({ kind: 'add', id: 'd4', peerUrls }),
+        members[1].changeMembers({ kind: 'update', id: 'b2', peerUrls }),
+        members[2].changeMembers({ kind: 'update', id: 'c3', peerUrls }),
+      ]),
+    )
+    const refusal = { reason: { reason: 'url-exists' } }
+    expect(results.filter(({ status }) => status === 'rejected')).toMatchObject([refusal, refusal])
+    await pass(500)
+    for (const { store } of members)
+      expect(readMembers(store).filter((member) => member.peerUrls[0] === peerUrls[0])).toHaveLength(1)
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('never apply a membership change that reaches the leader after its timeout', async () => {
+    const { network, pass, settle, start, until } = createCluster()
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const follower = await until(() => members.find((member) => !isLeader(member)))
+    const held: PeerMessage[] = []
+    network.passes = (message) => message.type !== 'forward-proposal' || held.push(message) === 0
+    const adding = follower.changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'] })
+    await expect(settle(adding)).rejects.toMatchObject({ code: 'kv-server/not-committed' })
+    await pass(3000)
+    network.passes = () => true
+    for (const message of held) network.deliver(message)
+    await pass(500)
+    expect(follower.members).toEqual(ids)
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 

@@ -1,6 +1,8 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
 import { type Command, createStore, type Store } from '@cluster/kv-store/v2'
-import type { ProposalFailure, ReplicaStatus } from '@cluster/replica/parts'
+import { checkMembershipChange, type ProposalFailure, type ReplicaStatus } from '@cluster/replica/parts'
+import { NotCommitted } from '../src/replica/commit.ts'
+import { createMembershipStore } from '../src/replica/membership-store.ts'
 import type { Replica, Settled } from '../src/replica/replica.ts'
 
 export type MemoryReplicaOptions = {
@@ -54,7 +56,15 @@ export function createMemoryReplica({
     },
     appliedTerm: 2,
     members: [memberId],
-    changeMembers: () => Promise.reject(new Error('a replica without a log is alone')),
+    changeMembers: async (change) => {
+      const membership = createMembershipStore(store)
+      const state = { ...membership.read(''), voters: [memberId], silent: [] }
+      const refusal = checkMembershipChange(change, state, { isStandalone: true })
+      if (refusal !== undefined) throw refusal
+      if (replica.failure !== undefined) throw new NotCommitted('a membership change', replica.failure)
+      appliedIndex += 1
+      membership.change(change, appliedIndex)
+    },
     get status(): ReplicaStatus {
       return {
         memberId,

@@ -95,5 +95,5 @@ function addressOf({ hostname, port, protocol }: URL): ListenAddress {
   return { kind: 'tcp', host: hostname.replace(/^\[|\]$/g, ''), port: port === '' ? usualPort : Number(port) }
 }
 
-export const invalidMember = (id: string, why: string, hint: string): ReplicaError =>
+const invalidMember = (id: string, why: string, hint: string): ReplicaError =>
   new ReplicaError('replica/invalid-member', `member ${JSON.stringify(id)}: ${why}`, { hint })

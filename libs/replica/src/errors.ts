@@ -26,7 +26,7 @@ export type ReplicaErrorCode =
   | 'replica/not-committed'
   /** An ID, a URL or a membership change is invalid. Nothing was changed. */
   | 'replica/invalid-member'
-  /** A removal was refused, because the remaining members that answer would be no majority. */
+  /** A membership change was refused, because the members that answer would be no majority after it. */
   | 'replica/quorum-at-risk'
   /** A forced new cluster was refused, because the other members still have a leader or a majority. */
   | 'replica/cluster-alive'

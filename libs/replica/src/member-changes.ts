@@ -14,6 +14,7 @@ export type MembershipChange =
       /** Adds the member as a voter. Until it runs, it counts as a failed member. */
       readonly votesAtOnce?: boolean
     }
+  | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'remove'; readonly id: MemberId }
 
 /** A forced new cluster. Its entry is appended before Raft starts, and commits itself and all entries before it. */
@@ -31,10 +32,17 @@ export type ForcedChange = {
 export type LoggedChange = MembershipChange | ForcedChange
 
 /** A change and the ticket by which its requester recognizes it. */
-type Ticketed = { readonly ticket: string; readonly change: LoggedChange }
+type Ticketed = {
+  readonly ticket: string
+  readonly change: LoggedChange
+  /** The requester's applied index when it checked the conditions of membership-rules.ts. */
+  readonly checkedIndex?: number
+  /** The cluster time of the request. */
+  readonly timeMs?: number
+}
 
 /** Raft never applies a forced change: it starts from the configuration after it. */
-const usualEffects = { add: 'add-learner', remove: 'remove', force: 'update' } as const
+const usualEffects = { add: 'add-learner', update: 'update', remove: 'remove', force: 'update' } as const
 const effectOf = (change: LoggedChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 

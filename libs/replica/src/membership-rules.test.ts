@@ -1,5 +1,13 @@
 import { expect, it } from 'vitest'
-import { checkRemoval } from './membership-rules.ts'
+import { checkMembershipChange, type MembershipState } from './membership-rules.ts'
+
+/** One letter per member. Each has its ID as its URL, and `z` was removed. */
+const stateOf = (voters: string, { silent = '', learners = '' } = {}): MembershipState => ({
+  voters: [...voters],
+  silent: [...silent],
+  removed: ['z'],
+  members: [...voters, ...learners].map((id) => ({ id, peerUrls: [id], name: voters.includes(id) ? id : '' })),
+})
 
 it.each([
   ['a', 'abc', '', false],
@@ -8,6 +16,42 @@ it.each([
   ['a', 'abcd', 'd', false],
   ['a', 'abcde', 'de', true],
   ['x', 'abc', 'c', false],
-])('removing %s from the voters %s while "%s" are silent is refused: %s', (id, voters, silent, isRefused) => {
-  expect(checkRemoval(id, { voters: [...voters], silent: [...silent] }) !== undefined).toBe(isRefused)
+])(
+  'removing %s from the voters %s while "%s" are silent is refused unless forced: %s',
+  (id, voters, silent, isRefused) => {
+    const state = stateOf(voters, { silent, learners: 'x' })
+    expect(checkMembershipChange({ kind: 'remove', id }, state)?.code).toBe(
+      isRefused ? 'replica/quorum-at-risk' : undefined,
+    )
+    expect(checkMembershipChange({ kind: 'remove', id }, state, { isForced: true })).toBeUndefined()
+  },
+)
+
+it.each([
+  ['add', 'd', 'new', undefined],
+  ['add', 'x', 'new', 'id-exists'],
+  ['add', 'z', 'new', 'id-removed'],
+  ['add', 'd', 'x', 'url-exists'],
+  ['update', 'a', 'a', undefined],
+  ['update', 'a', 'x', 'url-exists'],
+  ['update', 'd', 'new', 'id-unknown'],
+  ['remove', 'z', '', 'id-removed'],
+  ['remove', 'a', '', 'last-voter'],
+] as const)('with voter a and learner x, even a forced %s of %s at "%s" is refused as: %s', (kind, id, url, reason) => {
+  const state = stateOf('a', { learners: 'x' })
+  expect(checkMembershipChange({ kind, id, peerUrls: [url] }, state, { isForced: true })?.reason).toBe(reason)
 })
+
+it.each([
+  ['add', 'n', 'a', '', undefined],
+  ['add', 'n', 'abc', 'x', undefined],
+  ['add', 'n', 'abc', 'xy', 'too-few-started'],
+  ['remove', 'a', 'ab', 'x', 'too-few-started'],
+  ['remove', 'x', 'ab', 'x', undefined],
+] as const)(
+  'the strict check of %s %s, with %s started and "%s" not, gives %s',
+  (kind, id, started, learners, reason) => {
+    const state = stateOf(started, { learners })
+    expect(checkMembershipChange({ kind, id, peerUrls: [id] }, state, { isStrict: true })?.reason).toBe(reason)
+  },
+)

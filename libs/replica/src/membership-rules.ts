@@ -1,29 +1,101 @@
-/** The conditions for a membership change. Every API that changes members goes through them. */
+/**
+ * The conditions for a membership change. Every API that changes members goes through them. They still hold when the change
+ * is applied, because the leader appends it only if the membership has not changed since the check.
+ */
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from './errors.ts'
-import type { Founder } from './founding.ts'
+import type { MembershipChange } from './member-changes.ts'
+import type { ChangeOptions } from './replica.ts'
+import type { MembershipView } from './transport/peers.ts'
 
-/** The other member that already has one of the peer URLs of a new member. */
-export const findUrlOwner = ({ id, peerUrls }: Founder, members: readonly Founder[]): MemberId | undefined =>
-  members.find((member) => member.id !== id && member.peerUrls.some((url) => peerUrls.includes(url)))?.id
+export type MembershipPolicy = {
+  /** Refuses a change after which the members that have ever started are no majority: etcd's `--strict-reconfig-check`. */
+  readonly isStrict?: boolean | undefined
+  /** Refuses every addition, because this member does not listen for peers. */
+  readonly isStandalone?: boolean | undefined
+}
 
-/**
- * Refuses to remove a responsive voter if the remaining responsive voters would be no majority. Removing a silent member
- * or a learner is always allowed, because it cannot cost the quorum.
- *
- * @returns `replica/quorum-at-risk`, or undefined if the removal is safe
- */
-export function checkRemoval(
-  id: MemberId,
-  { voters, silent }: { readonly voters: readonly MemberId[]; readonly silent: readonly MemberId[] },
-): ReplicaError | undefined {
-  if (!voters.includes(id) || silent.includes(id)) return undefined
-  const remaining = voters.filter((voter) => voter !== id)
-  const down = remaining.filter((voter) => silent.includes(voter))
-  if (down.length === 0 || 2 * down.length < remaining.length) return undefined
-  return new ReplicaError(
-    'replica/quorum-at-risk',
-    `removing member ${id} would leave the cluster without a majority: no answer from ${down.join(', ')}`,
-    { hint: 'first repair or remove the members that do not answer' },
+export type MembershipState = Pick<MembershipView, 'members' | 'removed'> & {
+  readonly voters: readonly MemberId[]
+  /** The members that cannot be reached, or have sent nothing for some seconds. */
+  readonly silent: readonly MemberId[]
+}
+
+export type ChangeRefusalReason =
+  | 'id-removed'
+  | 'id-exists'
+  | 'id-unknown'
+  | 'url-exists'
+  | 'standalone'
+  | 'last-voter'
+  | 'too-few-started'
+  | 'too-few-answer'
+
+/** `replica/quorum-at-risk` or `replica/invalid-member`, with the reason as a value. Nothing was changed. */
+export class ChangeRefused extends ReplicaError {
+  readonly reason: ChangeRefusalReason
+
+  constructor(reason: ChangeRefusalReason, { kind, id }: MembershipChange, why: string, hint: string) {
+    const isAboutQuorum = reason === 'too-few-started' || reason === 'too-few-answer'
+    super(isAboutQuorum ? 'replica/quorum-at-risk' : 'replica/invalid-member', `cannot ${kind} member ${id}: ${why}`, {
+      hint,
+    })
+    this.reason = reason
+  }
+}
+
+/** Returns the reason for refusing a change, or undefined if it is allowed. */
+export function checkMembershipChange(
+  change: MembershipChange,
+  state: MembershipState,
+  { isStandalone, isStrict, isForced }: MembershipPolicy & ChangeOptions = {},
+): ChangeRefused | undefined {
+  const invalid = checkId(change, state) ?? checkPeerUrls(change, state)
+  if (invalid !== undefined || change.kind === 'update') return invalid
+  if (change.kind === 'add' && isStandalone)
+    return new ChangeRefused('standalone', change, 'this member has no peer port', 'start it with one')
+  if (change.kind === 'remove' && state.voters.every((voter) => voter === change.id))
+    return new ChangeRefused('last-voter', change, 'no other member has the data', 'add and start another one first')
+  if (isForced) return undefined
+  return (isStrict ? checkStarted(change, state) : undefined) ?? checkAnswering(change, state)
+}
+
+function checkId(change: MembershipChange, { members, removed }: MembershipState): ChangeRefused | undefined {
+  if (removed.includes(change.id))
+    return new ChangeRefused('id-removed', change, 'it was removed', 'a member that joins again needs a new ID')
+  const ids = members.map(({ id }) => id)
+  if (ids.includes(change.id) !== (change.kind === 'add')) return undefined
+  return change.kind === 'add'
+    ? new ChangeRefused('id-exists', change, 'it is a member already', 'give each member its own ID')
+    : new ChangeRefused('id-unknown', change, 'there is none', `name one of ${ids.join(', ')}`)
+}
+
+function checkPeerUrls(change: MembershipChange, { members }: MembershipState): ChangeRefused | undefined {
+  if (change.kind === 'remove') return undefined
+  const owner = members.find(
+    ({ id, peerUrls }) => id !== change.id && peerUrls.some((url) => change.peerUrls.includes(url)),
   )
+  if (owner === undefined) return undefined
+  const hint = `use another URL, or remove member ${owner.id} first`
+  return new ChangeRefused('url-exists', change, `member ${owner.id} has the same peer URL`, hint)
+}
+
+/** As in etcd, a single member may always add a second one (docs/rules/etcd-v2.md §5.2). */
+function checkStarted(change: MembershipChange, { members }: MembershipState): ChangeRefused | undefined {
+  const others = members.filter(({ id }) => id !== change.id)
+  const isAddition = change.kind === 'add'
+  const startedCount = others.filter(({ name = '' }) => name !== '').length
+  if ((isAddition && others.length === 1) || 2 * startedCount > others.length + Number(isAddition)) return undefined
+  const hint = 'first start or remove the members that were added before'
+  return new ChangeRefused('too-few-started', change, 'the members that have started would be no majority', hint)
+}
+
+/** Removing a silent member or a learner is always allowed, because it cannot cost the quorum. */
+function checkAnswering(change: MembershipChange, { voters, silent }: MembershipState): ChangeRefused | undefined {
+  if (change.kind !== 'remove' || !voters.includes(change.id) || silent.includes(change.id)) return undefined
+  const remaining = voters.filter((voter) => voter !== change.id)
+  const down = remaining.filter((voter) => silent.includes(voter))
+  if (2 * down.length < remaining.length) return undefined
+  const why = `it would leave the cluster without a majority: no answer from ${down.join(', ')}`
+  return new ChangeRefused('too-few-answer', change, why, 'first repair or remove the members that do not answer')
 }

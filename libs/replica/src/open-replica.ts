@@ -6,13 +6,7 @@ import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import type { RunningReplica } from './apply/replica-options.ts'
 import { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
-import {
-  type ClusterSettings,
-  checkNewMember,
-  invalidMember,
-  type ResolvedSettings,
-  resolveSettings,
-} from './cluster-settings.ts'
+import { type ClusterSettings, checkNewMember, type ResolvedSettings, resolveSettings } from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { createForceMarker } from './force-marker.ts'
@@ -136,16 +130,10 @@ export async function openReplica<Command, Outcome>(
     addMember: async ({ id, url }) => {
       await catchUp()
       checkNewMember({ id, url }, state.members(), options.tls)
-      if (state.membership.read(running.status.clusterId).removed.includes(id))
-        throw invalidMember(id, 'it was removed', 'give it a new id')
       await running.changeMembers({ kind: 'add', id, peerUrls: [url] })
     },
     removeMember: async (id, changeOptions) => {
       await catchUp()
-      if (!running.members.includes(id))
-        throw invalidMember(id, 'there is none', `name one of ${running.members.join(', ')}`)
-      if (!state.members().some((other) => other.id !== id && other.hasStarted))
-        throw invalidMember(id, 'no other member has the data', 'add and start another one first')
       await running.changeMembers({ kind: 'remove', id }, changeOptions)
     },
     snapshot: () => running.snapshot(),

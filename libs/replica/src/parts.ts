@@ -14,8 +14,10 @@ export { createForceMarker } from './force-marker.ts'
 export { encodeFounders, type Founder } from './founding.ts'
 export { newLogIncarnation } from './incarnation.ts'
 export type { LoggedChange, MembershipChange, MembershipStore } from './member-changes.ts'
+export { type ChangeRefusalReason, ChangeRefused, checkMembershipChange } from './membership-rules.ts'
 export type {
   Caller,
+  ChangeOptions,
   ProposalFailure,
   ReplicaPort,
   ReplicaStatus,

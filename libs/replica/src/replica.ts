@@ -82,9 +82,9 @@ export interface ReplicaPort<Command, Outcome> {
    */
   readIndex(settle: ReadCallback): void
   /**
-   * Adds or removes a member. Resolves when that is in force here.
+   * Adds or removes a member, or changes its peer URLs. Resolves when that is in force here.
    *
-   * @throws ReplicaError `replica/not-committed`; `replica/invalid-member` if a peer URL is in use; `replica/quorum-at-risk`
+   * @throws NotCommitted, ChangeRefused
    */
   changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void>
 }

@@ -3,6 +3,7 @@
  * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
 import { assert } from '@cluster/prelude'
+import type { Founder } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
 import type { InPlaceCodec, StateMachine } from './state-machine.ts'
 
@@ -79,8 +80,12 @@ export function withMembership<Command, Outcome>(
     if (listed.removed.includes(member.id)) return
     listed = { ...listed, members: [...allBut(member.id), member].sort((left, right) => (left.id < right.id ? -1 : 1)) }
   }
-  const add = ({ id, peerUrls: [url = ''] }: { readonly id: string; readonly peerUrls: readonly string[] }): void => {
+  const add = ({ id, peerUrls: [url = ''] }: Founder): void => {
     if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
+  }
+  const update = ({ id, peerUrls: [url = ''] }: Founder): void => {
+    const member = listed.members.find((one) => one.id === id)
+    if (member !== undefined) put({ ...member, url })
   }
   const remove = (id: string): void => {
     listed = { members: allBut(id), removed: [...listed.removed, id] }
@@ -90,6 +95,7 @@ export function withMembership<Command, Outcome>(
     found: (founders) => founders.forEach(add),
     change: (change) => {
       if (change.kind === 'add') add(change)
+      else if (change.kind === 'update') update(change)
       else if (change.kind === 'remove') remove(change.id)
       else {
         change.dropped.forEach(remove)

@@ -4,7 +4,7 @@
  * @see docs/rules/etcd-v2.md §7.5
  */
 
-import type { CommandGroup, Flags } from '@cluster/cli'
+import { booleanFlag, type CommandGroup, type Flags } from '@cluster/cli'
 import { isV2ApiError, type V2Member } from '@cluster/kv-client'
 import { type AdminDeclaration, adminCommand } from '../admin-command.ts'
 import type { Context } from '../command.ts'
@@ -60,13 +60,14 @@ const add = memberCommand('add', 'Add a member', {
 const remove = memberCommand('remove', 'Remove a member', {
   usage: 'ID',
   operandsMessage: 'Provide a single member ID',
-  run: async ({ members, deadline, context }, [id = '']) => {
+  flags: { force: booleanFlag({ help: 'Remove it even if the members that answer would be no majority' }) },
+  run: async ({ members, deadline, context }, [id = ''], flags) => {
     const options = deadline()
     const all = await members.list(options)
     for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
     if (!all.some((member) => member.id === id))
       throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
-    await members.remove(id, options).catch((error: unknown) => {
+    await members.remove(id, { ...options, isForced: flags.force }).catch((error: unknown) => {
       if (!isV2ApiError(error)) throw error
       throw failed(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
     })

@@ -1,6 +1,7 @@
 /** The `store` routes, an extension of fleet's API: list, add and remove members of the embedded store. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { hostOf } from '@cluster/http/portable'
+import { describeError, isClusterError } from '@cluster/prelude'
 import { agentOnlyReason } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
@@ -30,8 +31,7 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
     const remedy = 'paste the line of "fleetctl token create --store" there, which adds it'
     return errorReply(409, `${hostOf(peerUrl)} has the certificate of an agent: ${remedy}`)
   }
-  await store.add(peerUrl)
-  return undefined
+  return await replyToChange(store.add(peerUrl))
 }
 
 export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name: id }) => {
@@ -46,8 +46,19 @@ export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ sto
     const away = namesOf(others.filter((member) => member.votes && !isReachable(member)))
     return errorReply(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
   }
-  await store.remove(id)
-  return undefined
+  return await replyToChange(store.remove(id))
+}
+
+/** The store has the last word: it checks each change against the membership to which it is applied. */
+async function replyToChange(change: Promise<void>): Promise<ErrorReply | undefined> {
+  try {
+    await change
+    return undefined
+  } catch (error) {
+    if (!isClusterError(error, 'replica/quorum-at-risk') && !isClusterError(error, 'replica/invalid-member'))
+      throw error
+    return errorReply(409, describeError(error).join('; '))
+  }
 }
 
 const isReachable = ({ behind }: FleetStoreMember): boolean => behind !== undefined

@@ -24,7 +24,8 @@ export type V2Members = {
   /** kvd adds the member as a learner and promotes it when it has caught up. etcd makes it a voter at once. */
   readonly add: (peerUrls: readonly string[], options?: V2Signal) => Promise<V2Member>
   readonly update: (id: string, peerUrls: readonly string[], options?: V2Signal) => Promise<void>
-  readonly remove: (id: string, options?: V2Signal) => Promise<void>
+  /** kvd refuses a removal that would cost the majority, unless `isForced` is set. */
+  readonly remove: (id: string, options?: V2Signal & { readonly isForced?: boolean }) => Promise<void>
 }
 
 const memberSchema = v.pipe(
@@ -59,7 +60,9 @@ export function createV2Members(requester: Requester): V2Members {
     },
     update: async (id, peerURLs, options) =>
       void (await ask(204, { method: 'PUT', target: `/${escapePath(id)}`, body: jsonBody({ peerURLs }) }, options)),
-    remove: async (id, options) =>
-      void (await ask(204, { method: 'DELETE', target: `/${escapePath(id)}`, isOnce: true }, options)),
+    remove: async (id, { isForced = false, ...options } = {}) => {
+      const target = `/${escapePath(id)}${isForced ? '?force=true' : ''}`
+      await ask(204, { method: 'DELETE', target, isOnce: true }, options)
+    },
   }
 }

@@ -11,6 +11,7 @@ import {
   readRemovedMembers,
   removeMemberCommand,
   renderMembersForPeers,
+  updateMemberCommand,
 } from '../membership.ts'
 
 export function createMembershipStore(store: Store): MembershipStore {
@@ -38,6 +39,8 @@ function commandsOf(change: LoggedChange): readonly Command[] {
   switch (change.kind) {
     case 'add':
       return [addMemberCommand(change.id, change.peerUrls)]
+    case 'update':
+      return [updateMemberCommand(change.id, change.peerUrls)]
     case 'remove':
       return [removeMemberCommand(change.id), buryMemberCommand(change.id)]
     case 'force': {

@@ -50,6 +50,9 @@ export function createComponents<Command, Outcome>(
     identity,
     origin,
     timeoutMs,
+    policy: options.membershipPolicy,
+    appliedIndex: (): number => applier.index,
+    nowMs: time.nowMs,
     onRemoved: () => timers.after(removedExitDelayMs, () => fail(wasRemoved())),
   })
   const electorate = { self: () => identity().memberId, voters: () => membership.configuration.voters }

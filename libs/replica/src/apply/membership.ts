@@ -8,8 +8,8 @@ import {
   membersOf,
 } from '@cluster/raft'
 import type { SnapshotHead } from '../entry.ts'
-import { NotCommitted, ReplicaError } from '../errors.ts'
-import { alone, decodeFounders, foundingConfiguration } from '../founding.ts'
+import { NotCommitted } from '../errors.ts'
+import { alone, decodeFounders, type Founder, foundingConfiguration } from '../founding.ts'
 import { incarnationOf } from '../incarnation.ts'
 import {
   type MembershipChange,
@@ -17,7 +17,7 @@ import {
   ticketedChangeOf,
   toConfigurationChange,
 } from '../member-changes.ts'
-import { checkRemoval, findUrlOwner } from '../membership-rules.ts'
+import { checkMembershipChange, type MembershipPolicy } from '../membership-rules.ts'
 import type { ChangeOptions, ProposalFailure } from '../replica.ts'
 import type { Opened } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
@@ -33,9 +33,15 @@ export type AppliedMembershipOptions = {
   /** Makes the tickets of this process unique. */
   readonly origin: number
   readonly timeoutMs: number
+  readonly policy: MembershipPolicy | undefined
+  readonly appliedIndex: () => number
+  /** The cluster time. */
+  readonly nowMs: () => number
   /** Called when the removal of this member is applied. */
   readonly onRemoved: () => void
 }
+
+type ChangeRequest = { readonly ticket: string; readonly change: MembershipChange; readonly timeMs: number }
 
 const retryMs = 250
 
@@ -153,14 +159,10 @@ export class AppliedMembership {
   /**
    * Proposes a change, and resolves when it is applied on this member.
    *
-   * @throws NotCommitted; ReplicaError `replica/quorum-at-risk`, `replica/invalid-member`
+   * @throws NotCommitted, ChangeRefused
    */
-  request(change: MembershipChange, { isForced = false }: ChangeOptions = {}): Promise<void> {
-    if (change.kind === 'remove' && !isForced) {
-      const refusal = checkRemoval(change.id, { voters: this.#configuration.voters, silent: this.#silent })
-      if (refusal !== undefined) return Promise.reject(refusal)
-    }
-    const { origin, timers, timeoutMs } = this.#options
+  request(change: MembershipChange, options: ChangeOptions = {}): Promise<void> {
+    const { origin, timers, timeoutMs, nowMs } = this.#options
     this.#lastTicket += 1
     const ticket = `${origin}-${this.#lastTicket}`
     return new Promise((resolve, reject) => {
@@ -172,7 +174,7 @@ export class AppliedMembership {
       }
       const cancel = timers.after(timeoutMs, () => settle(notCommitted('timeout')))
       this.#waiting.set(ticket, settle)
-      this.#propose(ticket, change)
+      this.#propose({ ticket, change, timeMs: nowMs() }, options)
     })
   }
 
@@ -181,27 +183,31 @@ export class AppliedMembership {
     for (const settle of this.#waiting.values()) settle(notCommitted('stopped'))
   }
 
-  /** Repeats the proposal, because the leader may be dead or busy with another change. The leader ignores duplicates. */
-  #propose(ticket: string, change: MembershipChange): void {
-    const { link, timers } = this.#options
-    link.send({ type: 'propose-change', change: toConfigurationChange({ ticket, change }) })
+  /** Checks and proposes repeatedly, because the leader may be dead, or busy with another change. */
+  #propose(request: ChangeRequest, options: ChangeOptions): void {
+    const { link, timers, policy, appliedIndex } = this.#options
+    const { ticket, change } = request
+    const state = { ...this.view, voters: this.#configuration.voters, silent: this.#silent }
+    const refusal = checkMembershipChange(change, state, { ...policy, ...options })
+    if (refusal !== undefined) {
+      this.#waiting.get(ticket)?.(refusal)
+      return
+    }
+    link.send({ type: 'propose-change', change: toConfigurationChange({ ...request, checkedIndex: appliedIndex() }) })
     timers.after(retryMs, () => {
       const settle = this.#waiting.get(ticket)
       if (settle === undefined) return
       // Another caller may have requested the same change, or it may have arrived in a snapshot.
-      const isAdded = change.kind === 'add' && this.members.includes(change.id)
+      const isAdded = change.kind === 'add' && this.#lists(change)
       const isRemoved = change.kind === 'remove' && this.view.removed.includes(change.id)
-      const owner = change.kind === 'add' ? findUrlOwner(change, this.view.members) : undefined
       if (isAdded || isRemoved) settle(undefined)
-      else if (owner !== undefined) settle(urlInUse(change.id, owner))
-      else this.#propose(ticket, change)
+      else this.#propose(request, options)
     })
+  }
+
+  #lists({ id, peerUrls }: Founder): boolean {
+    return this.view.members.some((member) => member.id === id && member.peerUrls.join() === peerUrls.join())
   }
 }
 
 const notCommitted = (failure: ProposalFailure): Error => new NotCommitted('a membership change', failure)
-
-const urlInUse = (id: MemberId, owner: MemberId): Error =>
-  new ReplicaError('replica/invalid-member', `member ${id} was not added: member ${owner} has the same peer URL`, {
-    hint: `use another URL, or remove member ${owner} first`,
-  })

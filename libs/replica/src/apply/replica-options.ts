@@ -1,6 +1,7 @@
 /** The arguments and the result of `startReplica`. */
 import type { Clock, Logger, Meter } from '@cluster/prelude'
 import type { MembershipStore } from '../member-changes.ts'
+import type { MembershipPolicy } from '../membership-rules.ts'
 import type { ReplicaPort } from '../replica.ts'
 import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
 import type { Opened } from '../threads/messages.ts'
@@ -28,6 +29,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: InPlaceCodec<Command>
   readonly membership: MembershipStore
+  readonly membershipPolicy?: MembershipPolicy | undefined
   readonly pipeline: Pipeline
   readonly snapshots: SnapshotFiles
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>

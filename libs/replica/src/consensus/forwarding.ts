@@ -64,6 +64,11 @@ export class Forwarding {
     this.#expiry = { offsetMs: nowMs - this.#context.monotonicMs(), ageMsMax: proposalTimeoutMs + expiryMarginMs }
   }
 
+  /** Whether a request that was made at this cluster time has timed out. */
+  hasExpired(timeMs: number): boolean {
+    return timeMs < this.#cutoffMs(this.#expiry?.ageMsMax)
+  }
+
   /** Queues a copy of a local proposal. */
   add(data: Uint8Array): void {
     this.#pending.add(this.#blocks.copy(data))

@@ -97,8 +97,12 @@ export class ConsensusHealth {
     const { raft, notify, ticks } = this.#context
     const others = membersOf(raft.status.configuration).filter((member) => member !== raft.id)
     for (const member of others) if (!this.#heardTicks.has(member)) this.#heardTicks.set(member, ticks())
+    const { peerFindings = {} } = this.#inspect()
+    // A failed connection counts at once, so that a removal is refused right after another member has died.
     const silent = others.filter(
-      (member) => (ticks() - (this.#heardTicks.get(member) ?? 0)) * this.#timing.heartbeatMs > silenceMsMax,
+      (member) =>
+        `member ${member}` in peerFindings ||
+        (ticks() - (this.#heardTicks.get(member) ?? 0)) * this.#timing.heartbeatMs > silenceMsMax,
     )
     if (silent.join() !== this.#silent.join()) notify({ type: 'silent-members', members: silent })
     this.#silent = silent

@@ -1,24 +1,25 @@
 /** The consensus thread's view of the members: filters membership changes that must not be proposed, and promotes learners. */
-import { type ConfigurationChange, decodeChange, type Entry, type MemberId, membersOf, type Raft } from '@cluster/raft'
+import { type ConfigurationChange, type MemberId, membersOf, type Raft } from '@cluster/raft'
 import { ticketedChangeOf } from '../member-changes.ts'
-import { findUrlOwner } from '../membership-rules.ts'
-import type { MembershipView } from '../transport/peers.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
 
 export class Membership {
   readonly #raft: Raft
-  /** The IDs of current and removed members. */
-  readonly #usedIds = new Set<MemberId>()
-  readonly #peerUrls = new Map<MemberId, readonly string[]>()
+  readonly #hasExpired: (timeMs: number) => boolean
+  /** No entry after this index has changed the membership. */
+  #lastChangeIndex: number
   #others: readonly MemberId[] = []
   #isAlone = false
   /** The index of the latest promotion that this member proposed. */
   #promotionIndex = 0
 
-  constructor(raft: Raft) {
+  /** @param appliedIndex the last entry that was applied during recovery */
+  constructor(raft: Raft, appliedIndex: number, hasExpired: (timeMs: number) => boolean) {
     this.#raft = raft
+    this.#lastChangeIndex = appliedIndex
+    this.#hasExpired = hasExpired
     this.refresh()
   }
 
@@ -36,36 +37,23 @@ export class Membership {
   refresh(): void {
     const { id, status } = this.#raft
     const members = membersOf(status.configuration)
-    for (const member of members) this.#usedIds.add(member)
     this.#others = members.filter((member) => member !== id)
     this.#isAlone = status.configuration.voters.includes(id) && this.#others.length === 0
   }
 
-  noteView({ members, removed }: Pick<MembershipView, 'members' | 'removed'>): void {
-    for (const member of removed) this.#usedIds.add(member)
-    for (const { id, peerUrls } of members) this.#peerUrls.set(id, peerUrls)
-  }
-
-  /** Learns the URLs of added members from committed entries, because the apply thread's view arrives later. */
-  noteCommitted(entries: readonly Entry[]): void {
-    for (const { kind, data } of entries) {
-      const change = kind === 'configuration' ? ticketedChangeOf(decodeChange(data))?.change : undefined
-      if (change?.kind === 'add') this.#peerUrls.set(change.id, change.peerUrls)
-    }
+  /** Call it for each applied configuration entry, and for each snapshot from a leader. */
+  noteChange(index: number): void {
+    this.#lastChangeIndex = index
   }
 
   /**
-   * False for a change that has taken effect already, and for a new member whose URL is in use. A repeated addition would
-   * demote a voter, or revive a removed member. The leader's check cannot race with another change, because Raft accepts
-   * a change only when all earlier ones are committed and applied.
+   * False for a request that has timed out, or that was checked against an older membership, as every duplicate was. Raft
+   * accepts a change only when all earlier ones are applied, so an admitted change is applied to the very membership that
+   * its requester checked.
    */
   admits(change: ConfigurationChange): boolean {
-    const requested = ticketedChangeOf(change)?.change
-    const members = membersOf(this.#raft.status.configuration)
-    if (requested?.kind === 'remove') return members.includes(requested.id) || !this.#usedIds.has(requested.id)
-    if (requested?.kind !== 'add') return true
-    const listed = members.map((id) => ({ id, peerUrls: this.#peerUrls.get(id) ?? [] }))
-    return !this.#usedIds.has(requested.id) && findUrlOwner(requested, listed) === undefined
+    const { checkedIndex = 0, timeMs = 0 } = ticketedChangeOf(change) ?? {}
+    return checkedIndex >= this.#lastChangeIndex && !this.#hasExpired(timeMs)
   }
 
   /** On the leader, proposes to make a voter of one learner that has nearly caught up. */

@@ -75,7 +75,7 @@ export class RaftDriver {
       monotonicMs,
     }
     const retained = this.#retained
-    const membership = new Membership(raft)
+    const membership = new Membership(raft, applied.index, (timeMs) => this.#forwarding.hasExpired(timeMs))
     const forwarding = new Forwarding(context, {
       origin,
       failedBefore,
@@ -341,6 +341,7 @@ export class RaftDriver {
     }
     if (persist.snapshot !== undefined) {
       this.#commits.install(persist.snapshot)
+      this.#membership.noteChange(persist.snapshot.index)
       this.#onConfigurationChange()
     }
     const { appendedBytes } = this.#forwarding
@@ -349,8 +350,9 @@ export class RaftDriver {
       this.#raft.persisted(number)
     }
     if (committed.length > 0) this.#commits.deliver(committed)
-    if (committed.some(({ kind }) => kind === 'configuration')) {
-      this.#membership.noteCommitted(committed)
+    const lastChange = committed.findLast(({ kind }) => kind === 'configuration')
+    if (lastChange !== undefined) {
+      this.#membership.noteChange(lastChange.index)
       this.#onConfigurationChange()
       // Store the commit index, so that the new voters elect the leader after a restart.
       log.writeHardState()
@@ -360,7 +362,6 @@ export class RaftDriver {
   }
 
   #setView(view: MembershipView): void {
-    this.#membership.noteView(view)
     this.#options.peers.know(view, () => this.#health.status)
   }
 

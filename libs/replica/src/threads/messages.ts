@@ -55,7 +55,7 @@ export type ConsensusToApply =
   | { readonly type: 'findings'; readonly findings: Findings }
   /** Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
-  /** The members that have sent nothing for some seconds. Sent when the list changes. */
+  /** The members that cannot be reached, or have sent nothing for some seconds. Sent when the list changes. */
   | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }
   | ({ readonly type: 'peer-report'; readonly from: MemberId } & PeerReport)
   | { readonly type: 'clock-request'; readonly from: MemberId; readonly request: ClockRequest }

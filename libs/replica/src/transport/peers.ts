@@ -83,7 +83,7 @@ export interface Peers {
    * call.
    */
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
-  /** Describes the members that are unreachable, and peers that were refused. */
+  /** Describes each unreachable member under the topic `member ID`, and peers that were refused. */
   readonly problems?: () => Findings
 }
 
