@@ -89,7 +89,8 @@ export class RawClient {
     this.socket.setNoDelay(true)
     this.socket.on('data', (chunk) => {
       this.received += chunk.toString('latin1')
-      this.#notify()
+      // Waiters parse everything again, so they are woken once for all chunks of a turn of the event loop.
+      setImmediate(() => this.#notify())
     })
     const over = (): void => {
       this.isOver = true

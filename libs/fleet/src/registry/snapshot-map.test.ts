@@ -1,8 +1,22 @@
+import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createSnapshotMap } from './snapshot-map.ts'
 
-it('hands out moments that stay as they were, each equal to a copy', () => {
+/** A map's content through each of its read methods, by key, because the order of iteration is unspecified. */
+function contentOf(map: ReadonlyMap<number, string>) {
+  const byKey = <Value>(entries: Iterable<readonly [number, Value]>) => Object.fromEntries(entries)
+  const visited: [number, string][] = []
+  map.forEach((value, key) => void visited.push([key, value]))
+  return {
+    counts: [map.size, [...map].length, [...map.keys()].length, [...map.values()].length, visited.length],
+    iterated: byKey(map),
+    visited: byKey(visited),
+    lookedUp: Array.from({ length: 201 }, (_, key) => (map.has(key) ? `has ${map.get(key)}` : map.get(key))),
+  }
+}
+
+it('a snapshot equals a copy made at the same time, whatever changes later', () => {
   const step = fc.record({
     key: fc.integer({ min: 0, max: 200 }),
     value: fc.option(fc.string({ minLength: 1 })),
@@ -12,7 +26,7 @@ it('hands out moments that stay as they were, each equal to a copy', () => {
     fc.property(fc.array(step, { maxLength: 400, size: 'max' }), (steps) => {
       const shared = createSnapshotMap<number, string>()
       const model = new Map<number, string>()
-      const moments: (readonly [ReadonlyMap<number, string>, ReadonlyMap<number, string>])[] = []
+      const snapshots: (readonly [ReadonlyMap<number, string>, ReadonlyMap<number, string>])[] = []
       for (const { key, value, isShared } of steps) {
         if (value === null) {
           shared.delete(key)
@@ -22,22 +36,9 @@ it('hands out moments that stay as they were, each equal to a copy', () => {
           model.set(key, value)
         }
         expect(shared.get(key)).toBe(model.get(key))
-        if (isShared) moments.push([shared.snapshot(), new Map(model)])
+        if (isShared) snapshots.push([shared.snapshot(), new Map(model)])
       }
-      for (const [moment, copy] of moments) {
-        expect(new Map(moment)).toEqual(copy)
-        expect([moment.size, [...moment.keys()].length, [...moment.values()].length]).toEqual([
-          copy.size,
-          copy.size,
-          copy.size,
-        ])
-        const told = new Map<number, string>()
-        moment.forEach((value, key) => void told.set(key, value))
-        expect(told).toEqual(copy)
-        for (let key = 0; key <= 200; key++) {
-          expect([moment.get(key), moment.has(key)]).toEqual([copy.get(key), copy.has(key)])
-        }
-      }
+      for (const [snapshot, copy] of snapshots) deepStrictEqual(contentOf(snapshot), contentOf(copy))
     }),
     { numRuns: 30 },
   )
