@@ -36,6 +36,8 @@ await runMain(async () => {
   }
   await Promise.all([ensurePackages(), fromDebian()])
 
+  // Read by libs/testing/support/sample-size.ts.
+  if (part === 'all') process.env.CLUSTER_TEST_SAMPLE = 'full'
   const isWhole = part === 'default' || part === 'all'
   const runs = []
   for (const args of nxRuns(isWhole && !hasLab ? 'unit' : part, base)) runs.push(await runNx(args, store))

@@ -10,13 +10,14 @@ import {
   toIp4,
 } from '@cluster/subnet'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
 import { createEvents } from '../src/events.ts'
 import { acquireLease } from '../src/leases/acquire-lease.ts'
 import { createKeyspace } from '../src/leases/keyspace.ts'
 
 /** `SUBNET_SEEDS=10000` runs as many. */
-const seeds = Number(process.env['SUBNET_SEEDS'] ?? 500)
+const seeds = Number(process.env['SUBNET_SEEDS'] ?? sampleSize(500))
 
 const configs: readonly NetworkConfig[] = [26, 27, 28].map((length) => {
   const reading = parseNetworkConfig(JSON.stringify({ Network: '10.5.0.0/24', SubnetLen: length }))

@@ -1,6 +1,7 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { engineStateOf } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
@@ -58,8 +59,8 @@ async function disturb(cluster: TestCluster, random: Random): Promise<void> {
   await cluster.clock.advance(oneOf(random, [0, 1, 50, 2500]))
 }
 
-it.each([1, 2, 3, 4, 5, 6])(
-  'in the end nothing is left to do for one who plans from scratch (seed %i)',
+it.each(Array.from({ length: sampleSize(6) }, (_, index) => index + 1))(
+  'after random changes and faults, a plan from scratch has no tasks (seed %i)',
   async (seed) => {
     const random = seededRandom(seed)
     await using cluster = await startCluster({ size: 4, metadata: [{ disk: 'ssd' }, {}, { disk: 'ssd' }, {}] })

@@ -5,10 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '@cluster/prelude'
 import { buildEntries } from '@cluster/testing/support/build-entries'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { openStore } from '../src/open-store.ts'
 
-const rounds = Number(process.env['KV_SERVER_KILLS'] ?? 20)
+const rounds = Number(process.env['KV_SERVER_KILLS'] ?? sampleSize(20))
 
 /** Runs the writer until it has acknowledged so many writes, kills it, and gives all that it had printed. */
 function runAndKill(args: readonly string[], afterCount: number): Promise<readonly number[]> {

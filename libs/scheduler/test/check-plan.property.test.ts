@@ -9,6 +9,7 @@ import {
   planCluster,
   type Unit,
 } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusters } from './random-clusters.ts'
@@ -158,7 +159,7 @@ describe('checkPlan', () => {
         const { state: broken, tasks, found } = injections[rule](state, unit)
         expect(checkPlan(broken, tasks, defaultPolicy)).toContainEqual(expect.objectContaining({ rule, ...found }))
       }),
-      { numRuns: 100 },
+      { numRuns: sampleSize(100) },
     )
   })
 

@@ -1,4 +1,5 @@
 import { applyTasks, type ClusterState, fleetPolicy, planCluster, targetUnits } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { naiveRound, naiveTarget } from './naive-fleet.ts'
@@ -9,7 +10,7 @@ const clusters = anyClusters.map(
   (state): ClusterState => ({ ...state, machines: state.machines.map(({ id, metadata }) => ({ id, metadata })) }),
 )
 
-const runs = { numRuns: 300 }
+const runs = { numRuns: sampleSize(300) }
 
 it('plans what fleet plans, round after round', () => {
   fc.assert(

@@ -14,11 +14,12 @@ import {
   planMachine,
   targetUnits,
 } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusters, policies } from './random-clusters.ts'
 
-const runs = { numRuns: 300 }
+const runs = { numRuns: sampleSize(300) }
 const settling = policies.map(
   (policy): Policy => ({ ...policy, rounds: 'until-settled', replacement: 'replaced-unit-if-it-fits' }),
 )
@@ -178,7 +179,7 @@ describe('explain', () => {
           expect(machines.length).toBe(state.machines.length)
         }
       }),
-      { numRuns: 200 },
+      { numRuns: sampleSize(200) },
     )
   })
 
@@ -192,7 +193,7 @@ describe('explain', () => {
           expect(explain(planner, name)).toEqual(explain(held, name))
         }
       }),
-      { numRuns: 200 },
+      { numRuns: sampleSize(200) },
     )
   })
 })

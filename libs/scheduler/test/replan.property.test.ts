@@ -9,6 +9,7 @@ import {
   type Policy,
   planCluster,
 } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { applyChange } from './apply-change.ts'
@@ -60,7 +61,7 @@ describe('createPlanner', () => {
     ['the policy of fleet', fc.constant(fleetPolicy), 300],
     ['every policy', policies, 1000],
   ] as const)('plans each change of a history as planning from scratch does, under %s', (_, policy, numRuns) => {
-    fc.assert(fc.property(clusters, history, policy, compare), { numRuns })
+    fc.assert(fc.property(clusters, history, policy, compare), { numRuns: sampleSize(numRuns) })
   })
 
   it('has nothing left to do after any change, and breaks no rule', () => {
@@ -76,7 +77,7 @@ describe('createPlanner', () => {
         }
         expect(planner.round().tasks).toEqual([])
       }),
-      { numRuns: 300 },
+      { numRuns: sampleSize(300) },
     )
   })
 })

@@ -10,6 +10,7 @@ import {
   whatIf,
   whatIfLost,
 } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { applyChange } from './apply-change.ts'
@@ -52,7 +53,7 @@ it('answers what doing it leads to', () => {
         if (!told.has(id)) expect(before(id)).toBe(after(id))
       }
     }),
-    { numRuns: 1000 },
+    { numRuns: sampleSize(1000) },
   )
 })
 
@@ -68,7 +69,7 @@ it('leaves the planner as it was, however often it is asked', () => {
         for (const question of questions) expect(asked.attempt(question)).toEqual(other.attempt(question))
       }
     }),
-    { numRuns: 500 },
+    { numRuns: sampleSize(500) },
   )
 })
 
@@ -112,7 +113,7 @@ it('loses machines as doing it does, and has them all back', () => {
         }
       },
     ),
-    { numRuns: 500 },
+    { numRuns: sampleSize(500) },
   )
 })
 
@@ -168,7 +169,7 @@ it('loses sets of machines as losing each of them does, and names the worst', ()
         expect(all).toContainEqual(last.worst.machines)
       }
     }),
-    { numRuns: 200 },
+    { numRuns: sampleSize(200) },
   )
 })
 

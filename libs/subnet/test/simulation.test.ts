@@ -1,9 +1,10 @@
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
 import { defaultPolicy } from '../src/allocate.ts'
 import { simulate } from './simulated-machines.ts'
 
-/** `SUBNET_SEEDS=10000 npm test`, or `npm run simulate`, runs as many. */
-const seeds = Number(process.env['SUBNET_SEEDS'] ?? 500)
+/** `SUBNET_SEEDS=10000` sets the number of runs. */
+const seeds = Number(process.env['SUBNET_SEEDS'] ?? sampleSize(500))
 
 describe('many machines, a lossy store, restarts', () => {
   it(`never give one address to two machines, in ${seeds} runs`, { timeout: 3_600_000 }, () => {
@@ -20,8 +21,8 @@ describe('many machines, a lossy store, restarts', () => {
 
   it('do so without the second look: the runs are bad enough to show it', () => {
     const blind = { ...defaultPolicy, confirms: false }
-    const overlaps = Array.from({ length: 200 }, (_, seed) => simulate(seed, blind).overlap)
-    expect(overlaps.filter((overlap) => overlap !== undefined).length).toBeGreaterThan(0)
+    const someSeeds = Array.from({ length: 200 }, (_, seed) => seed)
+    expect(someSeeds.some((seed) => simulate(seed, blind).overlap !== undefined)).toBe(true)
   })
 
   it('give the same run for the same seed', () => expect(simulate(7)).toEqual(simulate(7)))

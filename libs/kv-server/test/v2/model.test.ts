@@ -6,6 +6,7 @@ import {
   type Store,
   type Watcher,
 } from '@cluster/kv-store/v2'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -217,7 +218,7 @@ describe('the store, beside a naive one', () => {
   it('answers the same, tells watchers the same, shows each open read its moment, and comes back from snapshots', () => {
     fc.assert(
       fc.property(fc.array(steps, { minLength: 1, maxLength: 90 }), (script) => run(script)),
-      { numRuns: Number(process.env['KV_STORE_MODEL_RUNS'] ?? 150) },
+      { numRuns: Number(process.env['KV_STORE_MODEL_RUNS'] ?? sampleSize(150)) },
     )
   })
 })
