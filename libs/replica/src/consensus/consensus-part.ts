@@ -6,6 +6,7 @@
  */
 import { assert, type Random } from '@cluster/prelude'
 import { Raft, type RaftOptions } from '@cluster/raft'
+import type { PendingWrites } from '../threads/flush-wait.ts'
 import type { ApplyToConsensus, ConsensusToApply, ConsensusToLog, LogToConsensus } from '../threads/messages.ts'
 import { Outbox } from '../threads/outbox.ts'
 import type { Part } from '../threads/part.ts'
@@ -39,7 +40,7 @@ export type ConsensusPartOptions = {
   readonly createRaft?: ((options: RaftOptions) => Raft) | undefined
 }
 
-export function createConsensusPart(options: ConsensusPartOptions): Part {
+export function createConsensusPart(options: ConsensusPartOptions): Part & { readonly pendingWrites: PendingWrites } {
   const { memory, origin, wakes, peers, founding, random, monotonicMs } = options
   const { timing = defaultTiming, recentMax = recentEntriesMax, createRaft = (state) => new Raft(state) } = options
   const control = new Int32Array(memory.control)
@@ -99,6 +100,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part {
       recovery.hasWork ||
       ((driver?.isAccepting ?? true) && fromApply.reader.hasNext()) ||
       log.hasDurable,
+    pendingWrites: { oldest: () => log.oldestPending?.number, isOldestDurable: () => log.hasDurable },
     sleepMs: () => driver?.sleepMs ?? Number.POSITIVE_INFINITY,
     get isOver() {
       return (recovery.isLogClosed && toApply.isEmpty) || isStopped()

@@ -4,6 +4,7 @@ import { createConsensusPart } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
 import { noPeers } from '../transport/peers.ts'
 import { openSocketPeers, type SocketPeersOptions } from '../transport/socket-peers.ts'
+import { createFlushWait } from './flush-wait.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
 import { runPart, runPartOnEventLoop } from './run-part.ts'
 import { createWake } from './wake.ts'
@@ -47,7 +48,10 @@ export async function runConsensusWorker(
     return
   }
   try {
-    await runPartOnEventLoop(part, memory.consensusWord, peers.onMessage)
+    await runPartOnEventLoop(part, memory.consensusWord, {
+      onInput: peers.onMessage,
+      flushWait: createFlushWait(memory, part.pendingWrites),
+    })
   } finally {
     await peers.close()
   }

@@ -29,7 +29,7 @@ export function runLogWorker({ memory, log: location }: LogWorkerData): void {
   const opened = openLog({ disk: createNodeDisk(), randomBytes, ...location })
   const part = createLogPart({
     memory,
-    wakes: { consensus: createWake(memory.consensusWord) },
+    wakes: { consensus: createWake(memory.flushWord, memory.consensusWord) },
     monotonicMs: () => performance.now(),
     ...opened,
   })

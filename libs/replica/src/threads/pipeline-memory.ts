@@ -1,5 +1,5 @@
 /**
- * The memory that the three parts share: four rings, one word per thread for sleeping and waking, and a few metrics.
+ * The memory that the three parts share: four rings, the words on which the threads sleep, and a few metrics.
  */
 import { createRingMemory, type RingMemory } from './ring.ts'
 import { createWakeMemory } from './wake.ts'
@@ -33,6 +33,8 @@ export type PipelineMemory = {
   readonly committed: RingMemory
   readonly applyWord: SharedArrayBuffer
   readonly consensusWord: SharedArrayBuffer
+  /** The consensus thread sleeps on this word while it waits only for the log. See flush-wait.ts. */
+  readonly flushWord: SharedArrayBuffer
   readonly logWord: SharedArrayBuffer
   /** See `controlWord`. */
   readonly control: SharedArrayBuffer
@@ -67,6 +69,7 @@ export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'loc
     committed: createRingMemory(sizes.committedBytes, kind),
     applyWord: createWakeMemory(),
     consensusWord: createWakeMemory(),
+    flushWord: createWakeMemory(),
     logWord: createWakeMemory(),
     control: new SharedArrayBuffer(512),
     flushes: new SharedArrayBuffer(flushesKept * 8),
@@ -84,6 +87,13 @@ export function writeFlush(flushes: Float32Array, control: Int32Array, flush: Fl
   flushes[at] = flush.seconds
   flushes[at + 1] = flush.entries
   Atomics.store(control, controlWord.flushCount, (count + 1) | 0)
+}
+
+/** Returns a function that tells how long the latest flush took, in seconds; 0 before the first. */
+export function createLatestFlushReader({ flushes, control }: PipelineMemory): () => number {
+  const values = new Float32Array(flushes)
+  const words = new Int32Array(control)
+  return () => values[((Atomics.load(words, controlWord.flushCount) - 1) & (flushesKept - 1)) * 2] ?? 0
 }
 
 /** Returns a function that reports each flush since its last call, at most the last `flushesKept`. */

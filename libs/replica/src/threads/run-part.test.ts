@@ -4,7 +4,7 @@ import { runPartOnEventLoop } from './run-part.ts'
 import { createWake, createWakeMemory } from './wake.ts'
 
 /** Runs a part whose work is a queue of callbacks. `sleepMs` is an hour, so a lost wake-up makes the test time out. */
-function start(overrides: Partial<Part> = {}) {
+function start(overrides: Partial<Part> = {}, flushWait = { isWorthwhile: () => false, block: (): void => undefined }) {
   const queue: (() => void)[] = []
   const memory = createWakeMemory()
   let isOver = false
@@ -22,8 +22,11 @@ function start(overrides: Partial<Part> = {}) {
       return isOver
     },
   }
-  const ended = runPartOnEventLoop(part, memory, (callback) => {
-    notifyInput = callback
+  const ended = runPartOnEventLoop(part, memory, {
+    flushWait,
+    onInput: (callback) => {
+      notifyInput = callback
+    },
   })
   const finish = (): void => {
     isOver = true
@@ -65,6 +68,22 @@ describe('runPartOnEventLoop', () => {
       await expect(ended).resolves.toBeUndefined()
     },
   )
+
+  it('blocks for a flush only after the frames of its turn are written, and steps afterwards', async () => {
+    const order: string[] = []
+    const block = (): void => {
+      order.push('block')
+      queue.push(finish)
+    }
+    const { queue, ended, finish, notifyInput } = start({}, { isWorthwhile: () => order.length === 1, block })
+    queue.push(() => {
+      order.push('step')
+      process.nextTick(() => order.push('write'))
+    })
+    notifyInput()
+    await ended
+    expect(order).toEqual(['step', 'write', 'block'])
+  })
 
   it('rejects with the error of a step', async () => {
     const { queue, ended, notifyInput } = start()

@@ -3,6 +3,7 @@
  *
  * @see docs/decisions/005-one-process-three-threads.md for what a wake-up costs
  */
+import type { FlushWait } from './flush-wait.ts'
 import type { Part } from './part.ts'
 import { sleep, sleepAsync } from './wake.ts'
 
@@ -19,15 +20,17 @@ const stepsPerTurn = 16
 /** How long a part without deadlines may keep its thread from the event loop. */
 const blockingMsMax = 10
 
-/**
- * As `runPart`, in a thread that also has sockets. Rejects if a step throws.
- *
- * @param onInput registers the callback for input that arrives through the event loop
- */
+type EventLoopOptions = {
+  /** Registers the callback for input that arrives through the event loop. */
+  readonly onInput: (callback: () => void) => void
+  readonly flushWait: FlushWait
+}
+
+/** As `runPart`, in a thread that also has sockets. Rejects if a step throws. */
 export function runPartOnEventLoop(
   part: Part,
   wordMemory: SharedArrayBuffer,
-  onInput: (callback: () => void) => void,
+  { onInput, flushWait }: EventLoopOptions,
 ): Promise<void> {
   const word = new Int32Array(wordMemory)
   return new Promise((resolve, reject) => {
@@ -70,6 +73,11 @@ export function runPartOnEventLoop(
       sleepAsync(word, part.hasWork, onWake)
     }
 
+    const awaitFlush = (): void => {
+      flushWait.block()
+      schedule()
+    }
+
     const end = (settle: () => void): void => {
       hasEnded = true
       clearTimeout(timer?.handle)
@@ -84,6 +92,8 @@ export function runPartOnEventLoop(
         if (steps > 0 && !isWaiting) runBlocking(part, word)
         if (part.isOver) end(resolve)
         else if (steps === stepsPerTurn) schedule()
+        // In a later tick, because the frames of this turn are written in the next one.
+        else if (flushWait.isWorthwhile()) process.nextTick(awaitFlush)
         else wait()
       } catch (error) {
         end(() => reject(error))

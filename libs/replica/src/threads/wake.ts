@@ -16,21 +16,23 @@ const asleep = 1
 /** The memory of one thread's word. */
 export const createWakeMemory = (): SharedArrayBuffer => new SharedArrayBuffer(4)
 
-/** Wakes the thread that sleeps on this word. */
-export function createWake(memory: SharedArrayBuffer): Wake {
-  const word = new Int32Array(memory)
+/** Wakes a thread through the first of these words that it sleeps on. */
+export function createWake(...memories: readonly SharedArrayBuffer[]): Wake {
+  const words = memories.map((memory) => new Int32Array(memory))
   return {
     signal: () => {
-      if (Atomics.load(word, 0) === asleep && Atomics.compareExchange(word, 0, asleep, awake) === asleep) {
+      for (const word of words) {
+        if (Atomics.load(word, 0) !== asleep || Atomics.compareExchange(word, 0, asleep, awake) !== asleep) continue
         Atomics.notify(word, 0, 1)
+        return
       }
     },
   }
 }
 
 /**
- * Blocks this thread until its word is signalled or the time is over; returns at once when there is work. Not for a
- * thread with an event loop to run.
+ * Blocks this thread until its word is signalled or the time is over; returns at once when there is work. The
+ * thread's event loop does not run meanwhile.
  *
  * @param timeoutMs `Infinity` for no limit
  */

@@ -1,0 +1,37 @@
+/**
+ * Lets the consensus thread block for a flush of the log while the disk is fast. Neither a leader nor a follower can
+ * finish a write before its own flush, and input that arrives meanwhile is then handled in one turn instead of waking the
+ * thread each time. Unlike a flush in this thread, the wait has a timeout, so a disk that hangs does not stop heartbeats.
+ */
+import { createLatestFlushReader, type PipelineMemory } from './pipeline-memory.ts'
+import { sleep } from './wake.ts'
+
+/** The writes that the consensus part has passed to the log. */
+export type PendingWrites = {
+  /** Identifies the oldest write that Raft does not know to be durable; undefined if there is none. */
+  readonly oldest: () => number | undefined
+  readonly isOldestDurable: () => boolean
+}
+
+export type FlushWait = {
+  /** Whether a flush is in progress that is likely to end within the timeout. */
+  readonly isWorthwhile: () => boolean
+  /** Blocks until that flush has ended, or for the timeout. */
+  readonly block: () => void
+}
+
+const timeoutMs = 3
+
+export function createFlushWait(memory: PipelineMemory, { oldest, isOldestDurable }: PendingWrites): FlushWait {
+  const word = new Int32Array(memory.flushWord)
+  const latestFlushSeconds = createLatestFlushReader(memory)
+  /** The thread waits only once for each write. */
+  let awaited: number | undefined
+  return {
+    isWorthwhile: () => oldest() !== undefined && oldest() !== awaited && latestFlushSeconds() * 1000 < timeoutMs,
+    block: () => {
+      awaited = oldest()
+      sleep(word, isOldestDurable, timeoutMs)
+    },
+  }
+}
